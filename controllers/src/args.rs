@@ -14,6 +14,7 @@ use crate::driver::Controller;
 use crate::error::Error;
 use crate::health::HealthConfig;
 use crate::run::{self, LeaderElection};
+pub use crate::scheduler::args::{SchedulerArgs, SchedulerConfig};
 use crate::settings::Settings;
 
 /// Where kube-controller-manager and kube-scheduler answer health checks.
@@ -115,20 +116,6 @@ pub struct ElectionArgs {
     pub leader_elect_resource_namespace: String,
 }
 
-#[derive(Args, Clone, Debug)]
-pub struct SchedulerArgs {
-    /// File that says how to reach the apiserver, and as whom
-    #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
-    #[command(flatten)]
-    pub health: HealthArgs,
-    #[command(flatten)]
-    pub election: ElectionArgs,
-    /// Name of the lease of the leader
-    #[arg(long, default_value = "kube-scheduler")]
-    pub leader_elect_resource_name: String,
-}
-
 /// Everything that `run_controllers` needs.
 #[derive(Clone)]
 pub struct ControllersConfig {
@@ -137,16 +124,6 @@ pub struct ControllersConfig {
     pub controllers: Vec<Controller>,
     pub health: HealthConfig,
     /// Works at once, and alone, when unset.
-    pub leader_election: Option<LeaderElection>,
-}
-
-/// Everything that `run_scheduler` needs.
-#[derive(Clone)]
-pub struct SchedulerConfig {
-    pub client: ClientConfig,
-    /// Pods with this `spec.schedulerName` are ours.
-    pub scheduler_name: String,
-    pub health: HealthConfig,
     pub leader_election: Option<LeaderElection>,
 }
 
@@ -225,25 +202,14 @@ impl ControllersArgs {
     }
 }
 
-impl SchedulerArgs {
-    pub fn into_config(self) -> Result<SchedulerConfig, Error> {
-        Ok(SchedulerConfig {
-            client: client_config(self.kubeconfig.as_ref(), "kube-scheduler")?,
-            scheduler_name: "default-scheduler".to_owned(),
-            health: self.health.config(SCHEDULER_PORT),
-            leader_election: self.election.config(&self.leader_elect_resource_name),
-        })
-    }
-}
-
 impl HealthArgs {
-    fn config(&self, usual_port: u16) -> HealthConfig {
+    pub(crate) fn config(&self, usual_port: u16) -> HealthConfig {
         HealthConfig { address: self.bind_address, port: self.secure_port.unwrap_or(usual_port) }
     }
 }
 
 impl ElectionArgs {
-    fn config(&self, name: &str) -> Option<LeaderElection> {
+    pub(crate) fn config(&self, name: &str) -> Option<LeaderElection> {
         let namespace = self.leader_elect_resource_namespace.clone();
         self.leader_elect.then(|| LeaderElection::new(namespace, name.to_owned()))
     }
@@ -258,7 +224,7 @@ fn is_selected(controller: &Controller, wanted: &[String]) -> bool {
     named.unwrap_or_else(|| wanted.iter().any(|wanted| wanted == "*"))
 }
 
-fn client_config(kubeconfig: Option<&PathBuf>, user_agent: &str) -> Result<ClientConfig, Error> {
+pub(crate) fn client_config(kubeconfig: Option<&PathBuf>, user_agent: &str) -> Result<ClientConfig, Error> {
     let path = kubeconfig.ok_or(Error::NoKubeconfig)?;
     ClientConfig::from_kubeconfig(path, user_agent)
         .map_err(|source| Error::Kubeconfig { path: path.clone(), source })

@@ -9,6 +9,7 @@
 //! on its node from the decision on, not from the binding's arrival: the next decision sees it.
 //! Source: the Kubernetes documentation, "Scheduling Framework".
 
+pub(crate) mod args;
 mod bind;
 pub(crate) mod filter;
 mod node_selector;
