@@ -42,7 +42,7 @@ enum Verb {
     /// Run the controllers, with kube-controller-manager's flags.
     Controllers(balsa_controllers::ControllersArgs),
     /// Run the scheduler, with kube-scheduler's flags.
-    Scheduler(balsa_controllers::SchedulerArgs),
+    Scheduler(Box<balsa_controllers::SchedulerArgs>),
     /// Run this machine as a node, with the kubelet's flags.
     Nodeagent(Box<balsa_nodeagent::Args>),
     /// Make an image archive from one static binary.
@@ -127,7 +127,7 @@ async fn run(verb: Verb) -> Result<()> {
                 .map_err(Into::into)
         }
         Verb::Scheduler(args) => {
-            logging::init_json("info");
+            logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
             balsa_controllers::run_scheduler(args.into_config()?, unobserved(), shutdown)
                 .await

@@ -1,10 +1,19 @@
 //! The command line of `balsa scheduler`, with kube-scheduler's flag names.
+//!
+//! As in stock, a flag of the election that is given wins over the file of `--config`, and the file's kubeconfig over the flag.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use balsa_proto::client::ClientConfig;
-use clap::Args;
+use balsa_proto::flags::kubernetes::{self, LogFlags, gates, serving};
+use balsa_proto::flags::refused::no;
+use balsa_proto::flags::{Refusal, Refused, Table, duration};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
 
+use super::config::{self, ElectionEntry, File, NO_RATE, ONLY_JSON, Policy};
+use super::limits::WAIT_MAX;
 use crate::args::{ElectionArgs, HealthArgs, SCHEDULER_PORT, client_config};
 use crate::error::Error;
 use crate::health::HealthConfig;
@@ -12,9 +21,19 @@ use crate::run::LeaderElection;
 
 #[derive(Args, Clone, Debug)]
 pub struct SchedulerArgs {
+    #[command(flatten)]
+    _refused: Refused<KubeScheduler>,
+    #[command(flatten)]
+    given: Given,
+    /// A KubeSchedulerConfiguration v1: profiles, plugins, extenders
+    #[arg(long, value_name = "FILE", default_value = "")]
+    pub config: String,
     /// File that says how to reach the apiserver, and as whom
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
+    /// URL of the apiserver, in place of that in the kubeconfig
+    #[arg(long, value_name = "URL", default_value = "")]
+    pub master: String,
     #[command(flatten)]
     pub health: HealthArgs,
     #[command(flatten)]
@@ -22,25 +41,164 @@ pub struct SchedulerArgs {
     /// Name of the lease of the leader
     #[arg(long, default_value = "kube-scheduler")]
     pub leader_elect_resource_name: String,
+    /// After this time a pod that fits nowhere is tried again, although nothing has changed
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration::parse)]
+    pub pod_max_in_unschedulable_pods_duration: Duration,
+    #[command(flatten)]
+    pub log: LogFlags,
+    /// Gates of stock: NAME=true|false,…
+    #[arg(long, default_value = "", value_parser = gates::parse)]
+    pub feature_gates: String,
 }
 
 /// Everything that `run_scheduler` needs.
 #[derive(Clone)]
 pub struct SchedulerConfig {
     pub client: ClientConfig,
-    /// Pods with this `spec.schedulerName` are ours.
-    pub scheduler_name: String,
+    pub policy: Policy,
     pub health: HealthConfig,
     pub leader_election: Option<LeaderElection>,
 }
 
+#[derive(Debug, thiserror::Error)]
+pub enum ArgsError {
+    #[error("--config: {0}")]
+    Config(String),
+    #[error(transparent)]
+    Kubeconfig(#[from] Error),
+}
+
+struct KubeScheduler;
+
+/// The flags that stand on the command line, as opposed to those that have their default.
+#[derive(Clone, Debug)]
+struct Given(Vec<String>);
+
 impl SchedulerArgs {
-    pub fn into_config(self) -> Result<SchedulerConfig, Error> {
+    pub fn into_config(mut self) -> Result<SchedulerConfig, ArgsError> {
+        let policy = self.apply_file().map_err(ArgsError::Config)?;
+        let mut client = client_config(self.kubeconfig.as_ref(), "kube-scheduler")?;
+        if !self.master.is_empty() {
+            client.server = self.master;
+        }
         Ok(SchedulerConfig {
-            client: client_config(self.kubeconfig.as_ref(), "kube-scheduler")?,
-            scheduler_name: "default-scheduler".to_owned(),
+            client,
+            policy,
             health: self.health.config(SCHEDULER_PORT),
             leader_election: self.election.config(&self.leader_elect_resource_name),
         })
+    }
+
+    fn apply_file(&mut self) -> Result<Policy, String> {
+        let file = if self.config.is_empty() {
+            File::default()
+        } else {
+            File::parse(&config::read(self.config.as_ref())?)?
+        };
+        let mut policy = file.policy()?;
+        policy.timing.parked_max = self.pod_max_in_unschedulable_pods_duration.min(WAIT_MAX);
+        if !file.client_connection.kubeconfig.is_empty() {
+            self.kubeconfig = Some(file.client_connection.kubeconfig.into());
+        }
+        self.apply_election(file.leader_election);
+        Ok(policy)
+    }
+
+    fn apply_election(&mut self, file: ElectionEntry) {
+        let Self { given, election, leader_elect_resource_name: name, .. } = self;
+        let said = |text: String| (!text.is_empty()).then_some(text);
+        given.fill("leader-elect", &mut election.leader_elect, file.leader_elect);
+        given.fill("leader-elect-resource-name", name, said(file.resource_name));
+        given.fill(
+            "leader-elect-resource-namespace",
+            &mut election.leader_elect_resource_namespace,
+            said(file.resource_namespace),
+        );
+    }
+}
+
+impl Table for KubeScheduler {
+    const REFUSALS: &'static [&'static [Refusal]] = &[
+        &[
+            no(
+                "cert-dir",
+                &[""],
+                "a self-signed certificate stays in memory; name your own with --tls-cert-file",
+            ),
+            no("kube-api-burst", &[], NO_RATE),
+            no("kube-api-content-type", &["application/json", ""], ONLY_JSON),
+            no("kube-api-qps", &["-1"], NO_RATE),
+            no("write-config-to", &[""], "no file is generated; begin with the example in docs/scheduler.md"),
+        ],
+        kubernetes::REFUSALS,
+        serving::REFUSALS,
+    ];
+}
+
+impl Given {
+    /// Takes the file's value unless the flag was given.
+    fn fill<T>(&self, flag: &str, value: &mut T, from_file: Option<T>) {
+        if let Some(from_file) = from_file.filter(|_| !self.0.iter().any(|given| given == flag)) {
+            *value = from_file;
+        }
+    }
+}
+
+impl Args for Given {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+impl FromArgMatches for Given {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let ids = matches.ids().map(clap::Id::as_str);
+        let given = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
+        Ok(Self(given.map(|id| id.replace('_', "-")).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|more| self.0.extend(more.0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use balsa_proto::flags::complaints;
+
+    use super::*;
+
+    fn parse(flags: &str) -> Result<SchedulerArgs, clap::Error> {
+        let words = ["scheduler"].into_iter().chain(flags.split(' ')).map(Into::into).collect();
+        complaints::parse(SchedulerArgs::augment_args(Command::new("scheduler")), words)
+    }
+
+    #[test]
+    fn a_flag_that_is_given_wins_over_the_file_even_with_its_default_value() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let fields =
+            "clientConnection: {kubeconfig: k}\nleaderElection: {leaderElect: false, resourceName: second}";
+        std::fs::write(
+            &file,
+            format!("apiVersion: {}\nkind: KubeSchedulerConfiguration\n{fields}", config::API_VERSION),
+        )
+        .unwrap();
+        let mut args =
+            parse(&format!("--config={} --leader-elect=true --kubeconfig=other", file.path().display()))
+                .unwrap();
+        args.apply_file().unwrap();
+        assert!(args.election.leader_elect);
+        assert_eq!(args.leader_elect_resource_name, "second");
+        assert_eq!(args.kubeconfig, Some("k".into()));
+    }
+
+    #[test]
+    fn refusals_come_at_once() {
+        let error = parse("--kube-api-qps=50 --write-config-to=x --profiling=false -v=2").unwrap_err();
+        assert_eq!(error.to_string().matches("is not supported").count(), 2, "{error}");
     }
 }

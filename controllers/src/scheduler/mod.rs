@@ -1,30 +1,51 @@
 //! The scheduler: gives each waiting pod a node.
 //!
 //! ```text
-//! pod without node ──► queue: active ──► plan: filters, scores ──► assumed on a node ──► pods/binding ──► seen bound
-//!                        ▲                   │ fits nowhere             │ binding failed
-//!                        └─ back-off ◄─ unschedulable ◄─ (node or pod changed) ◄─┘
+//! feed ──► state: queue ──► decide: filters, scores ──► assumed on a node ──► volumes bound ──► act: pods/binding
+//!                   ▲          │ no node passes              │ a write fails
+//!                   └──────────┴── preempt, tell why ◄───────┘
 //! ```
-//! One task owns queue and snapshot, so a decision is never made on a half-applied change; bindings run beside it. A pod counts
-//! on its node from the decision on, not from the binding's arrival: the next decision sees it.
-//! Source: the Kubernetes documentation, "Scheduling Framework".
+//! One task owns queue and snapshot, so a decision never sees a half-applied change; writes run beside it. A pod counts on its
+//! node from the decision on, so the next decision sees it. Source: the Kubernetes documentation, "Scheduling Framework".
 
 pub(crate) mod args;
-mod bind;
-pub(crate) mod filter;
-mod node_selector;
-mod plan;
-#[cfg(test)]
-mod plan_test;
-mod queue;
-#[cfg(test)]
-mod queue_test;
-mod resources;
+mod config;
+mod limits;
+mod profile;
 mod run;
-mod score;
-pub(crate) mod snapshot;
-mod topology;
 
+mod act;
+mod feed;
+mod queue;
+pub(crate) mod snapshot;
+mod state;
+
+mod cycle;
+mod decide;
+mod diagnosis;
+mod extender;
+mod plugin;
+mod plugins;
+mod preempt;
+
+pub mod bench;
+mod index;
+mod node_selector;
+mod resources;
+mod selector;
+
+#[cfg(test)]
+mod run_test;
+#[cfg(test)]
+mod script_test;
+
+/// The filters by which the daemon set controller judges nodes.
+pub(crate) mod filter {
+    pub use super::plugins::{node_affinity, taint_toleration};
+}
+
+pub use args::ArgsError;
+pub use config::Policy;
 pub use run::run_scheduler;
 #[cfg(test)]
 pub(crate) use run::run_with;

@@ -1,157 +1,185 @@
-//! The queue of pods that wait for a node.
+//! The queue of pods that have no node yet.
 //!
 //! ```text
-//! add ──► active ──pop──► (being decided) ──fits nowhere──► unschedulable ──a change may help──► backoff ──over──► active
-//!                                └──────── binding failed ─────────────────────────────────────►┘
+//! add ──► active ──pop──► taken ──park──► parked ──an event may help──► backoff ──over──► active
+//!                           └─────────────── back_off (a write failed) ───►┘
 //! ```
-//! Active pods come out by priority, then by how long they wait. Time is an argument.
+//! Active pods come out by priority, then in the order in which they became active: a pod that tries again stands behind
+//! those that arrived meanwhile. Timers are kept in order, and an event looks only at the pods that wait for its cause.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
 use tokio::time::Instant;
 
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(10);
-/// No change is known to help, but one may have been misjudged (stock: 5 minutes).
-const UNSCHEDULABLE_AT_MOST: Duration = Duration::from_secs(5 * 60);
+use super::index::Index;
+use super::plugin::{Cause, Event, Plugin};
+use super::snapshot::{PodFacts, Snapshot, Uid};
 
-#[derive(Default)]
-pub struct Queue {
-    entries: HashMap<ObjectKey, Entry>,
-    active: BTreeMap<Rank, ObjectKey>,
-    arrivals: u64,
+#[derive(Clone, Copy)]
+pub struct Timing {
+    pub backoff_first: Duration,
+    pub backoff_max: Duration,
+    /// After this time a parked pod tries again without an event, in case a hint was wrong.
+    pub parked_max: Duration,
 }
 
-/// Higher priority first, then earlier arrival.
-type Rank = (Reverse<i32>, u64);
+pub struct Queue {
+    timing: Timing,
+    entries: HashMap<Uid, Entry>,
+    active: BTreeMap<(Reverse<i32>, Ticket), Uid>,
+    timers: BTreeMap<(Instant, Ticket), Uid>,
+    parked: Index<Cause, (Ticket, Uid)>,
+    last_ticket: Ticket,
+}
+
+/// Numbers the moves between places.
+type Ticket = u64;
 
 struct Entry {
-    rank: Rank,
+    pod: Arc<PodFacts>,
     attempts: u32,
+    ticket: Ticket,
     place: Place,
 }
 
 enum Place {
-    Active,
-    Deciding,
-    Backoff { until: Instant },
-    Unschedulable { since: Instant, backoff_until: Instant, helped_by_pods: bool },
-}
-
-/// What happened that may make pods fit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Help {
-    /// A node came or changed, or a pod left one.
-    Room,
-    /// A pod came to a node: only affinity and spread care.
-    Company,
+    Active {
+        priority: i32,
+    },
+    /// The pod is being decided on, or bound.
+    Taken,
+    Backoff {
+        until: Instant,
+    },
+    Parked {
+        until: Instant,
+        backoff_until: Instant,
+        rejecters: Vec<Arc<dyn Plugin>>,
+    },
 }
 
 impl Queue {
-    /// Adds a new pod, or one whose spec changed; a pod that waits keeps its place in the order.
-    pub fn add(&mut self, key: ObjectKey, priority: i32) {
-        let arrival = match self.entries.get(&key) {
-            Some(entry) => {
-                if matches!(entry.place, Place::Active) && entry.rank.0 == Reverse(priority) {
-                    return;
-                }
-                entry.rank.1
-            }
-            None => {
-                self.arrivals += 1;
-                self.arrivals
-            }
-        };
-        let attempts = self.entries.get(&key).map_or(0, |entry| entry.attempts);
-        self.remove(&key);
-        let rank = (Reverse(priority), arrival);
-        self.active.insert(rank, key.clone());
-        self.entries.insert(key, Entry { rank, attempts, place: Place::Active });
-    }
-
-    pub fn contains(&self, key: &ObjectKey) -> bool {
-        self.entries.contains_key(key)
-    }
-
-    pub fn remove(&mut self, key: &ObjectKey) {
-        if let Some(entry) = self.entries.remove(key)
-            && matches!(entry.place, Place::Active)
-        {
-            self.active.remove(&entry.rank);
+    pub fn new(timing: Timing) -> Self {
+        Self {
+            timing,
+            entries: HashMap::new(),
+            active: BTreeMap::new(),
+            timers: BTreeMap::new(),
+            parked: Index::default(),
+            last_ticket: 0,
         }
     }
 
-    /// The next pod to decide on.
-    pub fn pop(&mut self, now: Instant) -> Option<ObjectKey> {
-        self.promote(now);
-        let (_, key) = self.active.pop_first()?;
-        let entry = self.entries.get_mut(&key).expect("every active key has an entry");
-        entry.attempts += 1;
-        entry.place = Place::Deciding;
-        Some(key)
+    pub fn get(&self, uid: &str) -> Option<&Arc<PodFacts>> {
+        self.entries.get(uid).map(|entry| &entry.pod)
     }
 
-    /// The pod fits nowhere now.
-    pub fn unschedulable(&mut self, key: &ObjectKey, helped_by_pods: bool, now: Instant) {
-        if let Some(entry) = self.entries.get_mut(key) {
-            let backoff_until = now + backoff(entry.attempts);
-            entry.place = Place::Unschedulable { since: now, backoff_until, helped_by_pods };
+    /// Adds a pod, or replaces its state and returns the former one. A known pod keeps its place.
+    pub fn put(&mut self, pod: Arc<PodFacts>) -> Option<Arc<PodFacts>> {
+        if let Some(entry) = self.entries.get_mut(&pod.uid) {
+            return Some(std::mem::replace(&mut entry.pod, pod));
+        }
+        self.entries
+            .insert(pod.uid.clone(), Entry { pod: pod.clone(), attempts: 0, ticket: 0, place: Place::Taken });
+        self.shift(&pod.uid, Place::Active { priority: pod.priority });
+        None
+    }
+
+    pub fn remove(&mut self, uid: &str) -> Option<Arc<PodFacts>> {
+        self.shift(uid, Place::Taken);
+        self.entries.remove(uid).map(|entry| entry.pod)
+    }
+
+    /// The next pod to decide on. It stays taken until it is parked, backs off or is removed.
+    pub fn pop(&mut self) -> Option<Arc<PodFacts>> {
+        let (_, uid) = self.active.pop_first()?;
+        let entry = self.entries.get_mut(&uid).expect("every active pod has an entry");
+        entry.attempts = entry.attempts.saturating_add(1);
+        entry.place = Place::Taken;
+        Some(entry.pod.clone())
+    }
+
+    /// The pod waits until one of the plugins that rejected it sees a reason to try again.
+    pub fn park(&mut self, uid: &str, rejecters: Vec<Arc<dyn Plugin>>, now: Instant) {
+        let backoff_until = now + self.backoff(uid);
+        let until = backoff_until.max(now + self.timing.parked_max);
+        self.shift(uid, Place::Parked { until, backoff_until, rejecters });
+    }
+
+    pub fn back_off(&mut self, uid: &str, now: Instant) {
+        self.shift(uid, Place::Backoff { until: now + self.backoff(uid) });
+    }
+
+    /// Lets a parked pod try again when its back-off is over.
+    pub fn unpark(&mut self, uid: &str) {
+        if let Some(Entry { place: Place::Parked { backoff_until, .. }, .. }) = self.entries.get(uid) {
+            self.shift(uid, Place::Backoff { until: *backoff_until });
         }
     }
 
-    /// The decision could not be carried out.
-    pub fn failed(&mut self, key: &ObjectKey, now: Instant) {
-        if let Some(entry) = self.entries.get_mut(key) {
-            entry.place = Place::Backoff { until: now + backoff(entry.attempts) };
+    /// Unparks the pods that the event may help.
+    pub fn notify(&mut self, event: Event<'_>, snapshot: &Snapshot) {
+        let cause = event.cause();
+        let helped = self.parked.get(&cause).map(|(_, uid)| uid).filter(|uid| {
+            let Entry { pod, place: Place::Parked { rejecters, .. }, .. } = &self.entries[*uid] else {
+                return false;
+            };
+            rejecters
+                .iter()
+                .any(|plugin| plugin.causes().contains(&cause) && plugin.may_help(pod, event, snapshot))
+        });
+        for uid in helped.cloned().collect::<Vec<_>>() {
+            self.unpark(&uid);
         }
     }
 
-    /// Lets the pods try again that the change may help.
-    pub fn help(&mut self, help: Help) {
-        for entry in self.entries.values_mut() {
-            if let Place::Unschedulable { backoff_until, helped_by_pods, .. } = entry.place
-                && (help == Help::Room || helped_by_pods)
-            {
-                entry.place = Place::Backoff { until: backoff_until };
-            }
-        }
+    pub fn next_timer(&self) -> Option<Instant> {
+        self.timers.first_key_value().map(|((moment, _), _)| *moment)
     }
 
-    /// When a waiting pod becomes active by itself.
-    pub fn next_promotion(&self) -> Option<Instant> {
-        self.entries.values().filter_map(Entry::promotion).min()
-    }
-
-    pub fn has_active(&self) -> bool {
-        !self.active.is_empty()
-    }
-
-    /// Makes the pods active whose back-off is over.
+    /// Makes the pods active whose time has come.
     pub fn promote(&mut self, now: Instant) {
-        for (key, entry) in &mut self.entries {
-            if entry.promotion().is_some_and(|moment| moment <= now) {
-                entry.place = Place::Active;
-                self.active.insert(entry.rank, key.clone());
+        while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
+            let uid = timer.remove();
+            self.shift(&uid, Place::Active { priority: self.entries[&uid].pod.priority });
+        }
+    }
+
+    /// Doubles with each attempt.
+    fn backoff(&self, uid: &str) -> Duration {
+        let doublings = self.entries.get(uid).map_or(0, |entry| entry.attempts.saturating_sub(1));
+        self.timing.backoff_first.saturating_mul(2_u32.saturating_pow(doublings)).min(self.timing.backoff_max)
+    }
+
+    /// Moves a pod, and keeps the three indexes in step.
+    fn shift(&mut self, uid: &str, place: Place) {
+        let Some(entry) = self.entries.get_mut(uid) else { return };
+        self.last_ticket += 1;
+        let (uid, old, new) = (entry.pod.uid.clone(), entry.ticket, self.last_ticket);
+        match entry.place {
+            Place::Active { priority } => self.active.remove(&(Reverse(priority), old)),
+            Place::Backoff { until } | Place::Parked { until, .. } => self.timers.remove(&(until, old)),
+            Place::Taken => None,
+        };
+        match place {
+            Place::Active { priority } => self.active.insert((Reverse(priority), new), uid.clone()),
+            Place::Backoff { until } | Place::Parked { until, .. } => {
+                self.timers.insert((until, new), uid.clone())
             }
-        }
+            Place::Taken => None,
+        };
+        entry.place.causes().for_each(|cause| self.parked.remove(cause, &(old, uid.clone())));
+        place.causes().for_each(|cause| self.parked.insert(*cause, (new, uid.clone())));
+        (entry.ticket, entry.place) = (new, place);
     }
 }
 
-impl Entry {
-    fn promotion(&self) -> Option<Instant> {
-        match self.place {
-            Place::Active | Place::Deciding => None,
-            Place::Backoff { until } => Some(until),
-            Place::Unschedulable { since, .. } => Some(since + UNSCHEDULABLE_AT_MOST),
-        }
+impl Place {
+    fn causes(&self) -> impl Iterator<Item = &'static Cause> {
+        let rejecters = if let Place::Parked { rejecters, .. } = self { rejecters.as_slice() } else { &[] };
+        rejecters.iter().flat_map(|plugin| plugin.causes())
     }
-}
-
-/// Doubles with each attempt.
-fn backoff(attempts: u32) -> Duration {
-    let doublings = attempts.saturating_sub(1).min(8);
-    (FIRST_BACKOFF * 2_u32.pow(doublings)).min(LONGEST_BACKOFF)
 }

@@ -84,7 +84,7 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
     };
     let scheduler = SchedulerConfig {
         client: unused,
-        scheduler_name: "default-scheduler".to_owned(),
+        policy: scheduler::Policy::default(),
         health: no_health(),
         leader_election: election("scheduler"),
     };

@@ -1,0 +1,224 @@
+//! The file of `--config`, a KubeSchedulerConfiguration v1, and the policy that is made from it.
+//!
+//! Each field acts or is refused, and so is a field that does not exist. Errors are texts for the file's author.
+
+use std::collections::HashSet;
+use std::io::Read;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use super::extender::{Extender, ExtenderEntry};
+use super::limits::{CONFIG_FILE_BYTES, WAIT_MAX};
+use super::profile::{DEFAULT_NAME, Profile, ProfileEntry};
+use super::queue::Timing;
+use super::snapshot::PodFacts;
+
+pub const API_VERSION: &str = "kubescheduler.config.k8s.io/v1";
+const KIND: &str = "KubeSchedulerConfiguration";
+
+pub const NO_RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
+pub const ONLY_JSON: &str = "objects travel as JSON; leave it out";
+
+/// How pods are placed. The default is kube-scheduler's.
+#[derive(Clone)]
+pub struct Policy {
+    profiles: Vec<Arc<Profile>>,
+    extenders: Vec<Arc<Extender>>,
+    pub(super) timing: Timing,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct File {
+    pub leader_election: ElectionEntry,
+    pub client_connection: ConnectionEntry,
+    parallelism: Option<u32>,
+    enable_profiling: bool,
+    enable_contention_profiling: bool,
+    delay_cache_until_active: Option<bool>,
+    percentage_of_nodes_to_score: usize,
+    pod_initial_backoff_seconds: Option<u64>,
+    pod_max_backoff_seconds: Option<u64>,
+    profiles: Vec<ProfileEntry>,
+    extenders: Vec<ExtenderEntry>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct ElectionEntry {
+    pub leader_elect: Option<bool>,
+    pub resource_name: String,
+    pub resource_namespace: String,
+    resource_lock: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct ConnectionEntry {
+    pub kubeconfig: String,
+    accept_content_types: String,
+    content_type: String,
+    qps: f32,
+    burst: i32,
+}
+
+impl Default for Policy {
+    fn default() -> Self {
+        File::default().policy().expect("the defaults are valid")
+    }
+}
+
+impl Policy {
+    pub(super) fn profile_of(&self, pod: &PodFacts) -> Option<&Profile> {
+        let name = pod.spec().scheduler_name.as_deref().unwrap_or(DEFAULT_NAME);
+        self.profiles.iter().map(Arc::as_ref).find(|profile| profile.name == name)
+    }
+
+    pub(super) fn extenders_for(&self, pod: &PodFacts) -> impl Iterator<Item = &Arc<Extender>> {
+        self.extenders.iter().filter(|extender| extender.is_interested(pod))
+    }
+}
+
+impl File {
+    /// Takes YAML or JSON.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let mut value: Value = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+        for (field, wanted) in [("apiVersion", API_VERSION), ("kind", KIND)] {
+            let given = value.as_object_mut().and_then(|fields| fields.remove(field));
+            ensure(given.is_some_and(|given| given == wanted), format!("{field} must be {wanted}"))?;
+        }
+        drop_nulls(&mut value);
+        decode(value)
+    }
+
+    /// The error has one line for each wrong field, profile and extender.
+    pub fn policy(&self) -> Result<Policy, String> {
+        let timing = Timing {
+            backoff_first: Duration::from_secs(self.pod_initial_backoff_seconds.unwrap_or(1)),
+            backoff_max: Duration::from_secs(self.pod_max_backoff_seconds.unwrap_or(10)).min(WAIT_MAX),
+            parked_max: Duration::from_secs(5 * 60),
+        };
+        let mut policy = Policy { profiles: Vec::new(), extenders: Vec::new(), timing };
+        let mut errors = Vec::new();
+        for (at, entry) in self.extenders.iter().enumerate() {
+            match Extender::new(entry.clone()) {
+                Ok(extender) => policy.extenders.push(Arc::new(extender)),
+                Err(error) => errors.push(format!("extenders[{at}]: {error}")),
+            }
+        }
+        let ignored: Vec<_> = self.extenders.iter().flat_map(ExtenderEntry::ignored_resources).collect();
+        let default = self.profiles.is_empty().then(ProfileEntry::default);
+        for (at, entry) in self.profiles.iter().chain(&default).enumerate() {
+            match Profile::new(entry, self.percentage_of_nodes_to_score, &ignored) {
+                Ok(profile) => policy.profiles.push(Arc::new(profile)),
+                Err(error) => errors.push(format!("profiles[{at}]: {error}")),
+            }
+        }
+        errors.extend(self.rules(&policy).into_iter().filter_map(Result::err));
+        if errors.is_empty() { Ok(policy) } else { Err(errors.join("\n")) }
+    }
+
+    fn rules(&self, Policy { profiles, extenders, timing }: &Policy) -> Vec<Result<(), String>> {
+        let names: HashSet<_> = profiles.iter().map(|profile| profile.name).collect();
+        let ConnectionEntry { accept_content_types, content_type, qps, burst, .. } = &self.client_connection;
+        let is_json = |types: &str| matches!(types, "" | "application/json");
+        vec![
+            ensure(*qps <= 0.0 && *burst == 0, format!("clientConnection.qps and burst: {NO_RATE}")),
+            ensure(is_json(content_type), format!("clientConnection.contentType: {ONLY_JSON}")),
+            ensure(
+                is_json(accept_content_types),
+                format!("clientConnection.acceptContentTypes: {ONLY_JSON}"),
+            ),
+            ensure(names.len() == profiles.len(), "profiles: each needs a schedulerName of its own"),
+            ensure(
+                extenders.iter().filter(|extender| extender.binds()).count() <= 1,
+                "extenders: only one may have a bindVerb",
+            ),
+            ensure(!timing.backoff_first.is_zero(), "podInitialBackoffSeconds must be above 0"),
+            ensure(
+                timing.backoff_first <= timing.backoff_max,
+                "podMaxBackoffSeconds must be at least podInitialBackoffSeconds",
+            ),
+            // It bounds the threads of one decision, and a decision takes one.
+            ensure(self.parallelism != Some(0), "parallelism must be above 0"),
+            ensure(
+                !self.enable_profiling && !self.enable_contention_profiling,
+                "enableProfiling and enableContentionProfiling must be false: there are no Go profiles; use `perf record -p PID`",
+            ),
+            ensure(
+                self.delay_cache_until_active != Some(false),
+                "delayCacheUntilActive: only the leader watches the cluster; leave it out",
+            ),
+            ensure(
+                matches!(self.leader_election.resource_lock.as_deref(), None | Some("" | "leases")),
+                "leaderElection.resourceLock must be leases",
+            ),
+        ]
+    }
+}
+
+pub fn read(path: &Path) -> Result<String, String> {
+    let mut text = String::new();
+    let bytes =
+        std::fs::File::open(path).and_then(|file| file.take(CONFIG_FILE_BYTES + 1).read_to_string(&mut text));
+    let bytes = bytes.map_err(|error| format!("read {}: {error}", path.display()))?;
+    ensure(
+        bytes as u64 <= CONFIG_FILE_BYTES,
+        format!("{} is larger than {CONFIG_FILE_BYTES} bytes", path.display()),
+    )?;
+    Ok(text)
+}
+
+pub fn ensure(holds: bool, complaint: impl Into<String>) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(complaint.into()) }
+}
+
+pub fn decode<T: DeserializeOwned>(value: Value) -> Result<T, String> {
+    serde_json::from_value(value).map_err(|error| error.to_string())
+}
+
+/// Reads Go's notation. As in stock, zero stands for the default.
+pub fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
+    let duration =
+        balsa_proto::flags::duration::parse(&String::deserialize(deserializer)?).map_err(Error::custom)?;
+    Ok((!duration.is_zero()).then_some(duration.min(WAIT_MAX)))
+}
+
+/// Reads a type of the Kubernetes API and refuses unknown fields, which those types drop in silence.
+pub fn strict<'de, D: Deserializer<'de>, T: DeserializeOwned + Serialize>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    let given = Value::deserialize(deserializer)?;
+    let typed = T::deserialize(&given).map_err(Error::custom)?;
+    match dropped_field(&given, &serde_json::json!(typed)) {
+        Some(field) => Err(Error::custom(format!("unknown field `{field}`"))),
+        None => Ok(typed),
+    }
+}
+
+fn dropped_field<'a>(given: &'a Value, kept: &Value) -> Option<&'a str> {
+    match given {
+        Value::Object(fields) => fields.iter().find_map(|(name, value)| {
+            kept.get(name).map_or(Some(name.as_str()), |kept| dropped_field(value, kept))
+        }),
+        Value::Array(items) => items.iter().enumerate().find_map(|(at, item)| dropped_field(item, &kept[at])),
+        _ => None,
+    }
+}
+
+/// In Go a null is the same as a missing field.
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, value| !value.is_null());
+            fields.values_mut().for_each(drop_nulls);
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}

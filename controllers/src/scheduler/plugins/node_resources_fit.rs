@@ -1,0 +1,199 @@
+//! NodeResourcesFit: the requests of all pods stay within what the node can give; the score follows how full it gets.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::Built;
+use crate::scheduler::config::{decode, ensure};
+use crate::scheduler::plugin::{BEST, Cause, Event, Plugin, Prepared, Rejection, Verdict, filter};
+use crate::scheduler::resources::{CPU, MEMORY, Resources, is_extended};
+use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
+
+/// The highest score in a shape.
+const SHAPE_BEST: i64 = 10;
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+struct NodeResourcesFit {
+    ignored_resources: Vec<String>,
+    ignored_resource_groups: Vec<String>,
+    scoring_strategy: Strategy,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+struct Strategy {
+    r#type: Scoring,
+    resources: Vec<Weighted>,
+    requested_to_capacity_ratio: Ratio,
+}
+
+#[derive(Default, Deserialize, PartialEq)]
+enum Scoring {
+    #[default]
+    LeastAllocated,
+    MostAllocated,
+    RequestedToCapacityRatio,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Weighted {
+    name: String,
+    /// Zero stands for 1.
+    #[serde(default)]
+    pub weight: u8,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Ratio {
+    shape: Vec<Point>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Point {
+    utilization: i64,
+    score: i64,
+}
+
+/// A resource that counts for a score.
+pub struct Scored<'a> {
+    pub name: &'a str,
+    pub wanted: i64,
+    weight: i64,
+}
+
+pub fn build(args: Value) -> Built {
+    let plugin: NodeResourcesFit = decode(args)?;
+    let strategy = &plugin.scoring_strategy;
+    let shape = &strategy.requested_to_capacity_ratio.shape;
+    ensure(
+        plugin.ignored_resource_groups.iter().all(|group| !group.contains('/')),
+        "ignoredResourceGroups: name only the part before the slash",
+    )?;
+    ensure(
+        strategy.resources.iter().all(|resource| resource.weight <= 100),
+        "scoringStrategy.resources: a weight must be from 1 to 100",
+    )?;
+    ensure(
+        shape.is_empty() != (strategy.r#type == Scoring::RequestedToCapacityRatio),
+        "scoringStrategy: the type RequestedToCapacityRatio needs a shape, and no other type takes one",
+    )?;
+    let is_in_range =
+        |point: &Point| (0..=100).contains(&point.utilization) && (0..=SHAPE_BEST).contains(&point.score);
+    ensure(
+        shape.iter().all(is_in_range) && shape.is_sorted_by(|a, b| a.utilization < b.utilization),
+        "scoringStrategy: in a shape, utilization must rise within 0 to 100, and score be from 0 to 10",
+    )?;
+    Ok(Arc::new(plugin))
+}
+
+/// The configured resources, or CPU and memory. A device that the pod does not ask for is left out.
+pub fn scored<'a>(configured: &'a [Weighted], requests: &Resources) -> Vec<Scored<'a>> {
+    let defaults = [(CPU, 1), (MEMORY, 1)].into_iter().filter(|_| configured.is_empty());
+    let all =
+        configured.iter().map(|resource| (resource.name.as_str(), resource.weight.max(1))).chain(defaults);
+    let all = all.map(|(name, weight)| Scored { name, weight: weight.into(), wanted: requests.get(name) });
+    all.filter(|resource| resource.wanted > 0 || matches!(resource.name, CPU | MEMORY | "ephemeral-storage"))
+        .collect()
+}
+
+impl Plugin for NodeResourcesFit {
+    fn prepare<'a>(&'a self, pod: &'a PodFacts, _: &'a Snapshot) -> Prepared<'a> {
+        let wanted = self.wanted(pod);
+        filter(move |node| fits(&wanted, node))
+    }
+
+    fn score(&self, pod: &PodFacts, nodes: &[&NodeInfo], _: &Snapshot) -> Option<Vec<i64>> {
+        let resources = scored(&self.scoring_strategy.resources, &pod.compared);
+        Some(nodes.iter().map(|node| self.scoring_strategy.score(&resources, node)).collect())
+    }
+
+    fn causes(&self) -> &'static [Cause] {
+        &[Cause::Node, Cause::PodLeft]
+    }
+
+    fn may_help(&self, pod: &PodFacts, event: Event<'_>, _: &Snapshot) -> bool {
+        let (Event::Node(Some(node)) | Event::PodLeft(_, Some(node))) = event else { return false };
+        let may_preempt =
+            |rejection: Rejection| rejection.is_resolvable && !node.pods_below(pod.priority).is_empty();
+        fits(&self.wanted(pod), node).err().is_none_or(may_preempt)
+    }
+}
+
+impl NodeResourcesFit {
+    fn wanted<'a>(&self, pod: &'a PodFacts) -> Vec<(&'a str, i64)> {
+        let is_ignored = |name: &str| {
+            self.ignored_resources.iter().any(|ignored| ignored == name)
+                || self.ignored_resource_groups.iter().any(|group| name.split('/').next() == Some(group))
+        };
+        pod.requests.iter().filter(|(name, _)| !(is_extended(name) && is_ignored(name))).collect()
+    }
+}
+
+fn fits(wanted: &[(&str, i64)], node: &NodeInfo) -> Verdict {
+    let mut rejection = Rejection { reasons: Vec::new(), is_resolvable: true };
+    if node.pods.len() >= node.pods_max {
+        rejection.reasons.push("Too many pods".into());
+    }
+    for &(name, amount) in wanted {
+        let total = node.allocatable.get(name);
+        if amount > total - node.requested.get(name) {
+            rejection.is_resolvable &= amount <= total;
+            rejection.reasons.push(insufficient(name));
+        }
+    }
+    if rejection.reasons.is_empty() { Ok(()) } else { Err(rejection) }
+}
+
+/// In a full cluster this runs for every node, so the usual texts are not formatted.
+fn insufficient(name: &str) -> Cow<'static, str> {
+    match name {
+        CPU => "Insufficient cpu".into(),
+        MEMORY => "Insufficient memory".into(),
+        _ => format!("Insufficient {name}").into(),
+    }
+}
+
+impl Strategy {
+    fn score(&self, resources: &[Scored<'_>], node: &NodeInfo) -> i64 {
+        let (mut sum, mut weights) = (0, 0);
+        for resource in resources {
+            let total = node.allocatable.get(resource.name);
+            if total == 0 {
+                continue;
+            }
+            let used = (node.compared.get(resource.name) + resource.wanted).min(total);
+            let score = match self.r#type {
+                Scoring::LeastAllocated => (total - used) * BEST / total,
+                Scoring::MostAllocated => used * BEST / total,
+                Scoring::RequestedToCapacityRatio => {
+                    match self.requested_to_capacity_ratio.at(used * 100 / total) {
+                        // As in stock, such a resource does not lower the mean.
+                        0 => continue,
+                        score => score,
+                    }
+                }
+            };
+            sum += score * resource.weight;
+            weights += resource.weight;
+        }
+        sum / weights.max(1)
+    }
+}
+
+impl Ratio {
+    /// Straight lines join the points; outside of them the score stays level.
+    fn at(&self, utilization: i64) -> i64 {
+        let next = self.shape.partition_point(|point| point.utilization < utilization);
+        let (from, to) = (&self.shape[next.saturating_sub(1)], &self.shape[next.min(self.shape.len() - 1)]);
+        let scale = BEST / SHAPE_BEST;
+        let rise = scale * (to.score - from.score) * (utilization - from.utilization);
+        scale * from.score + rise / (to.utilization - from.utilization).max(1)
+    }
+}
