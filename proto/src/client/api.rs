@@ -9,9 +9,12 @@ use serde_json::Value;
 
 use super::DeleteOptions;
 use super::config::ClientConfig;
+use super::connection::Connection;
 use super::error::Error;
+use super::fallback::FallbackTransport;
 use super::object::{ObjectRef, PartialObject, Resource, ResourceType, SubresourceRef, target_of};
-use super::transport::{GrpcTransport, Transport};
+use super::rest::{Discovery, RestTransport};
+use super::transport::Transport;
 use super::watch::WatchLink;
 use crate::resources::patch_request::Type as PatchType;
 use crate::resources::{
@@ -23,6 +26,8 @@ use crate::resources::{
 pub struct Client {
     transport: Arc<dyn Transport>,
     watches: WatchLink,
+    /// Reaches aggregated APIs; a client over a fake has none.
+    rest: Option<Arc<(RestTransport, WatchLink)>>,
     field_manager: Arc<str>,
 }
 
@@ -57,16 +62,43 @@ impl Client {
     /// Does not connect yet; the first call does.
     pub fn new(config: ClientConfig) -> Result<Self, Error> {
         let manager = config.user_agent.split('/').next().unwrap_or_default().to_owned();
-        Ok(Self::over(Arc::new(GrpcTransport::new(&config)?), &manager))
+        let connection = Connection::new(&config)?;
+        let rest = RestTransport::new(connection.clone());
+        let client = Self::over(Arc::new(FallbackTransport::new(connection, rest.clone())), &manager);
+        Ok(Self { rest: Some(Arc::new((rest.clone(), WatchLink::new(Arc::new(rest))))), ..client })
     }
 
     /// A client over another transport, such as a fake in tests.
     pub fn over(transport: Arc<dyn Transport>, field_manager: &str) -> Self {
-        Self { watches: WatchLink::new(transport.clone()), transport, field_manager: field_manager.into() }
+        Self {
+            watches: WatchLink::new(transport.clone()),
+            transport,
+            rest: None,
+            field_manager: field_manager.into(),
+        }
     }
 
     pub(super) fn watches(&self) -> &WatchLink {
         &self.watches
+    }
+
+    pub(super) fn rest_watches(&self) -> &WatchLink {
+        self.rest.as_deref().map_or(&self.watches, |(_, watches)| watches)
+    }
+
+    /// Reads a REST path that names no stored object, such as a metric. Empty parameters are left out.
+    pub async fn get_path(&self, segments: &[&str], query: &[(&str, &str)]) -> Result<Value, Error> {
+        let (rest, _) =
+            self.rest.as_deref().ok_or_else(|| Error::Config("the transport has no REST".to_owned()))?;
+        decode("response", &rest.read(segments, query).await?)
+    }
+
+    /// Like [`Client::discover`], but slower, with aggregated APIs, and with those that do not answer.
+    pub async fn discover_all(&self) -> Result<Discovery, Error> {
+        match self.rest.as_deref() {
+            Some((rest, _)) => rest.discovery().await,
+            None => Ok(Discovery { types: self.discover().await?, stale: Vec::new() }),
+        }
     }
 
     pub async fn get<K: Resource>(&self, namespace: &str, name: &str) -> Result<K, Error> {
@@ -148,7 +180,7 @@ impl Client {
         decode("subresource", &self.transport.get(request).await?)
     }
 
-    /// Every resource that the server offers, in the preferred version of its group.
+    /// Every resource that the server offers, in the preferred version of its group. Aggregated APIs may be missing.
     pub async fn discover(&self) -> Result<Vec<ResourceType>, Error> {
         self.transport.discover().await
     }

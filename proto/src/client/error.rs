@@ -28,6 +28,10 @@ impl Error {
         }
     }
 
+    pub(super) fn unreachable(cause: impl ToString) -> Self {
+        Self::Transport(Box::new(tonic::Status::unavailable(cause.to_string())))
+    }
+
     /// `NotFound`, `AlreadyExists`, `Conflict`, …; empty for failures of the transport.
     pub fn reason(&self) -> &str {
         match self {
@@ -46,6 +50,19 @@ impl Error {
 
     pub fn is_not_found(&self) -> bool {
         self.reason() == "NotFound"
+    }
+
+    /// A 404 that names no object: the server does not serve the resource at all.
+    pub fn is_unknown_resource(&self) -> bool {
+        let Self::Api(status) = self else { return false };
+        let name = status.details.as_ref().and_then(|details| details.name.as_deref());
+        status.code == Some(404) && name.is_none_or(str::is_empty)
+    }
+
+    /// The server does not accept the credential.
+    pub fn is_unauthorized(&self) -> bool {
+        self.code() == Some(401)
+            || matches!(self, Self::Transport(status) if status.code() == tonic::Code::Unauthenticated)
     }
 
     pub fn is_already_exists(&self) -> bool {

@@ -18,9 +18,22 @@ use tokio_util::sync::CancellationToken;
 use super::api::Client;
 use super::error::Error;
 
-const LEASE_DURATION: Duration = Duration::from_secs(15);
-const RENEW_DEADLINE: Duration = Duration::from_secs(10);
-const RETRY_PERIOD: Duration = Duration::from_secs(2);
+/// The durations of an election; each must be shorter than the one before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaseTiming {
+    /// Other candidates wait this long after the last renewal. It is rounded up to seconds.
+    pub lease_duration: Duration,
+    /// The leader gives up when it could not renew for this long.
+    pub renew_deadline: Duration,
+    pub retry_period: Duration,
+}
+
+impl Default for LeaseTiming {
+    fn default() -> Self {
+        let [lease_duration, renew_deadline, retry_period] = [15, 10, 2].map(Duration::from_secs);
+        Self { lease_duration, renew_deadline, retry_period }
+    }
+}
 
 /// A candidate for one lease.
 pub struct LeaseLock {
@@ -28,6 +41,7 @@ pub struct LeaseLock {
     namespace: String,
     name: String,
     identity: String,
+    timing: LeaseTiming,
     /// The record last seen, and since when it has not changed.
     observed: Option<(String, Instant)>,
 }
@@ -40,8 +54,13 @@ impl LeaseLock {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
             identity: identity.to_owned(),
+            timing: LeaseTiming::default(),
             observed: None,
         }
+    }
+
+    pub fn timing(self, timing: LeaseTiming) -> Self {
+        Self { timing, ..self }
     }
 
     /// Waits to lead, then runs `on_leading` with a token that is cancelled when leadership is lost or on shutdown.
@@ -84,7 +103,7 @@ impl LeaseLock {
                 Ok(false) => {}
                 Err(error) => tracing::debug!(lease = %self.name, %error, "cannot take the lease yet"),
             }
-            tokio::time::sleep(RETRY_PERIOD).await;
+            tokio::time::sleep(self.timing.retry_period).await;
         }
     }
 
@@ -92,12 +111,13 @@ impl LeaseLock {
     async fn keep(&mut self) {
         let mut renewed = Instant::now();
         loop {
-            tokio::time::sleep(RETRY_PERIOD).await;
-            let attempt = tokio::time::timeout_at(renewed + RENEW_DEADLINE, self.try_take()).await;
+            let deadline = renewed + self.timing.renew_deadline;
+            tokio::time::sleep_until(deadline.min(Instant::now() + self.timing.retry_period)).await;
+            let attempt = tokio::time::timeout_at(deadline, self.try_take()).await;
             match attempt {
                 Ok(Ok(true)) => renewed = Instant::now(),
                 Ok(Ok(false)) => return,
-                Ok(Err(error)) if renewed.elapsed() < RENEW_DEADLINE => {
+                Ok(Err(error)) if renewed.elapsed() < self.timing.renew_deadline => {
                     tracing::debug!(lease = %self.name, %error, "renewal failed; trying again");
                 }
                 Ok(Err(_)) | Err(_) => return,
@@ -145,7 +165,7 @@ impl LeaseLock {
         }
         let version = lease.metadata.resource_version.clone().unwrap_or_default();
         let duration = lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
-        let duration = u64::try_from(duration).map_or(LEASE_DURATION, Duration::from_secs);
+        let duration = u64::try_from(duration).map_or(self.timing.lease_duration, Duration::from_secs);
         match &self.observed {
             Some((seen, since)) if *seen == version => since.elapsed() > duration,
             _ => {
@@ -162,7 +182,7 @@ impl LeaseLock {
         let transitions = present.and_then(|spec| spec.lease_transitions).unwrap_or(0);
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),
-            lease_duration_seconds: i32::try_from(LEASE_DURATION.as_secs()).ok(),
+            lease_duration_seconds: i32::try_from(self.timing.lease_duration.as_millis().div_ceil(1000)).ok(),
             acquire_time: if held {
                 present.and_then(|spec| spec.acquire_time.clone())
             } else {

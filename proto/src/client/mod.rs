@@ -1,4 +1,4 @@
-//! The one client of the apiserver's gRPC door, for controllers, the scheduler and node agents.
+//! The one client of controllers, the scheduler and node agents: gRPC to a Balsa apiserver, REST to any other.
 //!
 //! # The informer contract
 //! A [`Reflector`] keeps a [`Store`] equal to the server's objects and tells subscribers what changed.
@@ -15,10 +15,13 @@
 
 pub mod api;
 pub mod config;
+mod connection;
 pub mod error;
+mod fallback;
 pub mod lease_lock;
 pub mod object;
 pub mod reflector;
+mod rest;
 pub mod store;
 pub mod transport;
 pub mod watch;
@@ -28,8 +31,9 @@ pub use api::{Client, ListOptions, Listed, Patch};
 pub use config::{ClientConfig, ConfigError, Credential};
 pub use error::Error;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::DeleteOptions;
-pub use lease_lock::LeaseLock;
+pub use lease_lock::{LeaseLock, LeaseTiming};
 pub use object::{ObjectKey, ObjectRef, PartialObject, Resource, ResourceType, SubresourceRef};
 pub use reflector::{Event, MetadataReflector, Reflector, Scope};
+pub use rest::Discovery;
 pub use store::Store;
-pub use workqueue::WorkQueue;
+pub use workqueue::{QueueEvent, WorkQueue};

@@ -83,7 +83,8 @@ impl ResourceType {
         if self.group.is_empty() { self.version.clone() } else { format!("{}/{}", self.group, self.version) }
     }
 
-    pub(super) fn target(&self, namespace: &str, name: &str) -> Target {
+    /// The address of one object, or with an empty name of all.
+    pub fn target(&self, namespace: &str, name: &str) -> Target {
         Target {
             group: self.group.clone(),
             version: self.version.clone(),

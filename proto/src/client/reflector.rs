@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::api::{Client, decode};
+use super::error::Error;
 use super::object::{ObjectKey, PartialObject, Resource, ResourceType, target_of};
 use super::store::{self, IndexFn, Store, Writer};
 use super::watch::Subscription;
@@ -31,6 +32,8 @@ use crate::resources::{Projection, Target, WatchCreate, WatchEvent};
 const EVENTS_PER_SUBSCRIBER: usize = 1024;
 /// Wait after the server refused a subscription (for example before RBAC is there).
 const REFUSED_RETRY: Duration = Duration::from_millis(500);
+/// A few refusals are normal while a cluster starts.
+const REFUSALS_BEFORE_WARNING: u64 = 10;
 /// First and longest pause before a subscription is made again. A server that ends each of them would otherwise be asked
 /// thousands of times a second.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
@@ -79,6 +82,7 @@ pub struct Reflector<K> {
     scope: Scope,
     projection: Projection,
     meta: fn(&K) -> &ObjectMeta,
+    trim: fn(&mut K),
     indexes: Vec<(&'static str, IndexFn<K>)>,
     built: Option<(Writer<K>, Store<K>)>,
     subscribers: Vec<mpsc::Sender<Event<K>>>,
@@ -115,10 +119,16 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Reflector<K> {
             scope,
             projection,
             meta,
+            trim: |_| {},
             indexes: Vec::new(),
             built: None,
             subscribers: Vec::new(),
         }
+    }
+
+    /// Removes from each object, before it is stored, what no reader needs.
+    pub fn trim(self, trim: fn(&mut K)) -> Self {
+        Self { trim, ..self }
     }
 
     /// Declares an index. Must come before the first [`Reflector::store`].
@@ -159,6 +169,9 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Reflector<K> {
             _store: store,
             subscribers: self.subscribers,
             meta: self.meta,
+            trim: self.trim,
+            over_rest: false,
+            refusals: 0,
             kind: self.target.resource.clone(),
             seen: Some(HashSet::new()),
             announced: false,
@@ -185,6 +198,11 @@ struct Following<K> {
     _store: Store<K>,
     subscribers: Vec<mpsc::Sender<Event<K>>>,
     meta: fn(&K) -> &ObjectMeta,
+    trim: fn(&mut K),
+    /// The gRPC service does not know the resource; an aggregated server may.
+    over_rest: bool,
+    /// Subscriptions refused since the last one that synced.
+    refusals: u64,
     kind: String,
     /// Keys named since the initial set began; None once it is complete.
     seen: Option<HashSet<ObjectKey>>,
@@ -223,7 +241,8 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
                 }
             }
             let create = WatchCreate { resource_version: self.resource_version, ..create.clone() };
-            let least = match client.watches().subscribe(create).await {
+            let link = if self.over_rest { client.rest_watches() } else { client.watches() };
+            let least = match link.subscribe(create).await {
                 Some(subscription) => self.drain(subscription).await.least_pause(),
                 // The stream could not be opened.
                 None => PAUSE_MIN,
@@ -267,6 +286,12 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
             Response::Ended(end) => {
                 let reason = String::from_utf8_lossy(&end.status).into_owned();
                 tracing::debug!(kind = %self.kind, reason, "watch refused or ended by the server");
+                self.refusals += 1;
+                if self.refusals == REFUSALS_BEFORE_WARNING {
+                    tracing::warn!(kind = %self.kind, reason, "the apiserver keeps refusing a watch");
+                }
+                let error = decode("status", &end.status).map(Error::Api);
+                self.over_rest |= error.is_ok_and(|error| error.is_unknown_resource());
                 self.resource_version = 0;
                 Next::Refused
             }
@@ -274,13 +299,14 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
     }
 
     async fn apply(&mut self, event: WatchEvent) {
-        let object: K = match decode("watch event", &event.json) {
+        let mut object: K = match decode("watch event", &event.json) {
             Ok(object) => object,
             Err(error) => {
                 tracing::error!(kind = %self.kind, %error, "object skipped; its last readable state stays");
                 return self.skip(&event).await;
             }
         };
+        (self.trim)(&mut object);
         let key = ObjectKey::of_meta((self.meta)(&object));
         let object = Arc::new(object);
         if event.r#type == Type::Deleted as i32 {
@@ -320,6 +346,7 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
             }
         }
         self.announced = true;
+        self.refusals = 0;
         self.writer.set_synced();
         self.publish(Event::Synced(revision)).await;
     }
@@ -358,7 +385,6 @@ mod tests {
     use k8s_openapi::api::core::v1::Pod;
     use tokio_stream::wrappers::ReceiverStream;
 
-    use super::super::error::Error;
     use super::super::transport::{Transport, WatchStream};
     use super::*;
     use crate::resources::watch_request::Request;

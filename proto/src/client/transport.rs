@@ -1,5 +1,5 @@
-//! How requests reach an apiserver: an I/O seam, so that reflectors and controllers run against a fake in tests and,
-//! later, against a stock apiserver over REST.
+//! How requests reach an apiserver: an I/O seam, so that reflectors and controllers run against a fake in tests and
+//! against a stock apiserver over REST.
 
 use std::time::Duration;
 
@@ -9,12 +9,9 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::metadata::MetadataValue;
-use tonic::service::Interceptor;
-use tonic::service::interceptor::InterceptedService;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-use super::config::{ClientConfig, Credential};
+use super::config::ClientConfig;
+use super::connection::Connection;
 use super::error::Error;
 use crate::resources::resources_client::ResourcesClient;
 use crate::resources::{
@@ -23,10 +20,9 @@ use crate::resources::{
 };
 
 /// Largest message either side sends: an object is at most 3 MiB, a chunk of a list 4 MiB.
-const MESSAGE_LIMIT_BYTES: usize = 16 << 20;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const MESSAGE_LIMIT_BYTES: usize = 16 << 20;
 /// Upstream's request timeout; watches have none.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A stream of watch answers.
 pub type WatchStream = BoxStream<'static, Result<WatchResponse, Error>>;
@@ -48,56 +44,19 @@ pub trait Transport: Send + Sync + 'static {
 /// gRPC over TLS to a Balsa apiserver. Connects on first use and again after a failure.
 #[derive(Clone)]
 pub struct GrpcTransport {
-    client: ResourcesClient<InterceptedService<Channel, Bearer>>,
-}
-
-/// Adds the token, if the credential is one.
-#[derive(Clone)]
-struct Bearer(Option<MetadataValue<tonic::metadata::Ascii>>);
-
-impl Interceptor for Bearer {
-    fn call(&mut self, mut request: tonic::Request<()>) -> Result<tonic::Request<()>, tonic::Status> {
-        if let Some(value) = &self.0 {
-            request.metadata_mut().insert("authorization", value.clone());
-        }
-        Ok(request)
-    }
+    client: ResourcesClient<Connection>,
 }
 
 impl GrpcTransport {
     pub fn new(config: &ClientConfig) -> Result<Self, Error> {
-        let bad = |error: tonic::transport::Error| Error::Config(format!("{}: {error}", config.server));
-        let mut tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&config.ca_pem));
-        let mut bearer = Bearer(None);
-        match &config.credential {
-            Credential::ClientCert { cert_pem, key_pem } => {
-                tls = tls.identity(Identity::from_pem(cert_pem, key_pem))
-            }
-            Credential::Token(token) => {
-                let mut value: MetadataValue<_> = format!("Bearer {token}").parse().map_err(|_| {
-                    Error::Config("the token has characters that a header cannot carry".to_owned())
-                })?;
-                value.set_sensitive(true);
-                bearer = Bearer(Some(value));
-            }
-        }
-        let channel = Endpoint::from_shared(config.server.clone())
-            .map_err(bad)?
-            .user_agent(config.user_agent.clone())
-            .map_err(bad)?
-            .tls_config(tls)
-            .map_err(bad)?
-            .connect_timeout(CONNECT_TIMEOUT)
-            .http2_keep_alive_interval(Duration::from_secs(30))
-            .keep_alive_while_idle(true)
-            .initial_stream_window_size(4 << 20)
-            .initial_connection_window_size(16 << 20)
-            .tcp_nodelay(true)
-            .connect_lazy();
-        let client = ResourcesClient::with_interceptor(channel, bearer)
+        Connection::new(config).map(Self::over)
+    }
+
+    pub(super) fn over(connection: Connection) -> Self {
+        let client = ResourcesClient::new(connection)
             .max_decoding_message_size(MESSAGE_LIMIT_BYTES)
             .max_encoding_message_size(MESSAGE_LIMIT_BYTES);
-        Ok(Self { client })
+        Self { client }
     }
 }
 
@@ -124,7 +83,7 @@ impl Transport for GrpcTransport {
                 return Ok((items, chunk.resource_version));
             }
         }
-        Err(Error::Transport(Box::new(tonic::Status::unavailable("the list ended before its last chunk"))))
+        Err(Error::unreachable("the list ended before its last chunk"))
     }
 
     async fn create(&self, request: CreateRequest) -> Result<Bytes, Error> {

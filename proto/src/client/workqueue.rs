@@ -3,7 +3,7 @@
 //! Promised: a key added while it is being worked on is handed out again after `done`; adding twice before it is
 //! taken is one piece of work. Source: client-go's workqueue contract.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,15 @@ use tokio::time::Instant;
 /// First and longest wait of the exponential back-off per key.
 const BACKOFF_MIN: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(1000);
+
+/// What a queue reports for metrics.
+#[derive(Clone, Copy, Debug)]
+pub enum QueueEvent {
+    Added,
+    Taken { waited: Duration },
+    Done { worked: Duration },
+    Retried,
+}
 
 /// Cheap handle; clones share the queue.
 pub struct WorkQueue<T> {
@@ -30,9 +39,10 @@ impl<T> Clone for WorkQueue<T> {
 
 struct State<T> {
     ready: VecDeque<T>,
-    /// In `ready`, or to be put there by `done`.
-    dirty: HashSet<T>,
-    in_flight: HashSet<T>,
+    /// In `ready`, or to be put there by `done`; and since when.
+    dirty: HashMap<T, Instant>,
+    in_flight: HashMap<T, Instant>,
+    observer: Box<dyn Fn(QueueEvent) + Send>,
     /// Ordered by due time; the number keeps equal times apart.
     delayed: BTreeMap<(Instant, u64), T>,
     due: HashMap<T, (Instant, u64)>,
@@ -49,10 +59,16 @@ impl<T: Clone + Eq + Hash> Default for WorkQueue<T> {
 
 impl<T: Clone + Eq + Hash> WorkQueue<T> {
     pub fn new() -> Self {
+        Self::observed(|_| {})
+    }
+
+    /// `observer` runs under the queue's lock and must not use the queue.
+    pub fn observed(observer: impl Fn(QueueEvent) + Send + 'static) -> Self {
         let state = State {
             ready: VecDeque::new(),
-            dirty: HashSet::new(),
-            in_flight: HashSet::new(),
+            dirty: HashMap::new(),
+            in_flight: HashMap::new(),
+            observer: Box::new(observer),
             delayed: BTreeMap::new(),
             due: HashMap::new(),
             failures: HashMap::new(),
@@ -119,8 +135,10 @@ impl<T: Clone + Eq + Hash> WorkQueue<T> {
 
     pub fn done(&self, item: &T) {
         let mut state = self.state.lock();
-        state.in_flight.remove(item);
-        if state.dirty.contains(item) {
+        if let Some(since) = state.in_flight.remove(item) {
+            (state.observer)(QueueEvent::Done { worked: since.elapsed() });
+        }
+        if state.dirty.contains_key(item) {
             state.ready.push_back(item.clone());
             self.wake.notify_one();
         }
@@ -144,18 +162,22 @@ impl<T: Clone + Eq + Hash> WorkQueue<T> {
 
 impl<T: Clone + Eq + Hash> State<T> {
     fn add(&mut self, item: T) {
-        if self.closed || !self.dirty.insert(item.clone()) {
+        if self.closed || self.dirty.contains_key(&item) {
             return;
         }
-        if !self.in_flight.contains(&item) {
+        self.dirty.insert(item.clone(), Instant::now());
+        (self.observer)(QueueEvent::Added);
+        if !self.in_flight.contains_key(&item) {
             self.ready.push_back(item);
         }
     }
 
     fn take(&mut self) -> Option<T> {
         let item = self.ready.pop_front()?;
-        self.dirty.remove(&item);
-        self.in_flight.insert(item.clone());
+        if let Some(since) = self.dirty.remove(&item) {
+            (self.observer)(QueueEvent::Taken { waited: since.elapsed() });
+        }
+        self.in_flight.insert(item.clone(), Instant::now());
         Some(item)
     }
 
@@ -183,6 +205,7 @@ impl<T: Clone + Eq + Hash> State<T> {
     }
 
     fn next_backoff(&mut self, item: &T) -> Duration {
+        (self.observer)(QueueEvent::Retried);
         let failures = self.failures.entry(item.clone()).or_insert(0);
         let delay =
             BACKOFF_MIN.saturating_mul(1u32.checked_shl(*failures).unwrap_or(u32::MAX)).min(BACKOFF_MAX);

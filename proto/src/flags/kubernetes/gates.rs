@@ -32,9 +32,9 @@ const LOCKED_OFF: &str = "\
 /// Features that can be switched off in stock, and are always on here.
 const PRESENT: &str = "\
     APIResponseCompression AllowServiceExternalIPs AuthorizePodWebsocketUpgradeCreatePermission CPUCFSQuotaPeriod \
-    EnvFiles ExtendWebSocketsToKubelet ListFromCacheSnapshot MutablePodResourcesForSuspendedJobs \
+    EnvFiles ExtendWebSocketsToKubelet HPAConfigurableTolerance ListFromCacheSnapshot MutablePodResourcesForSuspendedJobs \
     MutableSchedulingDirectivesForSuspendedJobs OpenAPIEnums PodDeletionCost PodReadyToStartContainersCondition \
-    PodTopologyLabelsAdmission RelaxedServiceNameValidation ServiceAccountNodeAudienceRestriction \
+    MutatingAdmissionPolicy PodTopologyLabelsAdmission RelaxedServiceNameValidation ServiceAccountNodeAudienceRestriction \
     ServiceCIDRStatusFieldWiping StorageNamespaceIndex StorageVersionHash UnauthenticatedHTTP2DOSMitigation WatchList";
 
 /// Features that are not here.
@@ -50,13 +50,13 @@ const ABSENT: &str = "\
     DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization \
     DRAResourcePoolStatus DRAWorkloadResourceClaims DeploymentReplicaSetTerminatingReplicas \
     DisableCPUQuotaWithExclusiveCPUs EventedPLEG GangScheduling GenericWorkload GracefulNodeShutdown \
-    GracefulNodeShutdownBasedOnPodPriority HPAConfigurableTolerance HPAScaleToZero HostnameOverride \
+    GracefulNodeShutdownBasedOnPodPriority HPAScaleToZero HostnameOverride \
     ImageVolumeWithDigest InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingExclusiveCPUs \
     InPlacePodVerticalScalingExclusiveMemory InPlacePodVerticalScalingInitContainers KMSv1 KubeletCrashLoopBackOffMax \
     KubeletEnsureSecretPulledImages KubeletInUserNamespace KubeletSeparateDiskGC \
     KubeletServiceAccountTokenForCredentialProviders LocalStorageCapacityIsolationFSQuotaMonitoring LoggingAlphaOptions \
     ManifestBasedAdmissionControlConfig MatchLabelKeysInPodTopologySpread MatchLabelKeysInPodTopologySpreadSelectorMerge \
-    MaxUnavailableStatefulSet MemoryQoS MutablePVNodeAffinity MutatingAdmissionPolicy NativeHistograms \
+    MaxUnavailableStatefulSet MemoryQoS MutablePVNodeAffinity NativeHistograms \
     NodeDeclaredFeatures PersistentVolumeClaimUnusedSinceTime PodAndContainerStatsFromCRI PodCertificateRequest \
     PodLevelResourceManagers PodLevelResources PodLogsQuerySplitStreams PodsAPI PortForwardWebsockets QOSReserved \
     ReduceDefaultCrashLoopBackOffDecay ReloadKubeletClientCAFile ReloadKubeletServerCertificateFile \
