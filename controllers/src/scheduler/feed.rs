@@ -41,7 +41,8 @@ impl Kinds for Feeds<'_> {
             // Finished pods hold no room, and a cluster may keep thousands of them.
             scope.field_selector = "status.phase!=Succeeded,status.phase!=Failed".to_owned();
         }
-        let mut reflector = Reflector::<K>::new(self.client.clone(), scope);
+        let mut reflector = Reflector::<K>::new(self.client.clone(), scope)
+            .trim(|object| object.metadata_mut().managed_fields = None);
         tokio::spawn(forward(reflector.subscribe(), intake, self.changes.clone()));
         tokio::spawn(reflector.run(self.shutdown.clone()));
         self.kinds.push(K::KIND);
