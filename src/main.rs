@@ -40,7 +40,7 @@ enum Verb {
     /// Serve the Kubernetes API over an etcd, with kube-apiserver's flags.
     Apiserver(Box<balsa_apiserver::Args>),
     /// Run the controllers, with kube-controller-manager's flags.
-    Controllers(balsa_controllers::ControllersArgs),
+    Controllers(Box<balsa_controllers::ControllersArgs>),
     /// Run the scheduler, with kube-scheduler's flags.
     Scheduler(balsa_controllers::SchedulerArgs),
     /// Run this machine as a node, with the kubelet's flags.
@@ -120,7 +120,7 @@ async fn run(verb: Verb) -> Result<()> {
             balsa_apiserver::run(args.into_config()?, unobserved(), shutdown).await.map_err(Into::into)
         }
         Verb::Controllers(args) => {
-            logging::init_json("info");
+            logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
             balsa_controllers::run_controllers(args.into_config()?, unobserved(), shutdown)
                 .await

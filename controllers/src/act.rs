@@ -9,7 +9,7 @@ use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{Client, ObjectKey, ObjectRef, Patch, SubresourceRef};
+use balsa_proto::client::{Client, ClientConfig, ObjectKey, ObjectRef, Patch, SubresourceRef};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
 use jiff::Timestamp;
@@ -18,12 +18,13 @@ use serde_json::Value;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::action::{Action, Announce, Deletion, KindRef, LookUp, Note, Severity, Target, guarded};
+use crate::account::Account;
+use crate::action::{Action, Announce, Deletion, KindRef, Note, Severity, Target, guarded};
+use crate::catalog;
 use crate::limits::{OWN_WRITE_WAIT, REQUESTS_IN_FLIGHT, SLOW_START_FIRST};
-use crate::look_up;
-use crate::object::name_of;
+use crate::object::{controller_of, name_of};
 use crate::recorder::Recorder;
-use crate::remote::{delete_options, resource_type};
+use crate::remote::{address, delete_options, resource_type};
 use crate::world::{Progress, World};
 use crate::writable::{Writable, Written};
 
@@ -32,6 +33,9 @@ pub struct Actor {
     client: Client,
     world: Arc<World>,
     recorder: Recorder,
+    /// Set if each controller writes as its own service account.
+    account_config: Option<Arc<ClientConfig>>,
+    account: Option<Arc<Account>>,
 }
 
 /// What events name as their source: in stock that is not always the controller's name.
@@ -102,16 +106,38 @@ enum Sign {
 
 impl Actor {
     pub fn new(client: Client, world: Arc<World>, recorder: Recorder) -> Self {
-        Self { client, world, recorder }
+        Self { client, world, recorder, account_config: None, account: None }
     }
 
-    /// The same, with events in the name of a controller.
+    /// The same, with a service account for each controller on the server of `config`.
+    pub fn with_accounts(self, config: ClientConfig) -> Self {
+        Self { account_config: Some(Arc::new(config)), ..self }
+    }
+
+    /// The same, with events and writes in the name of a controller.
     pub fn of(&self, controller: &'static str) -> Self {
-        Self { recorder: self.recorder.of(event_source(controller)), ..self.clone() }
+        let name = catalog::find(controller).map(|entry| entry.account).filter(|name| !name.is_empty());
+        let account =
+            name.zip(self.account_config.as_ref()).map(|(name, config)| Arc::new(Account::new(name, config)));
+        Self { account, recorder: self.recorder.of(event_source(controller)), ..self.clone() }
     }
 
     /// Runs the actions. After an error the rest is not run, but what was written is still waited for.
     pub async fn act(&self, actions: Vec<Action>) -> Result<Outcome, ActError> {
+        let Some(account) = self.account.as_ref().filter(|_| actions.iter().any(Action::writes)) else {
+            return self.run_and_wait(actions).await;
+        };
+        let client = account.client(&self.client).await;
+        let client = client
+            .map_err(|error| ActError::new("get a token of the controller's service account", error))?;
+        let result = Self { client, ..self.clone() }.run_and_wait(actions).await;
+        if result.as_ref().is_err_and(|error| error.source.is_unauthorized()) {
+            account.discard_token().await;
+        }
+        result
+    }
+
+    async fn run_and_wait(&self, actions: Vec<Action>) -> Result<Outcome, ActError> {
         let mut awaited = Vec::new();
         let mut outcome = Outcome::default();
         let result = self.run(actions, &mut awaited, &mut outcome).await;
@@ -158,6 +184,13 @@ impl Actor {
                     }
                     self.patch_all(patches, awaited).await?;
                 }
+                Action::Ask(question) => {
+                    let name = question.to_string();
+                    let answer = question.ask(&self.client, &self.world, Timestamp::now()).await;
+                    let mut rest = answer.map_err(|error| ActError::new(name, error))?;
+                    rest.extend(actions);
+                    actions = rest.into_iter().peekable();
+                }
                 other => self.run_one(other, awaited, outcome).await?,
             }
         }
@@ -184,15 +217,20 @@ impl Actor {
                 self.world.findings.remember_note(&note);
                 self.recorder.record(note);
             }
-            Action::LookUp(look_up) => {
-                self.look_up(look_up).await?;
-                outcome.planned_anew = true;
+            Action::Replace { target, subresource, body, announce } => {
+                let result = self.client.update_subresource(&address(&target, subresource), &body).await;
+                self.announce(announce.as_ref(), result.as_ref().map(|_| &target.key));
+                let object: Value =
+                    result.map_err(|error| ActError::new(format!("update {target}/{subresource}"), error))?;
+                awaited.push(revision_of_kind(&target.kind, revision_in(&object)));
             }
+            Action::Remember { uid, value } => self.world.memory.keep(uid, value),
+            Action::PlanAgain => outcome.planned_anew = true,
             Action::LookAgain { after } => {
                 outcome.look_again = Some(outcome.look_again.map_or(after, |soonest| soonest.min(after)));
             }
-            Action::Create { .. } | Action::Delete { .. } | Action::Patch { .. } => {
-                unreachable!("handled in batches")
+            Action::Create { .. } | Action::Delete { .. } | Action::Patch { .. } | Action::Ask(_) => {
+                unreachable!("handled by the caller")
             }
         }
         Ok(())
@@ -232,9 +270,10 @@ impl Actor {
     ) -> Result<Option<Awaited>, ActError> {
         let result = object.create(&self.client).await;
         self.announce(announce, result.as_ref().map(|written| &written.key));
-        if let Some(owner) = announce.and_then(|announce| announce.regarding.uid.as_deref()) {
-            let failure = result.as_ref().err().map(ToString::to_string);
-            self.world.findings.set_create_failure(owner, failure);
+        if let Some(owner) = controller_of(object.metadata()) {
+            let failure =
+                result.as_ref().err().filter(|error| !error.is_already_exists()).map(ToString::to_string);
+            self.world.findings.set_create_failure(&owner.uid, failure);
         }
         match result {
             // Nothing can be created in a namespace that is going away; the namespace controller has the word.
@@ -326,22 +365,6 @@ impl Actor {
             Ok(_) => Ok(Some(leaving(&Target::of(namespace)))),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(ActError::new(format!("finalize {}", target.name), error)),
-        }
-    }
-
-    async fn look_up(&self, request: LookUp) -> Result<(), ActError> {
-        match request {
-            LookUp::Owner(owner) => look_up::owner(&self.client, &self.world, &owner).await,
-            LookUp::Scale(owner) => look_up::scale(&self.client, &self.world, &owner).await,
-            LookUp::Node { name } => look_up::node(&self.client, &self.world, &name).await,
-            LookUp::ClaimUse(claim) => look_up::claim_use(&self.client, &self.world, &claim).await,
-            LookUp::Turn { zone, uid, pause } => {
-                self.world.findings.give_turn(&zone, &uid, pause, Timestamp::now());
-                Ok(())
-            }
-            LookUp::EmptyNamespace { name, uid } => {
-                look_up::empty_namespace(&self.client, &self.world, &name, &uid).await
-            }
         }
     }
 

@@ -9,11 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::client::{ObjectKey, Resource};
-use k8s_openapi::api::core::v1::{Namespace, ObjectReference, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Namespace, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
-use crate::object::{key_of, reference_to, revision_of, uid_of};
+use crate::ask::Question;
+use crate::object::{key_of, meta_of, reference_to, revision_of, uid_of};
+use crate::world::World;
+use crate::world::memory::Remembered;
 use crate::writable::Writable;
 
 pub enum Action {
@@ -31,8 +34,14 @@ pub enum Action {
     Delete { target: Target, options: Deletion, announce: Option<Announce> },
     /// Tells the users about an object.
     Note(Note),
-    /// Looks something up that no watch tells, puts it into the World's findings and plans again.
-    LookUp(LookUp),
+    /// Replaces a subresource other than the status, such as `approval` or `scale`.
+    Replace { target: Target, subresource: &'static str, body: Value, announce: Option<Announce> },
+    /// Asks what no watch tells. The actions of the answer run before the rest of the plan.
+    Ask(Box<dyn Question>),
+    /// Keeps a value for later plans, until the object with this uid is gone.
+    Remember { uid: String, value: Remembered },
+    /// Plan this key again, because an answer has changed the World's findings.
+    PlanAgain,
     /// Plan this key again after a time, when no change did.
     LookAgain { after: Duration },
 }
@@ -95,22 +104,6 @@ impl Severity {
     }
 }
 
-#[derive(Clone, Debug, PartialEq)]
-pub enum LookUp {
-    /// Whether an owner exists that no watch shows.
-    Owner(OwnerId),
-    /// How many pods an owner wants that no table shows.
-    Scale(OwnerId),
-    /// Whether a node that no watch shows exists.
-    Node { name: String },
-    /// Whether a pod uses a claim.
-    ClaimUse(Arc<PersistentVolumeClaim>),
-    /// When the node with this uid may lose its pods: one node of the zone after the other.
-    Turn { zone: String, uid: String, pause: Duration },
-    /// Deletes what is left in a terminating namespace, and counts what remains.
-    EmptyNamespace { name: String, uid: String },
-}
-
 /// An owner as a reference names it. The namespace is that of the object with the reference: a reference names none.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct OwnerId {
@@ -153,6 +146,31 @@ impl Action {
         Action::Note(Note { regarding, severity, reason: reason.to_owned(), message })
     }
 
+    /// A note that is left out while one with the same object and reason is remembered.
+    pub fn note_once<K: Resource>(
+        world: &World,
+        object: &K,
+        severity: Severity,
+        reason: &str,
+        message: impl Into<String>,
+    ) -> Option<Self> {
+        let is_new = !world.findings.was_noted(uid_of(object.metadata()), reason);
+        is_new.then(|| Self::note(object, severity, reason, message.into()))
+    }
+
+    /// Deletes the object unless it has changed since the plan.
+    pub fn delete_exactly<K: Resource>(object: &K) -> Self {
+        Action::Delete { target: Target::exactly(object), options: Deletion::default(), announce: None }
+    }
+
+    pub fn ask(question: impl Question + 'static) -> Self {
+        Action::Ask(Box::new(question))
+    }
+
+    pub fn remember<K: Resource>(object: &K, value: impl std::any::Any + Send + Sync) -> Self {
+        Action::Remember { uid: uid_of(object.metadata()).to_owned(), value: Arc::new(value) }
+    }
+
     /// Whether the action changes anything: a fixpoint has none of these.
     pub fn writes(&self) -> bool {
         !matches!(self, Action::LookAgain { .. })
@@ -164,6 +182,11 @@ impl Target {
     pub fn of<K: Resource>(object: &K) -> Self {
         let meta = object.metadata();
         Self { kind: KindRef::of::<K>(meta), key: key_of(meta), uid: uid_of(meta).to_owned(), revision: 0 }
+    }
+
+    /// An object that is known only from a reference.
+    pub fn named<K: Resource>(key: ObjectKey, uid: &str) -> Self {
+        Self { kind: KindRef::of::<K>(&meta_of(&key)), key, uid: uid.to_owned(), revision: 0 }
     }
 
     /// The object in exactly this state.
@@ -217,20 +240,10 @@ impl fmt::Display for Action {
             Action::Note(note) => {
                 write!(out, "note {} {}: {}", note.severity.as_str(), note.reason, note.message)
             }
-            Action::LookUp(LookUp::Owner(owner)) => {
-                write!(out, "look up {} {} {}", owner.kind, owner.key, owner.uid)
-            }
-            Action::LookUp(LookUp::Scale(owner)) => {
-                write!(out, "look up scale of {} {}", owner.kind, owner.key)
-            }
-            Action::LookUp(LookUp::Node { name }) => write!(out, "look up Node {name}"),
-            Action::LookUp(LookUp::ClaimUse(claim)) => {
-                write!(out, "look up pods that use {}", key_of(&claim.metadata))
-            }
-            Action::LookUp(LookUp::Turn { zone, pause, .. }) => {
-                write!(out, "look up turn in zone \"{zone}\", one each {pause:?}")
-            }
-            Action::LookUp(LookUp::EmptyNamespace { name, .. }) => write!(out, "empty namespace {name}"),
+            Action::Replace { target, subresource, .. } => write!(out, "update {target}/{subresource}"),
+            Action::Ask(question) => write!(out, "{question}"),
+            Action::Remember { uid, .. } => write!(out, "remember for {uid}"),
+            Action::PlanAgain => write!(out, "plan again"),
             Action::LookAgain { after } => write!(out, "look again after {after:?}"),
         }
     }

@@ -1,21 +1,38 @@
-//! Command lines of `balsa controllers` and `balsa scheduler`: kube-controller-manager's and kube-scheduler's flag names.
+//! The command line of `balsa controllers`, with kube-controller-manager's flag names.
 //!
-//! Only flags that act are here; any other is refused by the parser.
+//! A flag acts, or is refused with a reason (`args/refused.rs`). `args/stock-flags.txt` lists all of stock's.
 
-use std::net::IpAddr;
+#[cfg(test)]
+mod args_test;
+mod election;
+mod refused;
+mod workers;
+
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::client::ClientConfig;
+use balsa_proto::flags::kubernetes::{LogFlags, gates};
+use balsa_proto::flags::{Refused, duration, value};
 use clap::{ArgAction, Args};
 use ipnet::IpNet;
 
+pub use self::election::ElectionArgs;
+use self::refused::KubeControllerManager;
+use self::workers::Workers;
+use crate::autoscaler::AutoscalerFlags;
+use crate::catalog;
+use crate::certificates::SigningFlags;
 use crate::driver::Controller;
-use crate::error::Error;
+use crate::error::{Error, read_file};
 use crate::health::HealthConfig;
-use crate::run::{self, LeaderElection};
+pub use crate::health::flags::HealthArgs;
+use crate::limits::{PERIOD_MAX, PERIOD_MIN};
+use crate::run::LeaderElection;
 pub use crate::scheduler::args::{SchedulerArgs, SchedulerConfig};
 use crate::settings::Settings;
+use crate::token_secret::TokenKey;
 
 /// Where kube-controller-manager and kube-scheduler answer health checks.
 pub const CONTROLLERS_PORT: u16 = 10257;
@@ -23,11 +40,16 @@ pub const SCHEDULER_PORT: u16 = 10259;
 
 #[derive(Args, Clone, Debug)]
 pub struct ControllersArgs {
+    #[command(flatten)]
+    _refused: Refused<KubeControllerManager>,
     /// File that says how to reach the apiserver, and as whom
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Names to run: `*` is all, `name` that one, `-name` all but it
-    #[arg(long, value_delimiter = ',', default_value = "*", allow_hyphen_values = true)]
+    /// URL of the apiserver, in place of the one in --kubeconfig
+    #[arg(long, default_value = "")]
+    pub master: String,
+    /// Names to run: `*` is all that are on by default, `name` that one, `-name` all but it
+    #[arg(long, value_parser = catalog::check, default_value = "*", allow_hyphen_values = true)]
     pub controllers: Vec<String>,
     #[command(flatten)]
     pub health: HealthArgs,
@@ -50,76 +72,76 @@ pub struct ControllersArgs {
     #[arg(long, default_value_t = 64)]
     pub node_cidr_mask_size_ipv6: u8,
     /// How long a node may be silent before it counts as gone
-    #[arg(long, default_value = "40s")]
-    pub node_monitor_grace_period: String,
+    #[arg(long, default_value = "40s", value_parser = duration::parse)]
+    pub node_monitor_grace_period: Duration,
     /// Nodes a second whose pods are evicted when nodes of a zone fail
-    #[arg(long, default_value_t = 0.1, value_parser = number)]
+    #[arg(long, default_value_t = 0.1, value_parser = number::<f32>)]
     pub node_eviction_rate: f32,
     /// The same for a zone that has mostly failed; none are in a zone of no more than --large-cluster-size-threshold nodes
-    #[arg(long, default_value_t = 0.01, value_parser = number)]
+    #[arg(long, default_value_t = 0.01, value_parser = number::<f32>)]
     pub secondary_node_eviction_rate: f32,
     /// Nodes above which a zone that has mostly failed goes on evicting, slowly
     #[arg(long, default_value_t = 50)]
     pub large_cluster_size_threshold: usize,
     /// Share of a zone's nodes that must fail, three at least, for it to count as mostly failed
-    #[arg(long, default_value_t = 0.55, value_parser = number)]
+    #[arg(long, default_value_t = 0.55, value_parser = number::<f32>)]
     pub unhealthy_zone_threshold: f32,
-    /// Certificates that are published in every namespace as kube-root-ca.crt
-    #[arg(long, value_name = "FILE")]
-    pub root_ca_file: Option<PathBuf>,
+    /// Certificates that are published in every namespace as kube-root-ca.crt; those of --kubeconfig if unset
+    #[arg(long, value_name = "FILE", default_value = "")]
+    pub root_ca_file: String,
     /// Finished pods above this number are deleted; 0 keeps all
     #[arg(long, default_value_t = 12_500)]
     pub terminated_pod_gc_threshold: usize,
     /// Endpoints in one slice
     #[arg(long, default_value_t = 100)]
     pub max_endpoints_per_slice: usize,
-    /// Deployments worked on side by side
-    #[arg(long, default_value_t = 5)]
-    pub concurrent_deployment_syncs: usize,
-    /// Replica sets worked on side by side
-    #[arg(long, default_value_t = 5)]
-    pub concurrent_replicaset_syncs: usize,
-    /// Services worked on side by side for Endpoints
-    #[arg(long, default_value_t = 5)]
-    pub concurrent_endpoint_syncs: usize,
-    /// Services worked on side by side for EndpointSlices
-    #[arg(long, default_value_t = 5)]
-    pub concurrent_service_endpoint_syncs: usize,
-    /// Objects that the garbage collector works on side by side
-    #[arg(long, default_value_t = 20)]
-    pub concurrent_gc_syncs: usize,
-    /// Namespaces emptied side by side
-    #[arg(long, default_value_t = 10)]
-    pub concurrent_namespace_syncs: usize,
-}
-
-/// Flags of the health port that both components share.
-#[derive(Args, Clone, Debug)]
-pub struct HealthArgs {
-    /// Address to answer /healthz, /livez and /readyz on
-    #[arg(long, default_value = "0.0.0.0")]
-    pub bind_address: IpAddr,
-    /// Port to answer them on, over TLS; 0 for none. kube-controller-manager's is 10257, kube-scheduler's 10259
-    #[arg(long)]
-    pub secure_port: Option<u16>,
-}
-
-/// Flags of the leader election that both components share.
-#[derive(Args, Clone, Debug)]
-pub struct ElectionArgs {
-    /// Work only while holding the lease, so that several replicas may run
-    #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true,
-          default_missing_value = "true")]
-    pub leader_elect: bool,
-    /// Namespace of the lease
-    #[arg(long, default_value = "kube-system")]
-    pub leader_elect_resource_namespace: String,
+    /// How long a new node may take to report for the first time
+    #[arg(long, default_value = "1m", value_parser = duration::parse)]
+    pub node_startup_grace_period: Duration,
+    /// Networks of Services; no node gets a pod network that overlaps them
+    #[arg(long, value_delimiter = ',', value_name = "CIDR")]
+    pub service_cluster_ip_range: Vec<IpNet>,
+    /// Name of the cluster in the log and in the metric balsa_cluster_info
+    #[arg(long, default_value = "kubernetes")]
+    pub cluster_name: String,
+    /// Key that signs the tokens in service account token Secrets
+    #[arg(long, value_name = "FILE", default_value = "")]
+    pub service_account_private_key_file: String,
+    /// Let each controller write as its own service account
+    #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = false, value_parser = value::boolean)]
+    pub use_service_account_credentials: bool,
+    /// Delete objects whose owners are gone
+    #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = true, value_parser = value::boolean)]
+    pub enable_garbage_collector: bool,
+    /// Hand claims that no volume fits to the provisioner of their class
+    #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = true, value_parser = value::boolean)]
+    pub enable_dynamic_provisioning: bool,
+    /// Never detach a mounted volume from a failed node, unless the node is tainted out-of-service
+    #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = false, value_parser = value::boolean)]
+    pub disable_force_detach_on_timeout: bool,
+    #[command(flatten)]
+    pub signing: SigningFlags,
+    #[command(flatten)]
+    pub autoscaler: AutoscalerFlags,
+    #[command(flatten)]
+    pub workers: Workers,
+    #[command(flatten)]
+    pub log: LogFlags,
+    /// Gates of Kubernetes 1.36; each is taken at the value that it has here
+    #[arg(long, default_value = "", value_parser = gates::parse)]
+    pub feature_gates: String,
 }
 
 /// Everything that `run_controllers` needs.
 #[derive(Clone)]
 pub struct ControllersConfig {
     pub client: ClientConfig,
+    pub cluster_name: String,
+    pub uses_service_accounts: bool,
     pub settings: Settings,
     pub controllers: Vec<Controller>,
     pub health: HealthConfig,
@@ -129,19 +151,28 @@ pub struct ControllersConfig {
 
 impl ControllersArgs {
     pub fn into_config(self) -> Result<ControllersConfig, Error> {
+        let mut client = client_config(self.kubeconfig.as_ref(), "kube-controller-manager")?;
+        if !self.master.is_empty() {
+            client.server.clone_from(&self.master);
+        }
         Ok(ControllersConfig {
-            client: client_config(self.kubeconfig.as_ref(), "kube-controller-manager")?,
-            settings: self.settings()?,
-            controllers: self.selected_controllers()?,
+            settings: self.settings(&client)?,
+            client,
+            cluster_name: self.cluster_name.clone(),
+            uses_service_accounts: self.use_service_account_credentials,
+            controllers: self.selected_controllers(),
             health: self.health.config(CONTROLLERS_PORT),
             leader_election: self.election.config(&self.leader_elect_resource_name),
         })
     }
 
-    fn settings(&self) -> Result<Settings, Error> {
-        let flag = "--node-monitor-grace-period";
+    fn settings(&self, client: &ClientConfig) -> Result<Settings, Error> {
+        let root_ca_pem = match self.root_ca_file.as_str() {
+            "" => String::from_utf8_lossy(&client.ca_pem).into_owned(),
+            path => read_file("root-ca-file", path)?,
+        };
         Ok(Settings {
-            node_monitor_grace_period: duration(flag, &self.node_monitor_grace_period)?,
+            node_monitor_grace_period: self.node_monitor_grace_period,
             node_eviction_rate: self.node_eviction_rate,
             secondary_node_eviction_rate: self.secondary_node_eviction_rate,
             large_cluster_size_threshold: self.large_cluster_size_threshold,
@@ -149,9 +180,16 @@ impl ControllersArgs {
             cluster_cidrs: self.allocated_cidrs()?,
             node_cidr_mask_size_ipv4: self.node_cidr_mask_size_ipv4,
             node_cidr_mask_size_ipv6: self.node_cidr_mask_size_ipv6,
-            root_ca_pem: self.root_ca_file.as_ref().map(read_root_ca).transpose()?,
+            root_ca_pem: Some(root_ca_pem),
             terminated_pod_gc_threshold: self.terminated_pod_gc_threshold,
             max_endpoints_per_slice: self.max_endpoints_per_slice.clamp(1, 1000),
+            node_startup_grace_period: self.node_startup_grace_period,
+            service_cidrs: self.service_cluster_ip_range.clone(),
+            token_key: self.token_key()?,
+            provisions_volumes: self.enable_dynamic_provisioning,
+            forces_detach: !self.disable_force_detach_on_timeout,
+            signing: self.signing.settings()?,
+            autoscaler: self.autoscaler.clone(),
         })
     }
 
@@ -174,54 +212,21 @@ impl ControllersArgs {
         Ok(self.cluster_cidr.clone())
     }
 
-    fn selected_controllers(&self) -> Result<Vec<Controller>, Error> {
-        let mut controllers = run::all();
-        for wanted in &self.controllers {
-            let name = wanted.strip_prefix('-').unwrap_or(wanted);
-            if name != "*" && !controllers.iter().any(|controller| run::is_called(controller, name)) {
-                return Err(Error::UnknownController(name.to_owned()));
-            }
+    fn selected_controllers(&self) -> Vec<Controller> {
+        let first = if self.enable_garbage_collector { "" } else { "-garbagecollector," };
+        let list = format!("{first}{}", self.controllers.join(","));
+        let selected = catalog::PRESENT.iter().filter(|entry| entry.is_selected(&list));
+        selected.map(|entry| self.workers.applied_to(entry)).collect()
+    }
+
+    fn token_key(&self) -> Result<Option<Arc<TokenKey>>, Error> {
+        let (flag, path) = ("service-account-private-key-file", &self.service_account_private_key_file);
+        if path.is_empty() {
+            return Ok(None);
         }
-        controllers.retain(|controller| is_selected(controller, &self.controllers));
-        for controller in &mut controllers {
-            controller.workers = self.workers(controller).max(1);
-        }
-        Ok(controllers)
+        let unusable = || Error::flag(flag, format!("{path} holds no RSA or ECDSA private key in PEM"));
+        Ok(Some(Arc::new(TokenKey::from_pem(&read_file(flag, path)?).ok_or_else(unusable)?)))
     }
-
-    fn workers(&self, controller: &Controller) -> usize {
-        match controller.name {
-            "deployment-controller" => self.concurrent_deployment_syncs,
-            "replicaset-controller" => self.concurrent_replicaset_syncs,
-            "endpoints-controller" => self.concurrent_endpoint_syncs,
-            "endpointslice-controller" => self.concurrent_service_endpoint_syncs,
-            "garbage-collector-controller" => self.concurrent_gc_syncs,
-            "namespace-controller" => self.concurrent_namespace_syncs,
-            _ => controller.workers,
-        }
-    }
-}
-
-impl HealthArgs {
-    pub(crate) fn config(&self, usual_port: u16) -> HealthConfig {
-        HealthConfig { address: self.bind_address, port: self.secure_port.unwrap_or(usual_port) }
-    }
-}
-
-impl ElectionArgs {
-    pub(crate) fn config(&self, name: &str) -> Option<LeaderElection> {
-        let namespace = self.leader_elect_resource_namespace.clone();
-        self.leader_elect.then(|| LeaderElection::new(namespace, name.to_owned()))
-    }
-}
-
-/// A name decides; without one, `*` does.
-fn is_selected(controller: &Controller, wanted: &[String]) -> bool {
-    let named = wanted.iter().find_map(|wanted| match wanted.strip_prefix('-') {
-        Some(name) => run::is_called(controller, name).then_some(false),
-        None => run::is_called(controller, wanted).then_some(true),
-    });
-    named.unwrap_or_else(|| wanted.iter().any(|wanted| wanted == "*"))
 }
 
 pub(crate) fn client_config(kubeconfig: Option<&PathBuf>, user_agent: &str) -> Result<ClientConfig, Error> {
@@ -230,47 +235,20 @@ pub(crate) fn client_config(kubeconfig: Option<&PathBuf>, user_agent: &str) -> R
         .map_err(|source| Error::Kubeconfig { path: path.clone(), source })
 }
 
-fn read_root_ca(path: &PathBuf) -> Result<String, Error> {
-    std::fs::read_to_string(path).map_err(|source| Error::RootCa { path: path.clone(), source })
-}
-
 /// A rate or a share.
-fn number(text: &str) -> Result<f32, String> {
-    let number: Result<f32, _> = text.parse();
+pub(crate) fn number<F: std::str::FromStr + Into<f64> + Copy>(text: &str) -> Result<F, String> {
+    let number: Result<F, _> = text.parse();
     number
         .ok()
-        .filter(|number| number.is_finite() && *number >= 0.0)
+        .filter(|number| (0.0..f64::INFINITY).contains(&(*number).into()))
         .ok_or_else(|| "not a number of at least 0, such as 0.1".to_owned())
 }
 
-/// Go's notation, as the stock components take it: `40s`, `1m30s`, `500ms`.
-fn duration(flag: &'static str, text: &str) -> Result<Duration, Error> {
-    let span: Result<jiff::SignedDuration, _> = text.parse();
-    let duration = span.ok().and_then(|span| Duration::try_from(span).ok());
-    duration.ok_or_else(|| Error::Duration { flag, value: text.to_owned() })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_decide_before_the_star() {
-        let selected = |wanted: &[&str]| {
-            let wanted: Vec<_> = wanted.iter().map(|name| (*name).to_owned()).collect();
-            let controllers = run::all().into_iter().filter(|controller| is_selected(controller, &wanted));
-            controllers.map(|controller| controller.name).collect::<Vec<_>>()
-        };
-        assert_eq!(selected(&["deployment"]), ["deployment-controller"]);
-        assert_eq!(selected(&["*"]).len(), run::all().len());
-        assert!(!selected(&["*", "-nodeipam"]).contains(&"node-ipam-controller"));
+/// A duration that paces a loop, or is added to the present time.
+pub(crate) fn period(text: &str) -> Result<Duration, String> {
+    let period = duration::parse(text)?;
+    if (PERIOD_MIN..=PERIOD_MAX).contains(&period) {
+        return Ok(period);
     }
-
-    #[test]
-    fn durations_are_written_as_in_go() {
-        assert_eq!(duration("--x", "1m30s").expect("valid"), Duration::from_secs(90));
-        assert_eq!(duration("--x", "500ms").expect("valid"), Duration::from_millis(500));
-        assert!(duration("--x", "-5s").is_err());
-        assert!(duration("--x", "soon").is_err());
-    }
+    Err(format!("it must be from {} to {}", duration::print(PERIOD_MIN), duration::print(PERIOD_MAX)))
 }

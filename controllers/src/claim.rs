@@ -9,7 +9,8 @@ use balsa_proto::client::{ObjectKey, Resource};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::json;
 
-use crate::action::Action;
+use crate::action::{Action, Target};
+use crate::ask::StillAlive;
 use crate::object::{
     controller_of, controller_reference, has_finalizer, is_deleting, key_of, namespace_of, uid_of,
 };
@@ -45,8 +46,11 @@ pub fn claim_if<O: Resource, K: Resource>(
     if is_deleting(meta) {
         return claim;
     }
+    // The table may still show an owner that was deleted, and the garbage collector would delete what that adopts.
+    let mut confirmation = Some(|| Action::ask(StillAlive(Target::of(owner))));
     for object in table.by_index(OWNER, &orphans_of(namespace_of(meta))) {
         if !is_deleting(object.metadata()) && belongs(&object) {
+            claim.actions.extend(confirmation.take().map(|ask| ask()));
             claim.actions.push(adopt(owner, &*object, finalizer));
             claim.owned.push(object);
         }

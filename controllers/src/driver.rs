@@ -28,6 +28,7 @@ use crate::act::{Actor, Outcome};
 use crate::action::Action;
 use crate::limits::{LOOK_AGAIN_MIN, REST_MAX, REST_STEP, WRITES_WITHOUT_REST};
 use crate::world::{Change, World};
+use crate::{catalog, metrics};
 
 /// A controller is a row: who looks again because of a change, and what is to be done for a key.
 #[derive(Clone, Copy)]
@@ -55,8 +56,13 @@ pub struct Driver {
 
 impl Driver {
     pub fn new(world: Arc<World>, controllers: Vec<Controller>) -> Self {
-        let lane = |controller| {
-            Arc::new(Lane { controller, queue: WorkQueue::default(), streaks: Mutex::default() })
+        let lane = |controller: Controller| {
+            let name = catalog::find(controller.name).map_or(controller.name, |entry| entry.queue);
+            Arc::new(Lane {
+                controller,
+                queue: WorkQueue::observed(metrics::queue(name)),
+                streaks: Mutex::default(),
+            })
         };
         Self { world, lanes: controllers.into_iter().map(lane).collect() }
     }
@@ -75,9 +81,9 @@ impl Driver {
     pub async fn work(&self, actor: Actor, shutdown: CancellationToken) {
         let mut workers = JoinSet::new();
         for lane in &self.lanes {
+            let actor = actor.of(lane.controller.name);
             for _ in 0..lane.controller.workers {
-                let actor = actor.of(lane.controller.name);
-                workers.spawn(worker(lane.clone(), self.world.clone(), actor, shutdown.clone()));
+                workers.spawn(worker(lane.clone(), self.world.clone(), actor.clone(), shutdown.clone()));
             }
         }
         while workers.join_next().await.is_some() {}

@@ -13,22 +13,17 @@ pub enum Error {
         #[source]
         source: balsa_proto::client::ConfigError,
     },
-    #[error("read the root CA file {path}")]
-    RootCa {
-        path: PathBuf,
+    #[error("--{flag}: {problem}")]
+    Flag { flag: &'static str, problem: String },
+    #[error("read the certificate of the secure port")]
+    ServingCertificate {
         #[source]
-        source: std::io::Error,
+        source: balsa_proto::reloading_cert::CertError,
     },
-    #[error(
-        "--controllers: there is no controller \"{0}\" here; the names are those of kube-controller-manager"
-    )]
-    UnknownController(String),
     #[error("--allocate-node-cidrs needs --cluster-cidr, which says what to allocate from")]
     NoClusterCidr,
     #[error("--cluster-cidr {cidr}: nodes cannot get /{mask} networks out of it")]
     MaskTooWide { cidr: ipnet::IpNet, mask: u8 },
-    #[error("{flag}: \"{value}\" is not a duration such as 40s or 1m30s")]
-    Duration { flag: &'static str, value: String },
     #[error("make a certificate for the health port")]
     OwnCertificate {
         #[source]
@@ -50,4 +45,15 @@ pub enum Error {
         #[source]
         source: balsa_proto::client::Error,
     },
+}
+
+impl Error {
+    pub(crate) fn flag(flag: &'static str, problem: impl ToString) -> Self {
+        Self::Flag { flag, problem: problem.to_string() }
+    }
+}
+
+/// Reads the file that a flag names.
+pub(crate) fn read_file(flag: &'static str, path: &str) -> Result<String, Error> {
+    std::fs::read_to_string(path).map_err(|error| Error::flag(flag, format!("cannot read {path}: {error}")))
 }

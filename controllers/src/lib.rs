@@ -12,6 +12,7 @@
 //! A controller at its fixpoint plans nothing that writes: `testing/settle.rs` proves it for each of them.
 
 pub mod args;
+pub mod catalog;
 pub mod error;
 pub mod health;
 pub mod limits;
@@ -20,9 +21,14 @@ pub mod settings;
 
 pub mod act;
 pub mod action;
+pub mod ask;
 pub mod driver;
 pub mod world;
 
+pub mod attach_detach;
+pub mod autoscaler;
+pub mod bootstrap_token;
+pub mod certificates;
 pub mod cluster_role_aggregation;
 pub mod cronjob;
 pub mod daemonset;
@@ -31,26 +37,36 @@ pub mod disruption;
 pub mod endpoints;
 pub mod endpointslice;
 pub mod endpointslice_mirroring;
+pub mod ephemeral_volume;
 pub mod garbage;
 pub mod job;
 pub mod namespace;
 pub mod node_ipam;
 pub mod node_lifecycle;
+pub mod node_ttl;
 pub mod pod_garbage;
 pub mod replicaset;
+pub mod resourceclaim;
 pub mod resourcequota;
 pub mod root_ca;
+pub mod service_cidr;
 pub mod serviceaccount;
 pub mod statefulset;
 pub mod taint_eviction;
+pub mod token_secret;
 pub mod ttl_after_finished;
+pub mod volume_binder;
+pub mod volume_expander;
 pub mod volume_protection;
 
 pub mod scheduler;
 
+mod account;
 mod claim;
 mod endpoint_ports;
-mod look_up;
+mod finalizer;
+mod metrics;
+mod node;
 mod object;
 mod pod;
 mod recorder;
@@ -59,6 +75,7 @@ mod revision;
 mod selector;
 mod taint;
 mod template;
+mod volume;
 mod writable;
 
 #[cfg(test)]

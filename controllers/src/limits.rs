@@ -17,6 +17,33 @@ pub const BURST_REPLICAS: usize = 500;
 /// Addresses of one slice that mirrors hand-written Endpoints (stock: the same).
 pub const MIRRORED_ADDRESSES: usize = 1000;
 
+/// Addresses in one Endpoints object (stock: the same). EndpointSlices have all of them.
+pub const ENDPOINTS_ADDRESSES: usize = 1000;
+
+/// Pause before an ended daemon pod is replaced a second time; it doubles each time (stock: 1 second to 15 minutes).
+pub const DAEMON_BACKOFF_FIRST: Duration = Duration::from_secs(1);
+pub const DAEMON_BACKOFF_MAX: Duration = Duration::from_secs(900);
+
+/// Wait for a table to show an object that the apiserver has.
+pub const CACHE_CATCH_UP: Duration = Duration::from_secs(5);
+
+/// Lifetime of a controller's token: the shortest that `--service-account-max-token-expiration` can impose.
+pub const ACCOUNT_TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
+
+/// Bounds of the pause before a signing request that RBAC did not permit is reviewed again.
+pub const APPROVAL_RETRY_MIN: Duration = Duration::from_secs(1);
+pub const APPROVAL_RETRY_MAX: Duration = Duration::from_secs(300);
+
+/// Reviews of tokens, and of permissions, that the secure port caches. It has a handful of scrapers.
+pub const REVIEWS_CACHED: usize = 1024;
+
+/// Streams of one HTTP/2 connection to the secure port, unless a flag says otherwise.
+pub const STREAMS_PER_CONNECTION: u32 = 1000;
+
+/// Bounds of the periods that flags set: no loop spins, and no sum with the present time overflows.
+pub const PERIOD_MIN: Duration = Duration::from_millis(100);
+pub const PERIOD_MAX: Duration = Duration::from_secs(200 * 365 * 24 * 3600);
+
 /// Ended pods of a job that its status names at once (stock: MaxUncountedPods): some 20 kB of uids.
 pub const JOB_PODS_NOTED: usize = 500;
 

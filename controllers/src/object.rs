@@ -11,6 +11,12 @@ pub fn key_of(meta: &ObjectMeta) -> ObjectKey {
     ObjectKey::of_meta(meta)
 }
 
+/// The metadata of a new object with this key.
+pub fn meta_of(key: &ObjectKey) -> ObjectMeta {
+    let namespace = Some(key.namespace.clone()).filter(|namespace| !namespace.is_empty());
+    ObjectMeta { namespace, name: Some(key.name.clone()), ..ObjectMeta::default() }
+}
+
 pub fn namespace_of(meta: &ObjectMeta) -> &str {
     meta.namespace.as_deref().unwrap_or_default()
 }
@@ -43,6 +49,14 @@ pub fn label<'a>(meta: &'a ObjectMeta, name: &str) -> Option<&'a str> {
 
 pub fn annotation<'a>(meta: &'a ObjectMeta, name: &str) -> Option<&'a str> {
     meta.annotations.as_ref()?.get(name).map(String::as_str)
+}
+
+pub fn annotate(meta: &mut ObjectMeta, name: &str, value: &str) {
+    meta.annotations.get_or_insert_default().insert(name.to_owned(), value.to_owned());
+}
+
+pub fn is_controlled_by(meta: &ObjectMeta, owner: &ObjectMeta) -> bool {
+    controller_of(meta).is_some_and(|controller| controller.uid == uid_of(owner))
 }
 
 pub fn has_finalizer(meta: &ObjectMeta, name: &str) -> bool {

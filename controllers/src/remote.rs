@@ -1,6 +1,6 @@
 //! Our words for kinds and deletions in the client's types.
 
-use balsa_proto::client::{DeleteOptions, ResourceType};
+use balsa_proto::client::{DeleteOptions, ResourceType, SubresourceRef};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 
 use crate::action::{Deletion, KindRef, Target};
@@ -25,4 +25,19 @@ pub fn delete_options(target: &Target, options: &Deletion) -> DeleteOptions {
         preconditions: Some(Preconditions { uid: Some(target.uid.clone()), resource_version: revision }),
         ..DeleteOptions::default()
     }
+}
+
+pub fn kind_of(resource: &ResourceType) -> KindRef {
+    KindRef {
+        group: resource.group.clone(),
+        version: resource.version.clone(),
+        kind: resource.kind.clone(),
+        plural: resource.resource.clone(),
+        namespaced: resource.namespaced,
+    }
+}
+
+pub fn address(target: &Target, subresource: &str) -> SubresourceRef {
+    let object = resource_type(&target.kind).target(&target.key.namespace, &target.key.name);
+    SubresourceRef { subresource: subresource.to_owned(), ..object }
 }

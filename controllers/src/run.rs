@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ClientConfig, LeaseLock};
+use balsa_proto::client::{Client, ClientConfig, LeaseLock, LeaseTiming};
 use k8s_openapi::api::core::v1::ObjectReference;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -19,74 +19,16 @@ use crate::recorder::Recorder;
 use crate::world::World;
 use crate::world::feed::Feeds;
 use crate::world::graph_feeds::GraphFeeds;
-use crate::{
-    cluster_role_aggregation, cronjob, daemonset, deployment, disruption, endpoints, endpointslice,
-    endpointslice_mirroring, garbage, job, namespace, node_ipam, node_lifecycle, pod_garbage, replicaset,
-    resourcequota, root_ca, serviceaccount, statefulset, taint_eviction, ttl_after_finished,
-    volume_protection,
-};
+use crate::{catalog, metrics};
 
 /// All controllers.
 pub fn all() -> Vec<Controller> {
-    vec![
-        deployment::CONTROLLER,
-        replicaset::CONTROLLER,
-        replicaset::REPLICATION_CONTROLLER,
-        daemonset::CONTROLLER,
-        statefulset::CONTROLLER,
-        job::CONTROLLER,
-        cronjob::CONTROLLER,
-        ttl_after_finished::CONTROLLER,
-        endpointslice::CONTROLLER,
-        endpointslice_mirroring::CONTROLLER,
-        endpoints::CONTROLLER,
-        serviceaccount::CONTROLLER,
-        root_ca::CONTROLLER,
-        namespace::CONTROLLER,
-        garbage::CONTROLLER,
-        node_lifecycle::CONTROLLER,
-        taint_eviction::CONTROLLER,
-        node_ipam::CONTROLLER,
-        pod_garbage::CONTROLLER,
-        cluster_role_aggregation::CONTROLLER,
-        disruption::CONTROLLER,
-        resourcequota::CONTROLLER,
-        volume_protection::CLAIMS,
-        volume_protection::VOLUMES,
-        volume_protection::ATTRIBUTES_CLASSES,
-    ]
+    catalog::PRESENT.iter().map(|entry| entry.controller).collect()
 }
-
-/// Older names that kube-controller-manager still takes.
-const ALIASES: [(&str, &str); 23] = [
-    ("deployment", "deployment-controller"),
-    ("replicaset", "replicaset-controller"),
-    ("replicationcontroller", "replicationcontroller-controller"),
-    ("daemonset", "daemonset-controller"),
-    ("statefulset", "statefulset-controller"),
-    ("job", "job-controller"),
-    ("cronjob", "cronjob-controller"),
-    ("ttl-after-finished", "ttl-after-finished-controller"),
-    ("endpointslice", "endpointslice-controller"),
-    ("endpointslicemirroring", "endpointslice-mirroring-controller"),
-    ("endpoint", "endpoints-controller"),
-    ("serviceaccount", "serviceaccount-controller"),
-    ("root-ca-cert-publisher", "root-ca-certificate-publisher-controller"),
-    ("namespace", "namespace-controller"),
-    ("garbagecollector", "garbage-collector-controller"),
-    ("nodelifecycle", "node-lifecycle-controller"),
-    ("nodeipam", "node-ipam-controller"),
-    ("podgc", "pod-garbage-collector-controller"),
-    ("clusterrole-aggregation", "clusterrole-aggregation-controller"),
-    ("disruption", "disruption-controller"),
-    ("resourcequota", "resourcequota-controller"),
-    ("pvc-protection", "persistentvolumeclaim-protection-controller"),
-    ("pv-protection", "persistentvolume-protection-controller"),
-];
 
 /// Whether `name` is the controller's name or an older one.
 pub fn is_called(controller: &Controller, name: &str) -> bool {
-    controller.name == name || ALIASES.contains(&(name, controller.name))
+    catalog::find(name).is_some_and(|entry| entry.controller.name == controller.name)
 }
 
 /// Which lease to hold, and as whom.
@@ -95,13 +37,19 @@ pub struct LeaderElection {
     pub namespace: String,
     pub name: String,
     pub identity: String,
+    pub timing: LeaseTiming,
 }
 
 impl LeaderElection {
     /// The identity is this host and process, as the stock components do it: `host_uuid`.
     pub fn new(namespace: String, name: String) -> Self {
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        Self { namespace, name, identity: format!("{}_{}", host.trim(), uuid::Uuid::new_v4()) }
+        Self {
+            namespace,
+            name,
+            identity: format!("{}_{}", host.trim(), uuid::Uuid::new_v4()),
+            timing: LeaseTiming::default(),
+        }
     }
 
     /// What `kubectl get events` tells of the lease.
@@ -126,6 +74,8 @@ pub async fn run_controllers(
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
     let (client, ready) = open(&config.client, config.health, ready, &shutdown).await?;
+    info!(cluster = config.cluster_name, controllers = config.controllers.len(), "starting the controllers");
+    metrics::name_cluster(&config.cluster_name);
     run_with(client, config, ready, shutdown).await;
     Ok(())
 }
@@ -161,6 +111,7 @@ pub(crate) async fn run_with(
         let _ = ready.send(());
         let recorder = Recorder::start(client.clone(), "kube-controller-manager", shutdown.clone());
         let actor = Actor::new(client.clone(), world, recorder.clone());
+        let actor = if config.uses_service_accounts { actor.with_accounts(config.client) } else { actor };
         lead(&client, config.leader_election.as_ref(), &recorder, &shutdown, |leading| {
             let (driver, actor) = (driver.clone(), actor.clone());
             async move { driver.work(actor, leading).await }
@@ -181,8 +132,9 @@ async fn feed(
     let (synced, graph_synced) = oneshot::channel();
     tokio::spawn(GraphFeeds::new(client.clone(), graph, shutdown.clone()).run(synced));
     let mut feeds = Feeds::new(client.clone(), world.clone(), changes, shutdown.clone());
-    feeds.tables();
-    feeds.synced().await && graph_synced.await.is_ok()
+    let Ok(served) = graph_synced.await else { return false };
+    feeds.tables(&served);
+    feeds.synced().await
 }
 
 /// Runs `work` whenever this process leads, or at once without an election, until `shutdown`.
@@ -197,14 +149,17 @@ pub async fn lead<F, Fut>(
     Fut: Future<Output = ()>,
 {
     let Some(election) = election else { return work(shutdown.child_token()).await };
-    let LeaderElection { namespace, name, identity } = election;
+    let LeaderElection { namespace, name, identity, timing } = election;
+    let is_leader = metrics::leader(name);
     while !shutdown.is_cancelled() {
-        let lock = LeaseLock::new(client.clone(), namespace, name, identity);
+        let lock = LeaseLock::new(client.clone(), namespace, name, identity).timing(*timing);
         let lead = |leading| {
             recorder.record(election.note("became leader"));
+            is_leader.set(1);
             work(leading)
         };
         let lost = lock.run(lead, shutdown.clone()).await;
+        is_leader.set(0);
         recorder.record(election.note("stopped leading"));
         info!(lease = name, lost, "no longer leading");
         tokio::select! {

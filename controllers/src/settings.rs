@@ -1,8 +1,13 @@
 //! What the operator decided and the planners obey. Part of the World, so that a plan stays a function of it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
+
+use crate::autoscaler::AutoscalerFlags;
+use crate::certificates::Signing;
+use crate::token_secret::TokenKey;
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -27,6 +32,18 @@ pub struct Settings {
     pub terminated_pod_gc_threshold: usize,
     /// Endpoints in one slice (`--max-endpoints-per-slice`).
     pub max_endpoints_per_slice: usize,
+    /// How long a new node may take to report for the first time (`--node-startup-grace-period`).
+    pub node_startup_grace_period: Duration,
+    /// No pod network overlaps these (`--service-cluster-ip-range`).
+    pub service_cidrs: Vec<IpNet>,
+    /// Token Secrets are left alone without it (`--service-account-private-key-file`).
+    pub token_key: Option<Arc<TokenKey>>,
+    /// Whether claims are handed to provisioners (`--enable-dynamic-provisioning`).
+    pub provisions_volumes: bool,
+    /// Whether a mounted volume is detached from a failed node after a time (`--disable-force-detach-on-timeout`).
+    pub forces_detach: bool,
+    pub signing: Signing,
+    pub autoscaler: AutoscalerFlags,
 }
 
 impl Default for Settings {
@@ -43,6 +60,13 @@ impl Default for Settings {
             root_ca_pem: None,
             terminated_pod_gc_threshold: 12_500,
             max_endpoints_per_slice: 100,
+            node_startup_grace_period: Duration::from_secs(60),
+            service_cidrs: Vec::new(),
+            token_key: None,
+            provisions_volumes: true,
+            forces_detach: true,
+            signing: Signing::default(),
+            autoscaler: AutoscalerFlags::default(),
         }
     }
 }

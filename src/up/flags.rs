@@ -44,18 +44,18 @@ pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
 
 pub fn controllers(settings: &Settings) -> Result<balsa_controllers::ControllersConfig> {
     let mut line = Line::default();
-    line.flag("kubeconfig", settings.layout.component_kubeconfig("kube-controller-manager").display());
+    line.kubeconfigs(settings.layout.component_kubeconfig("kube-controller-manager").display());
     line.flag("bind-address", Ipv4Addr::LOCALHOST);
     line.flag("leader-elect", !settings.is_alone());
     line.flag("allocate-node-cidrs", true);
     line.flag("cluster-cidr", POD_RANGE);
-    line.flag("root-ca-file", settings.layout.pki_file("ca.crt").display());
+    line.files(Part::Controllers, settings);
     line.parse::<balsa_controllers::ControllersArgs>()?.into_config().context("settings of the controllers")
 }
 
 pub fn scheduler(settings: &Settings) -> Result<balsa_controllers::SchedulerConfig> {
     let mut line = Line::default();
-    line.flag("kubeconfig", settings.layout.component_kubeconfig("kube-scheduler").display());
+    line.kubeconfigs(settings.layout.component_kubeconfig("kube-scheduler").display());
     line.flag("bind-address", Ipv4Addr::LOCALHOST);
     line.flag("leader-elect", !settings.is_alone());
     line.parse::<balsa_controllers::SchedulerArgs>()?.into_config().context("settings of the scheduler")
@@ -90,6 +90,13 @@ struct Line(Vec<String>);
 impl Line {
     fn flag(&mut self, name: &str, value: impl std::fmt::Display) {
         self.0.push(format!("--{name}={value}"));
+    }
+
+    /// One kubeconfig for the component's work, and for reviewing the clients of its secure port.
+    fn kubeconfigs(&mut self, path: impl std::fmt::Display) {
+        for name in ["kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig"] {
+            self.flag(name, &path);
+        }
     }
 
     /// The certificates and keys that `part` reads.

@@ -97,14 +97,12 @@ fn rows() -> Vec<Kind> {
         .short(&["pvc"])
         .with_status(const { &[status("PersistentVolumeClaim")] })
         .hooks(storage_kinds::CLAIM)
-        .prints(print::CLAIM)
-        .idle(),
+        .prints(print::CLAIM),
         cluster("", "v1", Words("PersistentVolume", "persistentvolumes", "persistentvolume"))
             .short(&["pv"])
             .with_status(const { &[status("PersistentVolume")] })
             .hooks(storage_kinds::VOLUME)
-            .prints(print::VOLUME)
-            .idle(),
+            .prints(print::VOLUME),
         namespaced("", "v1", Words("Pod", "pods", "pod"))
             .short(&["po"])
             .in_all()
@@ -237,8 +235,7 @@ fn rows() -> Vec<Kind> {
         .in_all()
         .with_status(const { &[status("HorizontalPodAutoscaler")] })
         .hooks(policy::AUTOSCALER)
-        .prints(print::AUTOSCALER)
-        .idle(),
+        .prints(print::AUTOSCALER),
         namespaced(
             "autoscaling",
             "v1",
@@ -249,8 +246,7 @@ fn rows() -> Vec<Kind> {
         .with_status(const { &[status("HorizontalPodAutoscaler")] })
         .hooks(policy::AUTOSCALER_V1)
         .prints(print::AUTOSCALER)
-        .converts(convert::AUTOSCALER)
-        .idle(),
+        .converts(convert::AUTOSCALER),
         // batch
         namespaced("batch", "v1", Words("CronJob", "cronjobs", "cronjob"))
             .short(&["cj"])
@@ -282,8 +278,7 @@ fn rows() -> Vec<Kind> {
             },
         )
         .hooks(signing_request::HOOKS)
-        .prints(print::SIGNING_REQUEST)
-        .idle(),
+        .prints(print::SIGNING_REQUEST),
         // networking.k8s.io
         cluster("networking.k8s.io", "v1", Words("IngressClass", "ingressclasses", "ingressclass"))
             .counts_generations()
@@ -343,8 +338,7 @@ fn rows() -> Vec<Kind> {
         cluster("storage.k8s.io", "v1", Words("CSIDriver", "csidrivers", "csidriver"))
             .counts_generations()
             .hooks(storage_kinds::CSI_DRIVER)
-            .prints(print::CSI_DRIVER)
-            .idle(),
+            .prints(print::CSI_DRIVER),
         cluster("storage.k8s.io", "v1", Words("CSINode", "csinodes", "csinode")).prints(print::CSI_NODE),
         namespaced(
             "storage.k8s.io",
@@ -356,12 +350,10 @@ fn rows() -> Vec<Kind> {
         cluster("storage.k8s.io", "v1", Words("StorageClass", "storageclasses", "storageclass"))
             .short(&["sc"])
             .hooks(storage_kinds::CLASS)
-            .prints(print::STORAGE_CLASS)
-            .idle(),
+            .prints(print::STORAGE_CLASS),
         cluster("storage.k8s.io", "v1", Words("VolumeAttachment", "volumeattachments", "volumeattachment"))
             .with_status(const { &[status("VolumeAttachment")] })
-            .prints(print::VOLUME_ATTACHMENT)
-            .idle(),
+            .prints(print::VOLUME_ATTACHMENT),
         cluster(
             "storage.k8s.io",
             "v1",

@@ -43,6 +43,14 @@ const FRONT_PROXY: &Rows = &[
     ("requestheader-extra-headers-prefix", "X-Remote-Extra-"),
 ];
 
+const CONTROLLERS: &Rows = &[
+    ("root-ca-file", "ca.crt"),
+    ("client-ca-file", "ca.crt"),
+    ("cluster-signing-cert-file", "ca.crt"),
+    ("cluster-signing-key-file", "ca.key"),
+    ("service-account-private-key-file", "sa.key"),
+];
+
 const NODEAGENT: &Rows = &[
     ("client-ca-file", "ca.crt"),
     ("tls-cert-file", "kubelet.crt"),
@@ -56,6 +64,7 @@ pub enum Part {
     /// The apiserver as a client of the store.
     StoreClient,
     Apiserver,
+    Controllers,
     Nodeagent,
 }
 
@@ -66,6 +75,7 @@ impl Part {
             Part::Store => (STORE, &[]),
             Part::StoreClient => (STORE_CLIENT, &[]),
             Part::Apiserver => (APISERVER, FRONT_PROXY),
+            Part::Controllers => (CONTROLLERS, &[]),
             Part::Nodeagent => (NODEAGENT, &[]),
         };
         let files = files.iter().map(move |(flag, file)| (*flag, directory.join(file).display().to_string()));

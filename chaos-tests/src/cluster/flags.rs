@@ -30,12 +30,12 @@ pub fn arguments(role: Role, machine: &MachinePlan, topology: &Topology) -> Vec<
         Role::Store => store(&mut line, machine, topology),
         Role::Apiserver => apiserver(&mut line, machine, topology),
         Role::Controllers => {
-            line.flag("kubeconfig", pki("controllers.kubeconfig"));
+            line.kubeconfigs(pki("controllers.kubeconfig"));
             line.flag("allocate-node-cidrs", true);
             line.flag("cluster-cidr", POD_RANGE);
-            line.flag("root-ca-file", pki("ca.crt"));
+            line.files(Part::Controllers);
         }
-        Role::Scheduler => line.flag("kubeconfig", pki("scheduler.kubeconfig")),
+        Role::Scheduler => line.kubeconfigs(pki("scheduler.kubeconfig")),
         Role::Nodeagent => nodeagent(&mut line, machine),
         Role::Balancer => {
             line.flag("listen", format!("{address}:{API_PORT}"));
@@ -117,6 +117,13 @@ struct Line(Vec<String>);
 impl Line {
     fn flag(&mut self, name: &str, value: impl std::fmt::Display) {
         self.0.push(format!("--{name}={value}"));
+    }
+
+    /// One kubeconfig for the component's work, and for reviewing the clients of its secure port.
+    fn kubeconfigs(&mut self, path: impl std::fmt::Display) {
+        for name in ["kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig"] {
+            self.flag(name, &path);
+        }
     }
 
     /// The certificates and keys that `part` reads.

@@ -3,6 +3,7 @@
 //! In: daemon sets, their pods and revisions, nodes. Out: pods bound to their node by affinity, so that the scheduler has the last
 //! word; revisions of the template; rolling updates within maxUnavailable or maxSurge; status.
 
+mod backoff;
 mod nodes;
 mod plan;
 mod rollout;

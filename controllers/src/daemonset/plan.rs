@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Pod;
 
+use super::backoff::Backoff;
 use super::nodes::{Fit, Judge, node_of, pod_for};
 use super::{rollout, status};
 use crate::action::{Action, Severity};
@@ -53,8 +54,8 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     };
     let posts = posts(world, &set, &claim.owned);
     actions.extend(status::plan(&set, &posts, hash, now));
-    let manning = man(&set, &posts, hash, now);
-    if manning.is_empty() {
+    let manning = man(world, &set, &posts, hash, now);
+    if !manning.iter().any(Action::writes) {
         actions.extend(rollout::plan(&set, &posts, hash, now));
         let of_pods = claim.owned.iter().filter_map(|pod| label(&pod.metadata, HASH));
         let used: BTreeSet<&str> = of_pods.chain([hash]).collect();
@@ -84,21 +85,28 @@ fn posts(world: &World, set: &DaemonSet, pods: &[Arc<Pod>]) -> Vec<Post> {
 }
 
 /// Creates what is missing, deletes what is too much or has ended.
-fn man(set: &DaemonSet, posts: &[Post], hash: &str, now: Timestamp) -> Vec<Action> {
+fn man(world: &World, set: &DaemonSet, posts: &[Post], hash: &str, now: Timestamp) -> Vec<Action> {
     let mut actions = Vec::new();
+    let mut backoff = Backoff::recall(world, set);
     let mut creates = Vec::new();
     for post in posts {
         match post.fit {
             Fit::Runs if post.pods.is_empty() => creates.push(create(set, &post.node, hash)),
             Fit::Runs | Fit::Keeps => {
                 let (ended, running): (Vec<_>, Vec<_>) = post.staying().partition(|pod| is_terminated(pod));
-                actions.extend(ended.into_iter().flat_map(|pod| clear(set, pod, &post.node)));
+                for pod in ended {
+                    match backoff.wait(&post.node, now) {
+                        Some(after) => actions.push(Action::LookAgain { after }),
+                        None => actions.extend(clear(set, pod, &post.node)),
+                    }
+                }
                 let surplus = surplus(set, &running, hash, now);
                 actions.extend(surplus.into_iter().map(|pod| delete_pod(set, pod)));
             }
             Fit::Refuses => actions.extend(post.staying().map(|pod| delete_pod(set, pod))),
         }
     }
+    actions.extend(backoff.remember(set, now));
     actions.extend(creates.into_iter().take(BURST_REPLICAS));
     actions
 }

@@ -9,7 +9,7 @@ use super::new_set::{collision_count, new_set};
 use super::status::{Progress, is_complete};
 use super::strategy::{is_paused, is_recreate, replicas};
 use super::{history, proportion, revision, rolling, status};
-use crate::action::Action;
+use crate::action::{Action, Severity};
 use crate::claim::claim;
 use crate::object::{controller_of, is_deleting, name_of, namespace_of, uid_of};
 use crate::pod::is_terminated;
@@ -85,6 +85,13 @@ fn create(
     let name = name_of(&set.metadata).to_owned();
     if let Some(other) = world.replica_sets.get(namespace_of(&deployment.metadata), &name) {
         return clash(deployment, &other);
+    }
+    if let Some(error) = world.findings.create_failure(uid_of(&deployment.metadata)) {
+        let message = format!("Failed to create new replica set \"{name}\": {error}");
+        let note = Action::note(deployment, Severity::Warning, status::CREATE_ERROR, message.clone());
+        let mut actions = status::plan(deployment, fleet, Progress::NotCreated { message }, now);
+        actions.extend([note, Action::create(set)]);
+        return actions;
     }
     let size = spec_replicas(&set);
     let mut actions = vec![Action::create(set)];

@@ -9,7 +9,7 @@ use super::fleet::{Fleet, Ship};
 use super::new_set::{REVISION, REVISION_HISTORY, copied_annotations};
 use super::strategy::min_ready_seconds;
 use crate::action::Action;
-use crate::object::annotation;
+use crate::object::{annotate, annotation};
 
 pub fn revision_of(set: &ReplicaSet) -> i64 {
     annotation(&set.metadata, REVISION).and_then(|text| text.parse().ok()).unwrap_or(0)
@@ -29,7 +29,10 @@ pub fn plan(deployment: &Deployment, new: &Ship, wanted: i64) -> Vec<Action> {
     if annotation(&deployment.metadata, REVISION) == Some(revision) {
         return Vec::new();
     }
-    vec![Action::patch(deployment, json!({ "metadata": { "annotations": { REVISION: revision } } }))]
+    // Stock's role for this controller permits no patch of a deployment.
+    let mut deployment = deployment.clone();
+    annotate(&mut deployment.metadata, REVISION, revision);
+    vec![Action::update(deployment)]
 }
 
 fn set_patch(deployment: &Deployment, set: &ReplicaSet, wanted: i64) -> Option<Value> {

@@ -20,12 +20,16 @@ pub enum Progress {
     Created {
         set: String,
     },
+    NotCreated {
+        message: String,
+    },
 }
 
 const PROGRESSING: &str = "Progressing";
 const AVAILABLE: &str = "Available";
 const NEW_SET_AVAILABLE: &str = "NewReplicaSetAvailable";
 const TIMED_OUT: &str = "ProgressDeadlineExceeded";
+pub const CREATE_ERROR: &str = "ReplicaSetCreateError";
 const PAUSED: &str = "DeploymentPaused";
 
 pub fn plan(deployment: &Deployment, fleet: &Fleet, progress: Progress, now: Timestamp) -> Vec<Action> {
@@ -36,6 +40,11 @@ pub fn plan(deployment: &Deployment, fleet: &Fleet, progress: Progress, now: Tim
     match progress {
         Progress::Unjudged => {}
         Progress::Judged => judge(deployment, fleet, &mut status, now),
+        Progress::NotCreated { message } => {
+            if progress_deadline_seconds(deployment).is_some() {
+                put(&mut status, condition(PROGRESSING, "False", CREATE_ERROR, message, now));
+            }
+        }
         Progress::Created { set } => {
             if progress_deadline_seconds(deployment).is_some() {
                 let message = format!("Created new replica set \"{set}\"");
@@ -135,7 +144,7 @@ fn judge(deployment: &Deployment, fleet: &Fleet, status: &mut DeploymentStatus, 
     if is_complete(deployment, status) {
         let message = format!("{subject} has successfully progressed.");
         put(status, condition(PROGRESSING, "True", NEW_SET_AVAILABLE, message, now));
-    } else if has_progressed(deployment, status) {
+    } else if has_progressed(deployment, status) || (reason == Some(CREATE_ERROR) && fleet.new.is_some()) {
         let message = format!("{subject} is progressing.");
         restart_clock(status, condition(PROGRESSING, "True", "ReplicaSetUpdated", message, now));
     } else if deadline(deployment, status).is_some_and(|deadline| deadline <= now) {

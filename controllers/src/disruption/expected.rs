@@ -14,7 +14,8 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::action::{Action, LookUp, OwnerId};
+use super::scale::ScaleOf;
+use crate::action::{Action, OwnerId};
 use crate::deployment::scaled;
 use crate::limits::SCALE_RETRY;
 use crate::object::{controller_key, controller_of, name_of, namespace_of, uid_of};
@@ -116,7 +117,7 @@ fn tabled_scale(world: &World, pod: &Pod) -> Option<(String, i32)> {
 }
 
 fn look_up(pod: &Pod, owner: &OwnerReference) -> Action {
-    Action::LookUp(LookUp::Scale(OwnerId {
+    Action::ask(ScaleOf(OwnerId {
         api_version: owner.api_version.clone(),
         kind: owner.kind.clone(),
         key: ObjectKey::new(namespace_of(&pod.metadata), &owner.name),

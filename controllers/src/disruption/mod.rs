@@ -12,6 +12,7 @@
 
 mod expected;
 mod plan;
+mod scale;
 mod spared;
 mod status;
 

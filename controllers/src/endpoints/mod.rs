@@ -1,5 +1,6 @@
 //! endpoints: the v1 Endpoints of each service, for clients older than endpoint slices.
 
+mod capacity;
 mod plan;
 
 pub use plan::plan;

@@ -7,10 +7,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints, Pod, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
+use super::capacity;
 use crate::action::Action;
 use crate::endpoint_ports::{
     ResolvedPort, addresses, hostname, is_headless, is_selecting, publishes_not_ready, resolve, selected_pods,
 };
+use crate::limits::ENDPOINTS_ADDRESSES;
 use crate::object::{is_deleting, label, reference_to};
 use crate::pod::{is_ready, node_name};
 use crate::world::World;
@@ -30,17 +32,21 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
         return Vec::new();
     }
     let labels = labels(&service);
-    let subsets = subsets(world, &service);
-    let Some(present) = present else { return vec![Action::create(endpoints(key, labels, subsets))] };
+    let mut subsets = subsets(world, &service);
+    let is_truncated = capacity::truncate(&mut subsets, ENDPOINTS_ADDRESSES);
+    let Some(present) = present else {
+        return vec![Action::create(capacity::marked(endpoints(key, labels, subsets), is_truncated))];
+    };
     if present.subsets.clone().unwrap_or_default() == subsets
         && present.metadata.labels.as_ref() == Some(&labels)
+        && capacity::is_marked(&present) == is_truncated
     {
         return Vec::new();
     }
     let mut changed = (*present).clone();
     changed.metadata.labels = Some(labels);
     changed.subsets = Some(subsets).filter(|subsets| !subsets.is_empty());
-    vec![Action::update(changed)]
+    vec![Action::update(capacity::marked(changed, is_truncated))]
 }
 
 fn endpoints(key: &ObjectKey, labels: BTreeMap<String, String>, subsets: Vec<EndpointSubset>) -> Endpoints {

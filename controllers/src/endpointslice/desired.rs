@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{Pod, Service};
-use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort};
+use k8s_openapi::api::discovery::v1::{
+    Endpoint, EndpointConditions, EndpointHints, EndpointPort, ForNode, ForZone,
+};
 
 use crate::endpoint_ports::{
     ResolvedPort, addresses, hostname, publishes_not_ready, resolve, selected_pods, zone,
@@ -55,12 +57,24 @@ fn endpoint(world: &World, service: &Service, pod: &Pod, address: &str) -> Endpo
             serving: Some(serving),
             terminating: Some(terminating),
         }),
+        hints: hints(world, service, node_name(pod)).filter(|_| ready),
         hostname: hostname(service, pod),
         node_name: Some(node_name(pod).to_owned()).filter(|node| !node.is_empty()),
         target_ref: Some(target),
         zone: zone(world, node_name(pod)),
         ..Endpoint::default()
     }
+}
+
+/// Tells proxies which clients should prefer the endpoint, as `trafficDistribution` asks (KEP-4444, KEP-3015).
+fn hints(world: &World, service: &Service, node: &str) -> Option<EndpointHints> {
+    let for_nodes = match service.spec.as_ref()?.traffic_distribution.as_deref()? {
+        "PreferClose" | "PreferSameZone" => None,
+        "PreferSameNode" => (!node.is_empty()).then(|| vec![ForNode { name: node.to_owned() }]),
+        _ => return None,
+    };
+    let for_zones = zone(world, node).filter(|zone| !zone.is_empty()).map(|name| vec![ForZone { name }]);
+    (for_nodes.is_some() || for_zones.is_some()).then_some(EndpointHints { for_nodes, for_zones })
 }
 
 fn families(service: &Service) -> Vec<&'static str> {

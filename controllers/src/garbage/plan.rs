@@ -9,7 +9,8 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Value, json};
 
-use crate::action::{Action, Deletion, LookUp, Note, OwnerId, Severity};
+use crate::action::{Action, Deletion, Note, OwnerId, Severity};
+use crate::ask::OwnerExists;
 use crate::world::graph::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Vertex};
 use crate::world::{OwnerFinding, World};
 
@@ -62,7 +63,7 @@ fn judge<'a>(world: &World, vertex: &'a Vertex, now: Timestamp) -> Result<Vec<Ow
             Some(OwnerFinding::Present { at }) if now.duration_since(at) < PRESENCE_BELIEVED => {
                 owners.push(Owner::Solid(reference));
             }
-            Some(OwnerFinding::Present { .. }) | None => look_ups.push(Action::LookUp(LookUp::Owner(id))),
+            Some(OwnerFinding::Present { .. }) | None => look_ups.push(Action::ask(OwnerExists(id))),
         }
     }
     if look_ups.is_empty() { Ok(owners) } else { Err(look_ups) }

@@ -8,7 +8,8 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::TRACKING;
 use super::manage::untrack;
-use crate::action::{Action, LookUp, OwnerId};
+use crate::action::{Action, OwnerId};
+use crate::ask::OwnerExists;
 use crate::object::{controller_of, has_finalizer};
 use crate::world::{COUNTED, OwnerFinding, World};
 
@@ -48,6 +49,6 @@ fn judge(world: &World, key: &ObjectKey, pod: &Pod) -> Option<Action> {
         Some(OwnerFinding::Present { .. } | OwnerFinding::OutOfReach) => {
             Action::LookAgain { after: UNSEEN_JOB_WAIT }
         }
-        None => Action::LookUp(LookUp::Owner(owner)),
+        None => Action::ask(OwnerExists(owner)),
     })
 }

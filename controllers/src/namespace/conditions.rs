@@ -43,10 +43,14 @@ fn fine(reason: &'static str, message: &str) -> Finding {
 }
 
 fn discovery(content: &NamespaceContent) -> Finding {
-    match &content.discovery_failure {
-        None => fine("ResourcesDiscovered", "All resources successfully discovered"),
-        Some(error) => {
-            let message = format!("Discovery failed for some groups, 1 failing: {error}");
+    match content.discovery_failures.as_slice() {
+        [] => fine("ResourcesDiscovered", "All resources successfully discovered"),
+        failures => {
+            let message = format!(
+                "Discovery failed for some groups, {} failing: {}",
+                failures.len(),
+                failures.join(", ")
+            );
             Finding { problem: true, reason: "DiscoveryFailed", message }
         }
     }

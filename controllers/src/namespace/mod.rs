@@ -7,6 +7,7 @@
 //! ```
 
 mod conditions;
+mod empty;
 mod plan;
 
 pub use plan::plan;

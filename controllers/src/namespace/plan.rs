@@ -7,7 +7,8 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 
 use super::conditions;
-use crate::action::{Action, LookUp};
+use super::empty::EmptyNamespace;
+use crate::action::Action;
 use crate::object::{is_deleting, name_of, time_until, uid_of};
 use crate::world::World;
 
@@ -27,7 +28,7 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         return vec![Action::update_status(terminating(&namespace))];
     }
     let (name, uid) = (name_of(&namespace.metadata).to_owned(), uid_of(&namespace.metadata).to_owned());
-    let look_up = Action::LookUp(LookUp::EmptyNamespace { name, uid: uid.clone() });
+    let look_up = Action::ask(EmptyNamespace { name, uid: uid.clone() });
     let Some(content) = world.findings.namespace(&uid) else { return vec![look_up] };
     if content.is_empty() {
         return vec![Action::Finalize { namespace: Box::new(without_finalizer(&namespace)) }];

@@ -18,7 +18,8 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     if world.settings.cluster_cidrs.is_empty() || !networks(&node).is_empty() || is_deleting(&node.metadata) {
         return Vec::new();
     }
-    let taken: BTreeSet<IpNet> = world.nodes.list().iter().flat_map(|node| networks(node)).collect();
+    let mut taken: BTreeSet<IpNet> = world.nodes.list().iter().flat_map(|node| networks(node)).collect();
+    taken.extend(&world.settings.service_cidrs);
     let cut = |cluster: &IpNet| first_free(cluster, mask_of(&world.settings, cluster), &taken);
     let networks: Option<Vec<IpNet>> = world.settings.cluster_cidrs.iter().map(cut).collect();
     match networks {

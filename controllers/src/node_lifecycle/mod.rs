@@ -7,6 +7,7 @@
 mod conditions;
 mod plan;
 mod taints;
+mod turn;
 mod zones;
 
 pub use plan::plan;

@@ -37,8 +37,8 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
                 actions.push(Action::LookAgain { after });
                 false
             }
-            Eviction::Unknown(look_up) => {
-                actions.push(Action::LookUp(look_up));
+            Eviction::Unknown(turn) => {
+                actions.push(Action::ask(turn));
                 return actions;
             }
         };
@@ -56,7 +56,11 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
 fn silent_at(world: &World, key: &ObjectKey, now: Timestamp) -> Timestamp {
     let lease = world.leases.changed_at("kube-node-lease", &key.name);
     let heard_at = lease.or_else(|| world.nodes.changed_at("", &key.name)).unwrap_or(now);
-    heard_at.saturating_add(world.settings.node_monitor_grace_period).unwrap_or(Timestamp::MAX)
+    let is_starting = world.nodes.find(key).is_some_and(|node| conditions::ready(&node).is_none());
+    let settings = &world.settings;
+    let grace =
+        if is_starting { settings.node_startup_grace_period } else { settings.node_monitor_grace_period };
+    heard_at.saturating_add(grace).unwrap_or(Timestamp::MAX)
 }
 
 fn silence(node: &Node, key: &ObjectKey, now: Timestamp) -> Vec<Action> {

@@ -19,7 +19,7 @@ use k8s_openapi::api::core::v1::Node;
 
 use super::conditions::ready;
 use super::taints::is_driven_off;
-use crate::action::LookUp;
+use super::turn::NextTurn;
 use crate::object::{label, time_until, uid_of};
 use crate::settings::Settings;
 use crate::world::{Delta, Disruption, World};
@@ -33,7 +33,7 @@ pub enum Eviction {
     Never,
     After(Duration),
     /// It has no turn yet.
-    Unknown(LookUp),
+    Unknown(NextTurn),
 }
 
 pub fn eviction(world: &World, node: &Node, now: Timestamp) -> Eviction {
@@ -51,7 +51,7 @@ pub fn eviction(world: &World, node: &Node, now: Timestamp) -> Eviction {
     };
     let uid = uid_of(&node.metadata);
     match world.findings.turn(uid, pause, now) {
-        None => Eviction::Unknown(LookUp::Turn { zone, uid: uid.to_owned(), pause }),
+        None => Eviction::Unknown(NextTurn { zone, uid: uid.to_owned(), pause }),
         Some(turn) => time_until(turn, now).map_or(Eviction::Now, Eviction::After),
     }
 }

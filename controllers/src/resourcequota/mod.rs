@@ -33,6 +33,16 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::Service(delta) if delta.old.is_some() => all_of(world, delta),
         Change::PersistentVolumeClaim(delta) if delta.old.is_some() => all_of(world, delta),
         Change::Graph(change) if change.removed => quotas_of(world, &change.vertex.key.namespace),
+        // The graph follows a new kind a moment after it is served, and a count in between has missed its objects.
+        Change::Graph(change) if change.old.is_none() && change.vertex.kind.group.contains('.') => {
+            let (kind, namespace) = (&change.vertex.kind, &change.vertex.key.namespace);
+            let name = format!("count/{}.{}", kind.plural, kind.group);
+            let mut quotas = world.resource_quotas.in_namespace(namespace);
+            quotas.retain(|quota| {
+                quota.spec.iter().flat_map(|spec| &spec.hard).any(|hard| hard.contains_key(&name))
+            });
+            quotas.iter().map(|quota| key_of(&quota.metadata)).collect()
+        }
         _ => Vec::new(),
     }
 }

@@ -6,7 +6,6 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
-use serde_json::json;
 
 use super::identity::wanted;
 use crate::action::{Action, Announce};
@@ -97,7 +96,11 @@ pub fn settle_owners(world: &World, set: &StatefulSet, pod: &Pod, ordinal: i32) 
         let mut owners: Vec<_> = present.iter().filter(|owner| !ours(owner)).cloned().collect();
         owners.extend(self::owners(set, Some(pod), is_wanted));
         let is_same = owners.len() == present.len() && owners.iter().all(|owner| present.contains(owner));
-        (!is_same).then(|| Action::patch(&*claim, json!({ "metadata": { "ownerReferences": owners } })))
+        (!is_same).then(|| {
+            let mut claim = (*claim).clone();
+            claim.metadata.owner_references = Some(owners);
+            Action::update(claim)
+        })
     };
     claims.filter_map(settle).collect()
 }

@@ -4,32 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
+use futures::FutureExt;
 use jiff::Timestamp;
-use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet};
-use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::{
-    ConfigMap, Endpoints, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod,
-    ReplicationController, ResourceQuota, Service, ServiceAccount,
-};
-use k8s_openapi::api::discovery::v1::EndpointSlice;
-use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use k8s_openapi::api::rbac::v1::ClusterRole;
-use k8s_openapi::api::storage::v1::VolumeAttributesClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
 use super::merge::merge;
-use crate::action::{Action, Deletion, KindRef, LookUp, Target};
-use crate::object::uid_of;
+use super::outside::FakeOutside;
+use crate::action::{Action, Deletion, KindRef, Target};
+use crate::ask::{Answer, Question};
 use crate::settings::Settings;
-use crate::volume_protection::claim::uses;
-use crate::world::findings::Existence;
 use crate::world::graph::{FOREGROUND_FINALIZER, GraphChange, ORPHAN_FINALIZER, Vertex};
-use crate::world::{Change, Delta, NamespaceContent, OwnerFinding, ScaleFinding, Tabled, World};
+use crate::world::{Change, Delta, Tabled, World};
 
 pub struct Cluster {
-    pub world: World,
+    pub world: Arc<World>,
+    /// What the outside says beside objects, by question.
+    pub answers: BTreeMap<String, Value>,
     pub now: Timestamp,
     objects: BTreeMap<Id, Value>,
     revision: u64,
@@ -52,10 +43,11 @@ pub const CLUSTER_SCOPED: [&str; 5] =
 impl Cluster {
     pub fn new(settings: Settings) -> Self {
         let now = "2026-01-01T00:00:00Z".parse().expect("a time");
-        let world = World::new(settings);
+        let world = Arc::new(World::new(settings));
         Self {
             world,
             now,
+            answers: BTreeMap::new(),
             objects: BTreeMap::new(),
             revision: 0,
             names: 0,
@@ -133,10 +125,21 @@ impl Cluster {
                 let name = namespace.metadata.name.clone().unwrap_or_default();
                 self.remove(&("Namespace".to_owned(), ObjectKey::new("", name)));
             }
-            Action::LookUp(look_up) => self.look_up(look_up),
+            Action::Replace { target, subresource, body, .. } => {
+                self.guard(target);
+                let part = if *subresource == "scale" { "spec" } else { "status" };
+                self.patch(&target.kind.kind, &target.key, &json!({ part: body[part] }));
+            }
+            Action::Remember { uid, value } => self.world.memory.keep(uid.clone(), value.clone()),
+            Action::Ask(_) => unreachable!("questions go to `ask`"),
             Action::Note(note) => self.world.findings.remember_note(note),
-            Action::LookAgain { .. } => {}
+            Action::LookAgain { .. } | Action::PlanAgain => {}
         }
+    }
+
+    /// Removes an object without telling the World, as if its watch lagged.
+    pub fn vanish(&mut self, kind: &str, key: ObjectKey) {
+        self.objects.remove(&(kind.to_owned(), key));
     }
 
     /// Deletes as a user would.
@@ -233,36 +236,10 @@ impl Cluster {
     fn show(&mut self, object: &Value, removed: bool) {
         self.log.push((object.clone(), removed));
         self.show_in_graph(object, removed);
-        let kind = object["kind"].as_str().unwrap_or_default();
-        match kind {
-            "Pod" => self.show_in_table::<Pod>(object, removed),
-            "Node" => self.show_in_table::<Node>(object, removed),
-            "Namespace" => self.show_in_table::<Namespace>(object, removed),
-            "Deployment" => self.show_in_table::<Deployment>(object, removed),
-            "ReplicaSet" => self.show_in_table::<ReplicaSet>(object, removed),
-            "ReplicationController" => self.show_in_table::<ReplicationController>(object, removed),
-            "ControllerRevision" => self.show_in_table::<ControllerRevision>(object, removed),
-            "DaemonSet" => self.show_in_table::<DaemonSet>(object, removed),
-            "StatefulSet" => self.show_in_table::<StatefulSet>(object, removed),
-            "Job" => self.show_in_table::<Job>(object, removed),
-            "CronJob" => self.show_in_table::<CronJob>(object, removed),
-            "Service" => self.show_in_table::<Service>(object, removed),
-            "Endpoints" => self.show_in_table::<Endpoints>(object, removed),
-            "EndpointSlice" => self.show_in_table::<EndpointSlice>(object, removed),
-            "ServiceAccount" => self.show_in_table::<ServiceAccount>(object, removed),
-            "ConfigMap" => self.show_in_table::<ConfigMap>(object, removed),
-            "ClusterRole" => self.show_in_table::<ClusterRole>(object, removed),
-            "PodDisruptionBudget" => self.show_in_table::<PodDisruptionBudget>(object, removed),
-            "ResourceQuota" => self.show_in_table::<ResourceQuota>(object, removed),
-            "PersistentVolumeClaim" => self.show_in_table::<PersistentVolumeClaim>(object, removed),
-            "PersistentVolume" => self.show_in_table::<PersistentVolume>(object, removed),
-            "VolumeAttributesClass" => self.show_in_table::<VolumeAttributesClass>(object, removed),
-            "Lease" => self.show_in_table::<Lease>(object, removed),
-            _ => {}
-        }
+        self.show_in_tables(object, removed);
     }
 
-    fn show_in_table<K: Tabled>(&mut self, object: &Value, removed: bool) {
+    pub fn show_in_table<K: Tabled>(&mut self, object: &Value, removed: bool) {
         let typed: K = serde_json::from_value(object.clone()).expect("a valid object");
         let typed = Arc::new(typed);
         let table = K::table(&self.world);
@@ -297,64 +274,9 @@ impl Cluster {
         self.changes.push(Change::Graph(GraphChange { vertex, old, removed }));
     }
 
-    fn look_up(&mut self, look_up: &LookUp) {
-        let at = self.now;
-        match look_up {
-            LookUp::Owner(owner) => {
-                let is_namespaced = !CLUSTER_SCOPED.contains(&owner.kind.as_str());
-                let namespace = if is_namespaced { owner.key.namespace.as_str() } else { "" };
-                let found = self.get(&owner.kind, &ObjectKey::new(namespace, &owner.key.name));
-                let finding = if is_namespaced && namespace.is_empty() {
-                    OwnerFinding::OutOfReach
-                } else if found.is_some_and(|object| object["metadata"]["uid"] == json!(owner.uid)) {
-                    OwnerFinding::Present { at }
-                } else {
-                    OwnerFinding::Absent
-                };
-                self.world.findings.set_owner(owner, finding);
-            }
-            LookUp::Node { name } => {
-                let exists = self.get("Node", &ObjectKey::new("", name)).is_some();
-                self.world.findings.set_node(name, Existence { exists, at });
-            }
-            LookUp::Scale(owner) => {
-                let found = self.get(&owner.kind, &owner.key);
-                let replicas = match found.filter(|object| object["metadata"]["uid"] == json!(owner.uid)) {
-                    None => Ok(None),
-                    Some(object) => match object["spec"]["replicas"].as_i64() {
-                        Some(replicas) => Ok(i32::try_from(replicas).ok()),
-                        None => Err(format!(
-                            "{} does not implement the scale subresource",
-                            plural_of(&owner.kind)
-                        )),
-                    },
-                };
-                self.world.findings.set_scale(&owner.uid, ScaleFinding { replicas, at });
-            }
-            LookUp::ClaimUse(claim) => {
-                let pods = self.objects.values().filter(|object| object["kind"] == "Pod");
-                let mut pods = pods.map(|pod| serde_json::from_value(pod.clone()).expect("a pod"));
-                let exists = pods.any(|pod| uses(&pod, claim));
-                self.world.findings.set_claim_use(uid_of(&claim.metadata), Existence { exists, at });
-            }
-            LookUp::Turn { zone, uid, pause } => self.world.findings.give_turn(zone, uid, *pause, at),
-            LookUp::EmptyNamespace { name, uid } => self.empty_namespace(name, uid),
-        }
-    }
-
-    fn empty_namespace(&mut self, name: &str, uid: &str) {
-        let ids: Vec<Id> = self.objects.keys().filter(|(_, key)| key.namespace == name).cloned().collect();
-        let mut content = NamespaceContent { at: self.now, ..NamespaceContent::default() };
-        for (kind, key) in ids {
-            self.delete(&kind, &key, &Deletion::default());
-            let Some(left) = self.get(&kind, &key) else { continue };
-            for finalizer in left["metadata"]["finalizers"].as_array().into_iter().flatten() {
-                let finalizer = finalizer.as_str().unwrap_or_default().to_owned();
-                *content.finalizers.entry(finalizer).or_default() += 1;
-            }
-            *content.remaining.entry(format!("{}s.", kind.to_lowercase())).or_default() += 1;
-        }
-        self.world.findings.set_namespace(uid, content);
+    pub fn ask(&mut self, question: Box<dyn Question>) -> Answer {
+        let (world, now) = (self.world.clone(), self.now);
+        question.ask(&FakeOutside(self.into()), &world, now).now_or_never().expect("the fake never waits")
     }
 }
 

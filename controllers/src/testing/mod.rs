@@ -5,11 +5,14 @@
 
 mod cluster;
 mod merge;
+mod outside;
+pub mod pki;
 mod script;
 mod server;
 mod settle;
 mod whole_test;
 
+pub use cluster::Cluster;
 pub use server::Server;
 
 use std::path::PathBuf;
@@ -24,7 +27,7 @@ fn scripts() {
     assert!(!paths.is_empty(), "no scripts in {}", folder.display());
     for path in paths {
         let text = std::fs::read_to_string(&path).expect("a readable script");
-        let ran = std::panic::catch_unwind(|| script::run(&text));
+        let ran = std::panic::catch_unwind(|| script::run_and_crash(&text));
         let output = ran.unwrap_or_else(|_| panic!("{} failed; see above", path.display()));
         expect_test::expect_file![&path].assert_eq(&output);
     }

@@ -14,18 +14,28 @@
 //! | `show KIND KEY POINTER` | prints a part of an object |
 //! | `list KIND` | prints the keys of a kind |
 //! | `set NAME VALUE` | a setting |
+//! | `answer QUESTION` | the outside answers with the input: a REST path, `USER may SUBRESOURCE`, or `stale` APIs |
+//! | `vanish KIND KEY` | the object is gone, and no watch has told |
+//! | `create-failed UID MESSAGE` | the last create for this owner was refused |
+//!
+//! A script with the header line `# Survives crashes.` runs a second time, with every plan cut off after its first write.
+//! `show` and `list` must print the same.
 
 use std::fmt::Write as _;
+use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
+use super::pki::{TestCa, parse_flags};
 use super::settle::{Queues, pass, settle};
 use crate::action::Deletion;
+use crate::certificates::SigningFlags;
 use crate::driver::Controller;
 use crate::run;
 use crate::settings::Settings;
+use crate::token_secret::TokenKey;
 
 /// Where a daemon's pod names its node.
 const PINNED_TO: &str = "/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/\
@@ -35,12 +45,25 @@ struct Session {
     cluster: Cluster,
     queues: Queues,
     pods_run: usize,
+    ca: TestCa,
 }
 
 /// Runs a script; returns it with the output that came out.
-pub fn run(text: &str) -> String {
+pub fn run_and_crash(text: &str) -> String {
+    let output = run(text, Queues::default());
+    if text.contains("# Survives crashes.") {
+        let mut queues = Queues::default();
+        queues.crashes = true;
+        for (plain, crashed) in output.split("\n> ").zip(run(text, queues).split("\n> ")) {
+            assert!(plain.starts_with("settle") || plain == crashed, "{plain}\nbut with crashes\n{crashed}");
+        }
+    }
+    output
+}
+
+fn run(text: &str, queues: Queues) -> String {
     let mut session =
-        Session { cluster: Cluster::new(Settings::default()), queues: Queues::default(), pods_run: 0 };
+        Session { cluster: Cluster::new(Settings::default()), queues, pods_run: 0, ca: TestCa::new("test") };
     let mut output = String::new();
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next_if(|line| !line.starts_with("> ")) {
@@ -77,6 +100,20 @@ impl Session {
             "pass" => pass(&mut self.cluster, &mut self.queues, rest.parse().expect("a duration")),
             "show" => return self.show(rest),
             "list" => return self.cluster.keys(rest).iter().map(ToString::to_string).collect(),
+            "answer" => {
+                _ = self
+                    .cluster
+                    .answers
+                    .insert(rest.to_owned(), serde_saphyr::from_str(input).expect("valid YAML"))
+            }
+            "vanish" => {
+                let (kind, key) = kind_and_key(rest);
+                self.cluster.vanish(kind, key);
+            }
+            "create-failed" => {
+                let (uid, message) = rest.split_once(' ').expect("a message");
+                self.cluster.world.findings.set_create_failure(uid, Some(message.to_owned()));
+            }
             "set" => self.set(rest),
             other => panic!("no command {other}"),
         }
@@ -130,9 +167,16 @@ impl Session {
 
     fn set(&mut self, rest: &str) {
         let (name, value) = rest.split_once(' ').expect("a value");
-        let settings = &mut self.cluster.world.settings;
+        let settings = &mut Arc::get_mut(&mut self.cluster.world).expect("no question is open").settings;
         match name {
             "cluster-cidr" => settings.cluster_cidrs = vec![value.parse().expect("a network")],
+            "service-cidr" => settings.service_cidrs = vec![value.parse().expect("a network")],
+            "keys" => {
+                let (cert, key) = (self.ca.path("ca.crt"), self.ca.path("ca.key"));
+                let line = format!("--cluster-signing-cert-file={cert} --cluster-signing-key-file={key}");
+                settings.signing = parse_flags::<SigningFlags>(&line).unwrap().settings().unwrap();
+                settings.token_key = TokenKey::from_pem(&self.ca.issuer.key().serialize_pem()).map(Arc::new);
+            }
             "root-ca" => settings.root_ca_pem = Some(value.to_owned()),
             "max-endpoints-per-slice" => settings.max_endpoints_per_slice = value.parse().expect("a number"),
             "node-monitor-grace-period" => {
@@ -153,7 +197,8 @@ impl Session {
 fn controllers(names: &str) -> Vec<Controller> {
     let find = |name: &str| {
         let all = run::all();
-        let found = all.into_iter().find(|one| one.name == name || one.name == format!("{name}-controller"));
+        let found =
+            all.into_iter().find(|one| run::is_called(one, name) || one.name == format!("{name}-controller"));
         found.unwrap_or_else(|| panic!("no controller {name}"))
     };
     names.split(' ').map(find).collect()

@@ -164,9 +164,7 @@ impl State {
 
     fn find(&self, id: &Id) -> Result<Value, Error> {
         let found = self.cluster.get(&id.0, &id.1).cloned();
-        found.ok_or_else(|| {
-            refused(404, "NotFound", format!("{} \"{}\" not found", plural_of(&id.0), id.1.name))
-        })
+        found.ok_or_else(|| super::outside::not_found(&id.1.name))
     }
 
     /// The object, if it is still in the state that `wanted` names.

@@ -15,6 +15,8 @@ const PLANS_AT_MOST: usize = 500;
 
 #[derive(Default)]
 pub struct Queues {
+    /// Every plan is cut off after its first write, and its key is planned again.
+    pub crashes: bool,
     waiting: BTreeSet<Job>,
     later: BTreeMap<Job, Timestamp>,
     /// Every key that was ever named: what the proof of the fixpoint goes over.
@@ -35,24 +37,43 @@ pub fn settle(cluster: &mut Cluster, queues: &mut Queues, controllers: &[Control
         };
         let controller = find(controllers, job.0);
         let actions = (controller.plan)(&cluster.world, &job.1, cluster.now);
-        for action in &actions {
-            lines.push(format!("{}: {action}", short(controller.name)));
-            cluster.act(action);
-            match action {
-                Action::LookAgain { after } => {
-                    queues.later.insert(job.clone(), cluster.now + *after);
-                }
-                Action::LookUp(_) => {
-                    queues.waiting.insert(job.clone());
-                }
-                _ => {}
-            }
-        }
+        lines.extend(
+            carry_out(cluster, queues, &job, actions).iter().map(|line| format!("{}: {line}", short(job.0))),
+        );
     }
     panic!(
         "no fixpoint after {PLANS_AT_MOST} plans; the last actions:\n{}",
         lines[lines.len() - 20..].join("\n")
     );
+}
+
+fn carry_out(cluster: &mut Cluster, queues: &mut Queues, job: &Job, mut actions: Vec<Action>) -> Vec<String> {
+    let mut lines = Vec::new();
+    let revision = cluster.revision();
+    actions.reverse();
+    while let Some(action) = actions.pop() {
+        if !matches!(action, Action::PlanAgain | Action::Remember { .. }) {
+            lines.push(action.to_string());
+        }
+        match action {
+            Action::LookAgain { after } => _ = queues.later.insert(job.clone(), cluster.now + after),
+            Action::PlanAgain => _ = queues.waiting.insert(job.clone()),
+            Action::Ask(question) => match cluster.ask(question) {
+                Ok(answer) => actions.extend(answer.into_iter().rev()),
+                Err(error) => {
+                    lines.push(format!("failed: {error}"));
+                    queues.known.remove(job);
+                    break;
+                }
+            },
+            other => cluster.act(&other),
+        }
+        if queues.crashes && cluster.revision() != revision {
+            queues.waiting.insert(job.clone());
+            break;
+        }
+    }
+    lines
 }
 
 /// Moves keys whose time has come into the queue.

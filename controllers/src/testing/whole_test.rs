@@ -77,6 +77,8 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
     let election = |name: &str| Some(LeaderElection::new("kube-system".to_owned(), name.to_owned()));
     let controllers = ControllersConfig {
         client: unused.clone(),
+        cluster_name: "test".to_owned(),
+        uses_service_accounts: false,
         settings: Settings::default(),
         controllers: run::all(),
         health: no_health(),
@@ -98,7 +100,7 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
 }
 
 fn no_health() -> HealthConfig {
-    HealthConfig { address: std::net::Ipv4Addr::LOCALHOST.into(), port: 0 }
+    HealthConfig::Off
 }
 
 fn web() -> ObjectKey {

@@ -4,8 +4,8 @@ use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
-use super::{adopted, released, waits};
 use crate::action::Action;
+use crate::finalizer::{adopted, released, waits};
 use crate::object::key_of;
 use crate::world::{Change, World};
 

@@ -3,14 +3,20 @@
 //! A pod that the table lacks may exist all the same, and its data would be lost: before the claim is let go, the apiserver itself
 //! is asked. Pods that get a node later do not start, since the claim is being deleted.
 
+use std::fmt;
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use balsa_proto::client::ObjectKey;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 
-use super::{adopted, released, waits};
-use crate::action::{Action, LookUp};
+use crate::action::Action;
+use crate::ask::{Answer, Outside, Question};
+use crate::finalizer::{adopted, released, waits};
 use crate::object::{controller_of, is_deleting, key_of, name_of, namespace_of, uid_of};
 use crate::pod::node_name;
+use crate::world::findings::Existence;
 use crate::world::{CLAIM, Change, World};
 
 const FINALIZER: &str = "kubernetes.io/pvc-protection";
@@ -49,7 +55,25 @@ pub(super) fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action
         Some(found) if now.duration_since(found.at) < ASK_AGAIN => {
             vec![Action::LookAgain { after: ASK_AGAIN.unsigned_abs() }]
         }
-        _ => vec![Action::LookUp(LookUp::ClaimUse(claim))],
+        _ => vec![Action::ask(ClaimUse(claim))],
+    }
+}
+
+struct ClaimUse(Arc<PersistentVolumeClaim>);
+
+#[async_trait]
+impl Question for ClaimUse {
+    async fn ask(self: Box<Self>, outside: &dyn Outside, world: &World, at: Timestamp) -> Answer {
+        let claim = &self.0;
+        let exists = outside.pods(namespace_of(&claim.metadata)).await?.iter().any(|pod| uses(pod, claim));
+        world.findings.set_claim_use(uid_of(&claim.metadata), Existence { exists, at });
+        Ok(vec![Action::PlanAgain])
+    }
+}
+
+impl fmt::Display for ClaimUse {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "look up pods that use {}", key_of(&self.0.metadata))
     }
 }
 

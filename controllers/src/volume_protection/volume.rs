@@ -3,8 +3,8 @@
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 
-use super::{adopted, released, waits};
 use crate::action::Action;
+use crate::finalizer::{adopted, released, waits};
 use crate::object::key_of;
 use crate::world::{Change, World};
 

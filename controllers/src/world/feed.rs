@@ -13,6 +13,7 @@ use super::graph::{GraphChange, Vertex};
 use super::{Change, Delta, Tabled, World};
 use crate::action::KindRef;
 use crate::object::uid_of;
+use crate::remote::kind_of;
 
 /// Starts feeds and remembers which have not shown everything yet.
 pub struct Feeds {
@@ -42,11 +43,25 @@ impl Feeds {
 
     /// Feeds the table of `K`.
     pub fn table<K: Tabled>(&mut self) {
-        let scope = K::scope();
+        K::scopes().into_iter().for_each(|scope| self.part::<K>(scope));
+    }
+
+    /// The same, but a kind that the server has switched off is not waited for.
+    pub fn table_if_served<K: Tabled>(&mut self, served: &[ResourceType]) {
+        let awaited = self.unsynced.len();
+        self.table::<K>();
+        if !served.iter().any(|ty| ty.group == K::GROUP && ty.kind == K::KIND) {
+            self.unsynced.truncate(awaited);
+        }
+    }
+
+    fn part<K: Tabled>(&mut self, scope: Scope) {
         if scope.namespace.is_empty() && scope.field_selector.is_empty() {
             K::table(&self.world).mark_whole();
         }
-        let mut reflector = Reflector::<K>::new(self.client.clone(), scope);
+        // An update without managedFields leaves those on the server as they are.
+        let trim = |object: &mut K| object.metadata_mut().managed_fields = None;
+        let mut reflector = Reflector::new(self.client.clone(), scope).trim(trim);
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
@@ -57,14 +72,21 @@ impl Feeds {
     /// Feeds the objects of one resource into the graph, until `stop`.
     pub fn graph(&mut self, resource: &ResourceType, stop: CancellationToken) {
         let kind = Arc::new(kind_of(resource));
-        let mut reflector = MetadataReflector::of_type(self.client.clone(), resource, Scope::default());
+        let mut reflector =
+            MetadataReflector::of_type(self.client.clone(), resource, Scope::default()).trim(trim_for_graph);
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
         tokio::spawn(reflector.run(stop));
         let bell = defines_kinds(&kind).then(|| self.definitions_changed.clone());
         let feed = GraphFeed { world: self.world.clone(), kind, changes: self.changes.clone(), bell };
-        tokio::spawn(feed.run(events, synced));
+        let shutdown = self.shutdown.clone();
+        tokio::spawn(async move {
+            feed.run(events, synced).await;
+            if !shutdown.is_cancelled() {
+                feed.withdraw().await;
+            }
+        });
     }
 
     /// Waits until every feed started so far has shown all that existed. False at shutdown.
@@ -94,6 +116,8 @@ async fn feed_table<K: Tabled>(
             }
             Event::Deleted(last) => {
                 K::table(&world).remove(&last);
+                world.memory.forget(uid_of(last.metadata()));
+                world.findings.set_create_failure(uid_of(last.metadata()), None);
                 Delta { old: Some(last), new: None }
             }
             Event::Restarted => {
@@ -123,7 +147,7 @@ struct GraphFeed {
 }
 
 impl GraphFeed {
-    async fn run(self, mut events: mpsc::Receiver<Event<PartialObject>>, synced: oneshot::Sender<()>) {
+    async fn run(&self, mut events: mpsc::Receiver<Event<PartialObject>>, synced: oneshot::Sender<()>) {
         let mut synced = Some(synced);
         while let Some(event) = events.recv().await {
             let change = match event {
@@ -150,6 +174,16 @@ impl GraphFeed {
         }
     }
 
+    /// Removes what this feed put into the graph, since no watch will report the deletions.
+    async fn withdraw(&self) {
+        for vertex in self.world.graph.fed_as(&self.kind) {
+            let old = self.world.graph.remove(&vertex.uid);
+            if self.changes.send(Change::Graph(GraphChange { vertex, old, removed: true })).await.is_err() {
+                return;
+            }
+        }
+    }
+
     fn applied(&self, object: &PartialObject) -> GraphChange {
         let vertex = Arc::new(Vertex::new(self.kind.clone(), &object.metadata));
         let old = self.world.graph.apply(vertex.clone());
@@ -164,16 +198,11 @@ impl GraphFeed {
     }
 }
 
-fn defines_kinds(kind: &KindRef) -> bool {
-    matches!(kind.kind.as_str(), "CustomResourceDefinition" | "APIService")
+fn trim_for_graph(object: &mut PartialObject) {
+    let meta = &mut object.metadata;
+    (meta.managed_fields, meta.annotations, meta.labels) = (None, None, None);
 }
 
-fn kind_of(resource: &ResourceType) -> KindRef {
-    KindRef {
-        group: resource.group.clone(),
-        version: resource.version.clone(),
-        kind: resource.kind.clone(),
-        plural: resource.resource.clone(),
-        namespaced: resource.namespaced,
-    }
+fn defines_kinds(kind: &KindRef) -> bool {
+    matches!(kind.kind.as_str(), "CustomResourceDefinition" | "APIService")
 }

@@ -90,13 +90,13 @@ pub struct NamespaceContent {
     pub finalizers: BTreeMap<String, usize>,
     /// Longest grace period among the remaining pods.
     pub longest_grace_seconds: i64,
-    pub discovery_failure: Option<String>,
+    pub discovery_failures: Vec<String>,
     pub delete_failures: Vec<String>,
 }
 
 impl NamespaceContent {
     pub fn is_empty(&self) -> bool {
-        self.remaining.is_empty() && self.discovery_failure.is_none() && self.delete_failures.is_empty()
+        self.remaining.is_empty() && self.discovery_failures.is_empty() && self.delete_failures.is_empty()
     }
 }
 

@@ -99,6 +99,17 @@ impl Graph {
         uids.into_iter().flatten().filter_map(|uid| vertices.by_uid.get(uid).cloned()).collect()
     }
 
+    /// The objects last written by the feed that owns `kind`.
+    pub fn fed_as(&self, kind: &Arc<KindRef>) -> Vec<Arc<Vertex>> {
+        self.vertices
+            .read()
+            .by_uid
+            .values()
+            .filter(|vertex| Arc::ptr_eq(&vertex.kind, kind))
+            .cloned()
+            .collect()
+    }
+
     /// Returns the state before.
     pub fn apply(&self, vertex: Arc<Vertex>) -> Option<Arc<Vertex>> {
         let mut vertices = self.vertices.write();

@@ -8,22 +8,27 @@ pub mod feed;
 pub mod findings;
 pub mod graph;
 pub mod graph_feeds;
+pub mod memory;
 pub mod table;
 
 use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Resource, Scope};
+use balsa_proto::client::{ObjectKey, Resource, ResourceType, Scope};
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet};
+use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
+use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
     ConfigMap, Endpoints, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod,
-    ReplicationController, ResourceQuota, Service, ServiceAccount,
+    ReplicationController, ResourceQuota, Secret, Service, ServiceAccount,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::networking::v1::ServiceCIDR;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
-use k8s_openapi::api::storage::v1::VolumeAttributesClass;
+use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate};
+use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment, VolumeAttributesClass};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -38,12 +43,16 @@ use crate::settings::Settings;
 pub const OWNER: &str = "owner";
 /// Index: the node a pod is bound to; pods without one are under the empty string.
 pub const NODE: &str = "node";
-/// Index: `namespace/name` of each claim that a pod names.
+/// Index: `namespace/name` of each claim that a pod or a volume names; free volumes are under the empty string.
 pub const CLAIM: &str = "claim";
 /// Index: `namespace/name` of the job that counts a pod when it ends; the name is empty for pods that nobody controls.
 pub const COUNTED: &str = "counted";
 /// Index: `namespace/name` of the service that an endpoint slice belongs to.
 pub const SERVICE: &str = "service";
+/// Index: the volume that a claim or an attachment names; claims without one are under the empty string.
+pub const VOLUME: &str = "volume";
+/// Index: the uid of each pod that a resource claim is reserved for.
+pub const CONSUMER: &str = "consumer";
 
 /// What one object was and is. Both missing never happens.
 #[derive(Clone, Debug)]
@@ -68,9 +77,9 @@ impl<K> Delta<K> {
 pub trait Tabled: Resource {
     fn table(world: &World) -> &Table<Self>;
     fn change(delta: Delta<Self>) -> Change;
-    /// The part of the kind that planners need; all of it unless said otherwise.
-    fn scope() -> Scope {
-        Scope::default()
+    /// The disjoint parts of the kind that planners need; all of it unless said otherwise.
+    fn scopes() -> Vec<Scope> {
+        vec![Scope::default()]
     }
 }
 
@@ -105,11 +114,12 @@ impl<K: Resource> Progress for Table<K> {
 /// One line per kind: variant of [`Change`], field of [`World`], type, indexes. A macro, since every line declares a
 /// field, a variant and an impl, which no function can.
 macro_rules! tables {
-    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(scope $scope:expr)?;)*) => {
+    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(scopes $scope:expr)?;)*) => {
         pub struct World {
             pub settings: Settings,
             pub graph: Graph,
             pub findings: Findings,
+            pub memory: memory::Memory,
             $(pub $field: Table<$kind>,)*
         }
 
@@ -119,6 +129,7 @@ macro_rules! tables {
                     settings,
                     graph: Graph::default(),
                     findings: Findings::default(),
+                    memory: memory::Memory::default(),
                     $($field: Table::new(vec![$(($index, $function)),*]),)*
                 }
             }
@@ -136,8 +147,17 @@ macro_rules! tables {
 
         impl feed::Feeds {
             /// Feeds every table: none is forgotten when a planner begins to look at it.
-            pub fn tables(&mut self) {
-                $(self.table::<$kind>();)*
+            pub fn tables(&mut self, served: &[ResourceType]) {
+                $(self.table_if_served::<$kind>(served);)*
+            }
+        }
+
+        #[cfg(test)]
+        impl crate::testing::Cluster {
+            pub fn show_in_tables(&mut self, object: &serde_json::Value, removed: bool) {
+                $(if object["kind"] == stringify!($kind) {
+                    self.show_in_table::<$kind>(object, removed);
+                })*
             }
         }
 
@@ -157,8 +177,8 @@ macro_rules! tables {
                 Change::$kind(delta)
             }
 
-            $(fn scope() -> Scope {
-                $scope
+            $(fn scopes() -> Vec<Scope> {
+                $scope.into()
             })?
         })*
     };
@@ -180,19 +200,31 @@ tables! {
     Endpoints endpoints [];
     EndpointSlice endpoint_slices [SERVICE: service];
     ServiceAccount service_accounts [];
-    PersistentVolumeClaim volume_claims [];
-    PersistentVolume volumes [];
+    PersistentVolumeClaim volume_claims [VOLUME: claimed_volume];
+    PersistentVolume volumes [CLAIM: reserving_claim];
+    StorageClass storage_classes [];
+    CSIDriver csi_drivers [];
+    VolumeAttachment attachments [NODE: attached_node, VOLUME: attached_volume];
+    ResourceClaim resource_claims [OWNER: owner, CONSUMER: consumers];
+    ResourceClaimTemplate resource_claim_templates [];
+    HorizontalPodAutoscaler autoscalers [];
+    ServiceCIDR service_cidrs [];
+    CertificateSigningRequest signing_requests [];
     VolumeAttributesClass attributes_classes [];
     ResourceQuota resource_quotas [];
     ClusterRole cluster_roles [];
     PodDisruptionBudget disruption_budgets [];
-    // Of all config maps only the published root certificates, of all leases only the nodes' heartbeats.
-    ConfigMap config_maps [] scope named("kube-root-ca.crt");
-    Lease leases [] scope within("kube-node-lease");
+    Secret secrets [] scopes [crate::token_secret::SECRET_TYPE, crate::bootstrap_token::SECRET_TYPE].map(typed);
+    ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info"].map(named);
+    Lease leases [] scopes [within("kube-node-lease")];
 }
 
 fn named(name: &str) -> Scope {
     Scope { field_selector: format!("metadata.name={name}"), ..Scope::default() }
+}
+
+fn typed(type_: &str) -> Scope {
+    Scope { field_selector: format!("type={type_}"), ..Scope::default() }
 }
 
 fn within(namespace: &str) -> Scope {
@@ -241,4 +273,24 @@ fn counted(pod: &Pod) -> Vec<String> {
 fn service(slice: &EndpointSlice) -> Vec<String> {
     let name = crate::object::label(&slice.metadata, "kubernetes.io/service-name");
     name.map(|name| format!("{}/{name}", namespace_of(&slice.metadata))).into_iter().collect()
+}
+
+fn claimed_volume(claim: &PersistentVolumeClaim) -> Vec<String> {
+    vec![crate::volume::volume_name(claim).to_owned()]
+}
+
+fn reserving_claim(volume: &PersistentVolume) -> Vec<String> {
+    vec![crate::volume::reservation(volume).map(|(key, _)| key.to_string()).unwrap_or_default()]
+}
+
+fn attached_node(attachment: &VolumeAttachment) -> Vec<String> {
+    vec![attachment.spec.node_name.clone()]
+}
+
+fn attached_volume(attachment: &VolumeAttachment) -> Vec<String> {
+    attachment.spec.source.persistent_volume_name.iter().cloned().collect()
+}
+
+fn consumers(claim: &ResourceClaim) -> Vec<String> {
+    crate::resourceclaim::consumers(claim).iter().map(|consumer| consumer.uid.clone()).collect()
 }

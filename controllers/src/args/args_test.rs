@@ -1,0 +1,112 @@
+//! The command lines that kubeadm 1.36 writes start both components, and every stock flag acts or is refused.
+
+use balsa_proto::flags::Table;
+use tokio_util::sync::CancellationToken;
+
+use super::*;
+use crate::testing::pki::{TestCa, parse_flags};
+
+const CONTROLLER_MANAGER: &str = "--allocate-node-cidrs=true --authentication-kubeconfig=@conf \
+    --authorization-kubeconfig=@conf --bind-address=127.0.0.1 --client-ca-file=@ca.crt --cluster-cidr=10.244.0.0/16 \
+    --cluster-name=kubernetes --cluster-signing-cert-file=@ca.crt --cluster-signing-key-file=@ca.key \
+    --controllers=*,bootstrapsigner,tokencleaner --kubeconfig=@conf --leader-elect=true \
+    --requestheader-client-ca-file=@ca.crt --root-ca-file=@ca.crt --service-account-private-key-file=@ca.key \
+    --service-cluster-ip-range=10.96.0.0/12 --use-service-account-credentials=true";
+const SCHEDULER: &str = "--authentication-kubeconfig=@conf --authorization-kubeconfig=@conf \
+    --bind-address=127.0.0.1 --kubeconfig=@conf --leader-elect=true";
+
+/// The files of a control plane, and an apiserver's port that never answers.
+struct Machine {
+    ca: TestCa,
+    _apiserver: std::net::TcpListener,
+}
+
+impl Machine {
+    fn new() -> Self {
+        let (ca, apiserver) =
+            (TestCa::new("kubernetes"), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+        let server = format!("https://{}", apiserver.local_addr().unwrap());
+        let kubeconfig = serde_json::json!({
+            "current-context": "a",
+            "contexts": [{ "name": "a", "context": { "cluster": "a", "user": "a" } }],
+            "clusters": [{ "name": "a", "cluster": { "server": server, "certificate-authority": "ca.crt" } }],
+            "users": [{ "name": "a", "user": { "token": "t" } }],
+        });
+        ca.write("conf", &kubeconfig.to_string());
+        Self { ca, _apiserver: apiserver }
+    }
+
+    fn parse<A: Args>(&self, line: &str) -> Result<A, String> {
+        parse_flags(&line.replace('@', &self.ca.path("")))
+    }
+
+    fn controllers(&self, more: &str) -> Result<ControllersConfig, String> {
+        let args: ControllersArgs = self.parse(&format!("{CONTROLLER_MANAGER} {more}"))?;
+        args.into_config().map_err(|error| error.to_string())
+    }
+}
+
+#[tokio::test]
+async fn kubeadms_command_lines_start_both_components() {
+    let machine = Machine::new();
+    let controllers = machine.controllers("").unwrap();
+    assert_eq!(controllers.controllers.len(), catalog::PRESENT.len());
+    assert_eq!(controllers.settings.signing.authorities.len(), 4);
+    assert!(controllers.uses_service_accounts && controllers.settings.token_key.is_some());
+    let scheduler = machine.parse::<SchedulerArgs>(SCHEDULER).unwrap().into_config().unwrap();
+    for (client, health, port) in
+        [(controllers.client, controllers.health, 10257), (scheduler.client, scheduler.health, 10259)]
+    {
+        let HealthConfig::On { address, flags } = health else { panic!("the port is off") };
+        assert_eq!(address.port(), port);
+        let any_port = HealthConfig::On { address: (address.ip(), 0).into(), flags };
+        let (ready, _) = tokio::sync::oneshot::channel();
+        crate::run::open(&client, any_port, ready, &CancellationToken::new()).await.unwrap();
+    }
+}
+
+#[test]
+fn flags_reach_the_configuration() {
+    // kubeadm writes the empty values for an external CA.
+    let more = "--cluster-signing-cert-file= --cluster-signing-key-file= --leader-elect-lease-duration=1m \
+                --concurrent-job-syncs=9 --enable-garbage-collector=false --node-monitor-grace-period=1m30s";
+    let config = Machine::new().controllers(more).unwrap();
+    assert!(config.settings.signing.authorities.is_empty());
+    assert_eq!(config.settings.node_monitor_grace_period.as_secs(), 90);
+    assert_eq!(config.leader_election.unwrap().timing.lease_duration.as_secs(), 60);
+    let workers = |name| config.controllers.iter().find(|one| one.name == name).map(|one| one.workers);
+    assert_eq!((workers("job-controller"), workers("garbage-collector-controller")), (Some(9), None));
+}
+
+#[test]
+fn mistakes_are_named_together() {
+    let machine = Machine::new();
+    for (more, expected) in [
+        (
+            "--controllers=route --cloud-provider=aws --kube-api-qps=5 --nosuch",
+            &["no route", "=aws", "FlowSchema", "nosuch"][..],
+        ),
+        ("--leader-elect-renew-deadline=20s", &["two replicas"]),
+        ("--leader-elect-retry-period=0", &["100ms"]),
+        ("--cluster-signing-key-file=@ca.crt", &["no private key"]),
+        ("--cluster-signing-kubelet-client-key-file=@ca.key", &["not both"]),
+        ("--service-account-private-key-file=@ca.crt", &["private key"]),
+    ] {
+        let error = machine.controllers(more).err().expect(more);
+        assert!(expected.iter().all(|part| error.contains(part)), "{more}: {error}");
+    }
+}
+
+#[test]
+fn every_stock_flag_acts_or_is_refused_with_a_reason() {
+    let command = ControllersArgs::augment_args(clap::Command::new("balsa"));
+    let known: Vec<_> =
+        command.get_arguments().filter_map(clap::Arg::get_long_and_visible_aliases).flatten().collect();
+    let unknown: Vec<_> =
+        include_str!("stock-flags.txt").lines().filter(|flag| !known.contains(flag)).collect();
+    assert!(unknown.is_empty(), "{unknown:?}");
+    let refusals = KubeControllerManager::REFUSALS.iter().copied().flatten();
+    let line: Vec<_> = refusals.clone().map(|refusal| format!("--{}=surprise", refusal.flag)).collect();
+    let error = parse_flags::<ControllersArgs>(&line.join(" ")).unwrap_err();
+    assert_eq!(error.matches("is not supported").count(), refusals.count(), "{error}");
+}

@@ -1,0 +1,58 @@
+//! persistentvolume-attach-detach: one VolumeAttachment for each CSI volume that the pods of a node use.
+//!
+//! ```text
+//! used ──► attachment created ──driver: attached──► in the node's volumesAttached, so the kubelet mounts it
+//! unused ──not in volumesInUse, or forced──► out of volumesAttached ──► attachment deleted
+//! ```
+//! Keys are nodes. Source: the Kubernetes CSI design, "Attaching and Detaching"; KEP-2268.
+
+mod csi;
+mod plan;
+
+use balsa_proto::client::ObjectKey;
+
+use crate::driver::Controller;
+use crate::object::{key_of, name_of};
+use crate::pod::node_name;
+use crate::volume::reservation;
+use crate::volume_protection::claim::names_of_claims;
+use crate::world::{CLAIM, Change, VOLUME, World};
+
+/// With one worker, a plan sees every attachment that earlier plans made, so an exclusive volume gets only one.
+pub const CONTROLLER: Controller =
+    Controller { name: "persistentvolume-attach-detach-controller", workers: 1, keys, plan: plan::plan };
+
+fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
+    let nodes = match change {
+        Change::Node(delta) => vec![name_of(&delta.latest().metadata).to_owned()],
+        Change::Pod(delta) if !names_of_claims(delta.latest()).is_empty() => {
+            delta.states().map(|pod| node_name(pod).to_owned()).collect()
+        }
+        Change::PersistentVolumeClaim(delta) => nodes_of_claim(world, &key_of(&delta.latest().metadata)),
+        Change::PersistentVolume(delta) => nodes_of_volume(world, name_of(&delta.latest().metadata)),
+        Change::VolumeAttachment(delta) => {
+            let spec = &delta.latest().spec;
+            let waiting =
+                spec.source.persistent_volume_name.iter().flat_map(|name| nodes_of_volume(world, name));
+            waiting.chain([spec.node_name.clone()]).collect()
+        }
+        Change::CSIDriver(_) => {
+            world.nodes.list().iter().filter_map(|node| node.metadata.name.clone()).collect()
+        }
+        _ => Vec::new(),
+    };
+    nodes.into_iter().filter(|node| !node.is_empty()).map(|node| ObjectKey::new("", node)).collect()
+}
+
+fn nodes_of_claim(world: &World, claim: &ObjectKey) -> Vec<String> {
+    world.pods.by_index(CLAIM, &claim.to_string()).iter().map(|pod| node_name(pod).to_owned()).collect()
+}
+
+fn nodes_of_volume(world: &World, name: &str) -> Vec<String> {
+    let claim = world.volumes.get("", name).and_then(|volume| Some(reservation(&volume)?.0));
+    let mut nodes = claim.map(|claim| nodes_of_claim(world, &claim)).unwrap_or_default();
+    nodes.extend(
+        world.attachments.by_index(VOLUME, name).iter().map(|attachment| attachment.spec.node_name.clone()),
+    );
+    nodes
+}

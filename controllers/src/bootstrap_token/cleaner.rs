@@ -1,0 +1,26 @@
+//! Deletes a bootstrap token when it expires.
+
+use balsa_proto::client::ObjectKey;
+use jiff::Timestamp;
+
+use super::{expiry, is_token};
+use crate::action::Action;
+use crate::object::{is_deleting, key_of, time_until};
+use crate::world::{Change, World};
+
+pub fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
+    match change {
+        Change::Secret(delta) if is_token(delta.latest()) => vec![key_of(&delta.latest().metadata)],
+        _ => Vec::new(),
+    }
+}
+
+pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
+    let secret = world.secrets.find(key).filter(|secret| is_token(secret) && !is_deleting(&secret.metadata));
+    let Some(secret) = secret else { return Vec::new() };
+    match expiry(&secret).map(|expiry| time_until(expiry, now)) {
+        None => Vec::new(),
+        Some(Some(after)) => vec![Action::LookAgain { after }],
+        Some(None) => vec![Action::delete_exactly(&*secret)],
+    }
+}

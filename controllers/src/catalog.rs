@@ -1,0 +1,156 @@
+//! The controllers that kube-controller-manager 1.36 names: those that exist here, and what to do about the others.
+
+use crate::driver::Controller;
+use crate::{
+    attach_detach, autoscaler, bootstrap_token, certificates, cluster_role_aggregation, cronjob, daemonset,
+    deployment, disruption, endpoints, endpointslice, endpointslice_mirroring, ephemeral_volume, garbage,
+    job, namespace, node_ipam, node_lifecycle, node_ttl, pod_garbage, replicaset, resourceclaim,
+    resourcequota, root_ca, service_cidr, serviceaccount, statefulset, taint_eviction, token_secret,
+    ttl_after_finished, volume_binder, volume_expander, volume_protection,
+};
+
+/// Stock's words for one controller. An empty one does not exist.
+pub struct Entry {
+    pub controller: Controller,
+    /// The older name that `--controllers` still takes.
+    pub alias: &'static str,
+    /// The service account in `kube-system`.
+    pub account: &'static str,
+    /// The label `name` of its work queue's metrics.
+    pub queue: &'static str,
+    /// The flag that sets the number of workers.
+    pub workers_flag: &'static str,
+}
+
+const fn entry(controller: Controller, [alias, account, queue, workers_flag]: [&'static str; 4]) -> Entry {
+    Entry { controller, alias, account, queue, workers_flag }
+}
+
+#[rustfmt::skip]
+pub const PRESENT: &[Entry] = &[
+    entry(deployment::CONTROLLER, ["deployment", "deployment-controller", "deployment", "concurrent-deployment-syncs"]),
+    entry(replicaset::CONTROLLER, ["replicaset", "replicaset-controller", "replicaset", "concurrent-replicaset-syncs"]),
+    entry(replicaset::REPLICATION_CONTROLLER, ["replicationcontroller", "replication-controller", "replicationmanager", "concurrent-rc-syncs"]),
+    entry(daemonset::CONTROLLER, ["daemonset", "daemon-set-controller", "daemonset", "concurrent-daemonset-syncs"]),
+    entry(statefulset::CONTROLLER, ["statefulset", "statefulset-controller", "statefulset", "concurrent-statefulset-syncs"]),
+    entry(job::CONTROLLER, ["job", "job-controller", "job", "concurrent-job-syncs"]),
+    entry(cronjob::CONTROLLER, ["cronjob", "cronjob-controller", "cronjob", "concurrent-cron-job-syncs"]),
+    entry(ttl_after_finished::CONTROLLER, ["ttl-after-finished", "ttl-after-finished-controller", "ttl_jobs_to_delete", "concurrent-ttl-after-finished-syncs"]),
+    entry(autoscaler::CONTROLLER, ["horizontalpodautoscaling", "horizontal-pod-autoscaler", "horizontalpodautoscaler", "concurrent-horizontal-pod-autoscaler-syncs"]),
+    entry(endpointslice::CONTROLLER, ["endpointslice", "endpointslice-controller", "endpoint_slice", "concurrent-service-endpoint-syncs"]),
+    entry(endpointslice_mirroring::CONTROLLER, ["endpointslicemirroring", "endpointslicemirroring-controller", "endpoint_slice_mirroring", "mirroring-concurrent-service-endpoint-syncs"]),
+    entry(endpoints::CONTROLLER, ["endpoint", "endpoint-controller", "endpoint", "concurrent-endpoint-syncs"]),
+    entry(service_cidr::CONTROLLER, ["", "service-cidrs-controller", "ipaddresses", ""]),
+    entry(serviceaccount::CONTROLLER, ["serviceaccount", "service-account-controller", "serviceaccount", ""]),
+    entry(token_secret::CONTROLLER, ["serviceaccount-token", "", "serviceaccount_tokens_secret", "concurrent-serviceaccount-token-syncs"]),
+    entry(root_ca::CONTROLLER, ["root-ca-cert-publisher", "root-ca-cert-publisher", "root_ca_cert_publisher", ""]),
+    entry(certificates::APPROVER, ["csrapproving", "certificate-controller", "certificate", ""]),
+    entry(certificates::SIGNER, ["csrsigning", "certificate-controller", "certificate", ""]),
+    entry(certificates::CLEANER, ["csrcleaner", "certificate-controller", "certificate", ""]),
+    entry(bootstrap_token::SIGNER, ["bootstrapsigner", "bootstrap-signer", "bootstrap_signer_queue", ""]),
+    entry(bootstrap_token::CLEANER, ["tokencleaner", "token-cleaner", "token_cleaner", ""]),
+    entry(namespace::CONTROLLER, ["namespace", "namespace-controller", "namespace", "concurrent-namespace-syncs"]),
+    entry(garbage::CONTROLLER, ["garbagecollector", "generic-garbage-collector", "garbage_collector_attempt_to_delete", "concurrent-gc-syncs"]),
+    entry(node_lifecycle::CONTROLLER, ["nodelifecycle", "node-controller", "node_lifecycle_controller", ""]),
+    entry(taint_eviction::CONTROLLER, ["", "node-controller", "noexec_taint_pod", ""]),
+    entry(node_ipam::CONTROLLER, ["nodeipam", "node-controller", "cidrallocator_node", ""]),
+    entry(node_ttl::CONTROLLER, ["ttl", "ttl-controller", "ttlcontroller", ""]),
+    entry(pod_garbage::CONTROLLER, ["podgc", "pod-garbage-collector", "orphaned_pods_nodes", ""]),
+    entry(cluster_role_aggregation::CONTROLLER, ["clusterrole-aggregation", "clusterrole-aggregation-controller", "ClusterRoleAggregator", ""]),
+    entry(disruption::CONTROLLER, ["disruption", "disruption-controller", "disruption", ""]),
+    entry(resourcequota::CONTROLLER, ["resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"]),
+    entry(resourceclaim::CONTROLLER, ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
+    entry(volume_binder::CONTROLLER, ["persistentvolume-binder", "persistent-volume-binder", "claims", ""]),
+    entry(volume_expander::CONTROLLER, ["persistentvolume-expander", "expand-controller", "volume_expand", ""]),
+    entry(attach_detach::CONTROLLER, ["attachdetach", "attachdetach-controller", "pvcs", ""]),
+    entry(ephemeral_volume::CONTROLLER, ["ephemeral-volume", "ephemeral-volume-controller", "ephemeral_volume", "concurrent-ephemeralvolume-syncs"]),
+    entry(volume_protection::CLAIMS, ["pvc-protection", "pvc-protection-controller", "pvcprotection", ""]),
+    entry(volume_protection::VOLUMES, ["pv-protection", "pv-protection-controller", "pvprotection", ""]),
+    entry(volume_protection::ATTRIBUTES_CLASSES, ["", "volumeattributesclass-protection-controller", "vacprotection", ""]),
+];
+
+/// `*` does not include these.
+const OFF_BY_DEFAULT: [&str; 2] = [bootstrap_token::SIGNER.name, bootstrap_token::CLEANER.name];
+
+const CLOUD: &str = "run your provider's cloud-controller-manager";
+const NO_API: &str = "the feature that it serves is missing too, so leave the name out";
+const BESIDE: &str =
+    "leave the name out, or run a kube-controller-manager with only this controller and a lease of its own";
+
+/// Name, alias and remedy.
+const ABSENT: &[(&str, &str, &str)] = &[
+    ("service-lb-controller", "service", CLOUD),
+    ("node-route-controller", "route", CLOUD),
+    ("cloud-node-lifecycle-controller", "cloud-node-lifecycle", CLOUD),
+    ("device-taint-eviction-controller", "", NO_API),
+    ("kube-apiserver-serving-clustertrustbundle-publisher-controller", "", NO_API),
+    ("podcertificaterequest-cleaner-controller", "", NO_API),
+    ("podgroup-protection-controller", "", NO_API),
+    ("resourcepoolstatusrequest-controller", "", NO_API),
+    ("storage-version-migrator-controller", "svm", NO_API),
+    ("storageversion-garbage-collector-controller", "storage-version-gc", NO_API),
+    ("legacy-serviceaccount-token-cleaner-controller", "legacy-service-account-token-cleaner", NO_API),
+    ("selinux-warning-controller", "", BESIDE),
+    ("validatingadmissionpolicy-status-controller", "", BESIDE),
+];
+
+/// By name or alias.
+pub fn find(name: &str) -> Option<&'static Entry> {
+    PRESENT.iter().find(|entry| entry.is_called(name))
+}
+
+/// Checks a value of `--controllers`, and names all its mistakes.
+pub fn check(list: &str) -> Result<String, String> {
+    let mistakes: Vec<_> = list.split(',').filter_map(mistake).collect();
+    if mistakes.is_empty() { Ok(list.to_owned()) } else { Err(mistakes.join("; ")) }
+}
+
+fn mistake(word: &str) -> Option<String> {
+    let name = word.strip_prefix('-').unwrap_or(word);
+    if matches!(name, "*" | "") || find(name).is_some() {
+        return None;
+    }
+    match ABSENT.iter().find(|(long, alias, _)| name == *long || name == *alias) {
+        Some((.., remedy)) => (name == word).then(|| format!("Balsa has no {name}: {remedy}")),
+        None => Some(format!(
+            "\"{name}\" is not in the list of known controllers: use kube-controller-manager's names"
+        )),
+    }
+}
+
+impl Entry {
+    /// The first word that names the controller decides; without one, `*` does.
+    pub fn is_selected(&self, list: &str) -> bool {
+        match list.split(',').find(|word| self.is_called(word.trim_start_matches('-'))) {
+            Some(word) => !word.starts_with('-'),
+            None => {
+                list.split(',').any(|word| word == "*") && !OFF_BY_DEFAULT.contains(&self.controller.name)
+            }
+        }
+    }
+
+    fn is_called(&self, name: &str) -> bool {
+        !name.is_empty() && (self.controller.name == name || self.alias == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_decide_before_the_star() {
+        let count = |list| PRESENT.iter().filter(|entry| entry.is_selected(list)).count();
+        assert_eq!(count("deployment"), 1);
+        assert_eq!(count("*"), PRESENT.len() - 2);
+        assert_eq!(count("*,tokencleaner,bootstrapsigner,-nodeipam"), PRESENT.len() - 1);
+    }
+
+    #[test]
+    fn an_absent_controller_is_refused_only_when_it_is_asked_for() {
+        assert_eq!(PRESENT.len() + ABSENT.len(), 52);
+        assert!(check("*,-route,-selinux-warning-controller").is_ok());
+        let refusal = check("route,-nonsense").unwrap_err();
+        assert!(refusal.contains(CLOUD) && refusal.contains("nonsense"), "{refusal}");
+    }
+}

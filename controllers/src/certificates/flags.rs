@@ -1,0 +1,100 @@
+//! `--cluster-signing-…`: one authority for all four signers, or one for each. An empty file name means no file.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::authority::{Authority, Files};
+use super::{APISERVER_CLIENT, KUBELET_CLIENT, KUBELET_SERVING, LEGACY_UNKNOWN};
+use crate::error::Error;
+
+#[derive(Clone, Debug, Default)]
+pub struct Signing {
+    /// By signer name. Requests for other signers are left alone.
+    pub authorities: BTreeMap<&'static str, Files>,
+    pub longest: Duration,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub struct SigningFlags {
+    /// Longest lifetime of a signed certificate
+    #[arg(long, default_value = "8760h", value_parser = crate::args::period)]
+    cluster_signing_duration: Duration,
+    /// Certificate of the authority of all four signers
+    #[arg(long, default_value = "")]
+    cluster_signing_cert_file: String,
+    /// Its key
+    #[arg(long, default_value = "")]
+    cluster_signing_key_file: String,
+    /// Certificate of the authority of kubernetes.io/kubelet-serving
+    #[arg(long, default_value = "")]
+    cluster_signing_kubelet_serving_cert_file: String,
+    /// Its key
+    #[arg(long, default_value = "")]
+    cluster_signing_kubelet_serving_key_file: String,
+    /// Certificate of the authority of kubernetes.io/kube-apiserver-client-kubelet
+    #[arg(long, default_value = "")]
+    cluster_signing_kubelet_client_cert_file: String,
+    /// Its key
+    #[arg(long, default_value = "")]
+    cluster_signing_kubelet_client_key_file: String,
+    /// Certificate of the authority of kubernetes.io/kube-apiserver-client
+    #[arg(long, default_value = "")]
+    cluster_signing_kube_apiserver_client_cert_file: String,
+    /// Its key
+    #[arg(long, default_value = "")]
+    cluster_signing_kube_apiserver_client_key_file: String,
+    /// Certificate of the authority of kubernetes.io/legacy-unknown
+    #[arg(long, default_value = "")]
+    cluster_signing_legacy_unknown_cert_file: String,
+    /// Its key
+    #[arg(long, default_value = "")]
+    cluster_signing_legacy_unknown_key_file: String,
+}
+
+impl SigningFlags {
+    pub fn settings(&self) -> Result<Signing, Error> {
+        let wrong = |problem: &str| Error::flag("cluster-signing-*", problem);
+        let shared = files(&self.cluster_signing_cert_file, &self.cluster_signing_key_file);
+        let mut authorities = BTreeMap::new();
+        for (signer, cert, key) in [
+            (
+                KUBELET_SERVING,
+                &self.cluster_signing_kubelet_serving_cert_file,
+                &self.cluster_signing_kubelet_serving_key_file,
+            ),
+            (
+                KUBELET_CLIENT,
+                &self.cluster_signing_kubelet_client_cert_file,
+                &self.cluster_signing_kubelet_client_key_file,
+            ),
+            (
+                APISERVER_CLIENT,
+                &self.cluster_signing_kube_apiserver_client_cert_file,
+                &self.cluster_signing_kube_apiserver_client_key_file,
+            ),
+            (
+                LEGACY_UNKNOWN,
+                &self.cluster_signing_legacy_unknown_cert_file,
+                &self.cluster_signing_legacy_unknown_key_file,
+            ),
+        ] {
+            let files = match (files(cert, key), shared.clone()) {
+                (None, None) => continue,
+                (Some(_), Some(_)) => {
+                    return Err(wrong("give the files for all signers or those for single ones, not both"));
+                }
+                (Some(files), None) | (None, Some(files)) => files,
+            };
+            if files.cert.is_empty() || files.key.is_empty() {
+                return Err(wrong(&format!("{signer} needs a certificate file and a key file")));
+            }
+            Authority::load(&files).map_err(|problem| wrong(&problem))?;
+            authorities.insert(signer, files);
+        }
+        Ok(Signing { authorities, longest: self.cluster_signing_duration })
+    }
+}
+
+fn files(cert: &str, key: &str) -> Option<Files> {
+    (!cert.is_empty() || !key.is_empty()).then(|| Files { cert: cert.to_owned(), key: key.to_owned() })
+}

@@ -1,0 +1,156 @@
+//! The secure port: `/healthz`, `/livez`, `/readyz` and `/metrics`, on 10257 for the controllers and 10259 for the scheduler.
+//!
+//! The health paths are open. For any other path the client is identified (`trust.rs`), and the apiserver decides (`delegation.rs`).
+
+mod delegation;
+pub mod flags;
+#[cfg(test)]
+mod health_test;
+mod tls;
+mod trust;
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bytes::Bytes;
+use http::request::Parts;
+use http::{Request, Response, StatusCode};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use k8s_openapi::api::authentication::v1::UserInfo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, warn};
+
+use self::delegation::Delegation;
+use self::flags::SecurityFlags;
+use self::tls::Tls;
+use crate::error::Error;
+use crate::limits::{ACCEPT_RETRY, HANDSHAKE_TIMEOUT, STREAMS_PER_CONNECTION};
+use crate::metrics;
+
+const PLAIN: &str = "text/plain; charset=utf-8";
+
+/// Where and how to answer.
+#[derive(Clone, Copy, Debug)]
+pub enum HealthConfig {
+    Off,
+    On { address: SocketAddr, flags: &'static SecurityFlags },
+}
+
+/// What is told about the component; cheap to clone.
+#[derive(Clone, Default)]
+pub struct Health {
+    is_ready: Arc<AtomicBool>,
+}
+
+impl Health {
+    /// A sender in place of `ready`: when it fires, `/readyz` says so too.
+    pub fn when(&self, ready: oneshot::Sender<()>) -> oneshot::Sender<()> {
+        let (sender, fired) = oneshot::channel();
+        let health = self.clone();
+        tokio::spawn(async move {
+            if fired.await.is_ok() {
+                health.is_ready.store(true, Ordering::Release);
+                // The caller may only be interested in the end.
+                let _ = ready.send(());
+            }
+        });
+        sender
+    }
+
+    /// Listens, then answers in a task of its own until `shutdown`.
+    pub async fn serve(&self, config: HealthConfig, shutdown: CancellationToken) -> Result<(), Error> {
+        let HealthConfig::On { address, flags } = config else { return Ok(()) };
+        let port = Port::new(self.clone(), flags, &shutdown).await?;
+        let listener = flags.serving.listen(address).map_err(|source| Error::Listen { address, source })?;
+        tokio::spawn(port.accept(listener, shutdown));
+        Ok(())
+    }
+}
+
+struct Port {
+    health: Health,
+    tls: Tls,
+    delegation: Delegation,
+    streams: u32,
+}
+
+impl Port {
+    async fn new(
+        health: Health,
+        flags: &'static SecurityFlags,
+        shutdown: &CancellationToken,
+    ) -> Result<Arc<Self>, Error> {
+        let delegation = Delegation::start(flags, shutdown).await?;
+        // A wrong file stops the start, where the operator sees it.
+        delegation.trust()?;
+        let streams = match flags.serving.http2_max_streams_per_connection {
+            0 => STREAMS_PER_CONNECTION,
+            streams => streams,
+        };
+        Ok(Arc::new(Self { health, tls: Tls::new(flags)?, delegation, streams }))
+    }
+
+    async fn accept(self: Arc<Self>, listener: TcpListener, shutdown: CancellationToken) {
+        while let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await {
+            match accepted {
+                Ok((stream, _)) => {
+                    tokio::spawn(shutdown.clone().run_until_cancelled_owned(self.clone().converse(stream)));
+                }
+                Err(error) => {
+                    // Out of file descriptors, mostly: others must first be closed.
+                    warn!(%error, "cannot accept a connection");
+                    tokio::time::sleep(ACCEPT_RETRY).await;
+                }
+            }
+        }
+    }
+
+    async fn converse(self: Arc<Self>, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+        let trust = self.delegation.trust();
+        let trust =
+            trust.inspect_err(|error| warn!(%error, "no client certificate is accepted")).unwrap_or_default();
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.tls.acceptor(&trust).accept(stream));
+        let Ok(Ok(stream)) = handshake.await else { return };
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        let mut builder = auto::Builder::new(TokioExecutor::new());
+        builder.http1().timer(TokioTimer::new());
+        builder.http2().max_concurrent_streams(self.streams);
+        let service = service_fn(move |request: Request<Incoming>| {
+            let (port, user) = (self.clone(), trust.user(&chain, request.headers()));
+            async move { Ok::<_, Infallible>(port.answer(&request.into_parts().0, user).await) }
+        });
+        if let Err(error) = builder.serve_connection(TokioIo::new(stream), service).await {
+            debug!(error, "connection ended");
+        }
+    }
+
+    async fn answer(&self, request: &Parts, certified: Option<UserInfo>) -> Response<Full<Bytes>> {
+        if let Err((code, text)) = self.delegation.admit(request, certified).await {
+            return response(code, PLAIN, text);
+        }
+        match request.uri.path() {
+            "/readyz" if !self.health.is_ready.load(Ordering::Acquire) => {
+                response(StatusCode::INTERNAL_SERVER_ERROR, PLAIN, "the caches are not complete yet")
+            }
+            "/healthz" | "/livez" | "/readyz" => response(StatusCode::OK, PLAIN, "ok"),
+            "/metrics" => response(StatusCode::OK, metrics::CONTENT_TYPE, metrics::text()),
+            _ => response(StatusCode::NOT_FOUND, PLAIN, "404 page not found"),
+        }
+    }
+}
+
+fn response(code: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(body.into()));
+    *response.status_mut() = code;
+    response.headers_mut().insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static(content_type));
+    response
+}

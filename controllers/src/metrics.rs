@@ -1,0 +1,88 @@
+//! What `/metrics` shows, under stock's names. The registry belongs to the process: in `balsa up` both ports show the same.
+
+use std::sync::LazyLock;
+
+use balsa_proto::client::QueueEvent;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::{Metric, Registry};
+
+pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::new);
+
+type Named<M> = Family<[(&'static str, String); 1], M>;
+
+struct Metrics {
+    depth: Named<Gauge>,
+    adds: Named<Counter>,
+    retries: Named<Counter>,
+    waits: Named<Histogram>,
+    work: Named<Histogram>,
+    leader: Named<Gauge>,
+    cluster: Named<Gauge>,
+    registry: Registry,
+}
+
+impl Metrics {
+    fn new() -> Self {
+        fn add<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
+            registry.register(name, help, metric.clone());
+            metric
+        }
+        let seconds = || {
+            Named::<Histogram>::new_with_constructor(|| Histogram::new(exponential_buckets(1e-8, 10.0, 10)))
+        };
+        let mut registry = Registry::default();
+        let to = &mut registry;
+        Self {
+            depth: add(to, "workqueue_depth", "Keys that wait", Named::default()),
+            adds: add(to, "workqueue_adds", "Keys added", Named::default()),
+            retries: add(to, "workqueue_retries", "Keys added again with back-off", Named::default()),
+            waits: add(to, "workqueue_queue_duration_seconds", "Time that a key waited", seconds()),
+            work: add(to, "workqueue_work_duration_seconds", "Time spent on a key", seconds()),
+            leader: add(to, "leader_election_master_status", "1 while the lease is held", Named::default()),
+            cluster: add(to, "balsa_cluster_info", "The value of --cluster-name", Named::default()),
+            registry,
+        }
+    }
+}
+
+/// The observer of a work queue.
+pub fn queue(name: &str) -> impl Fn(QueueEvent) + Send + use<> {
+    let (depth, adds, retries) =
+        (of(&METRICS.depth, name), of(&METRICS.adds, name), of(&METRICS.retries, name));
+    let (waits, work) = (of(&METRICS.waits, name), of(&METRICS.work, name));
+    move |event| match event {
+        QueueEvent::Added => {
+            adds.inc();
+            depth.inc();
+        }
+        QueueEvent::Taken { waited } => {
+            depth.dec();
+            waits.observe(waited.as_secs_f64());
+        }
+        QueueEvent::Done { worked } => work.observe(worked.as_secs_f64()),
+        QueueEvent::Retried => _ = retries.inc(),
+    }
+}
+
+pub fn leader(lease: &str) -> Gauge {
+    of(&METRICS.leader, lease)
+}
+
+pub fn name_cluster(name: &str) {
+    of(&METRICS.cluster, name).set(1);
+}
+
+pub fn text() -> String {
+    let mut text = String::new();
+    prometheus_client::encoding::text::encode(&mut text, &METRICS.registry).expect("a string takes all");
+    text
+}
+
+fn of<M: Clone>(family: &Named<M>, name: &str) -> M {
+    family.get_or_create(&[("name", name.replace(['"', '\\', '\n'], "_"))]).clone()
+}

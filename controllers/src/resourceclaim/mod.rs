@@ -1,0 +1,76 @@
+//! resourceclaim: creates a pod's claims from their templates, and frees the devices when the pod is done (KEP-4381).
+//!
+//! Keys are `pod/NAME` and `claim/NAME` in a namespace.
+
+mod claim;
+mod pod;
+
+use balsa_proto::client::ObjectKey;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Pod, PodResourceClaim};
+use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimConsumerReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+
+use crate::action::Action;
+use crate::driver::Controller;
+use crate::object::{controller_key, name_of, namespace_of, uid_of};
+use crate::world::{CONSUMER, Change, OWNER, World, owned_by};
+
+pub const CONTROLLER: Controller = Controller { name: "resourceclaim-controller", workers: 5, keys, plan };
+
+fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
+    let key = |kind: &str, meta: &ObjectMeta| {
+        ObjectKey::new(namespace_of(meta), format!("{kind}/{}", name_of(meta)))
+    };
+    let pods_naming = |meta: &ObjectMeta| -> Vec<_> {
+        let names_it = |wish: &PodResourceClaim| {
+            [&wish.resource_claim_name, &wish.resource_claim_template_name].contains(&&meta.name)
+        };
+        let pods = world.pods.in_namespace(namespace_of(meta));
+        pods.iter()
+            .filter(|pod| wishes(pod).iter().any(names_it))
+            .map(|pod| key("pod", &pod.metadata))
+            .collect()
+    };
+    match change {
+        Change::Pod(delta) if !wishes(delta.latest()).is_empty() => {
+            let pod = &delta.latest().metadata;
+            let mut claims = world.resource_claims.by_index(OWNER, &owned_by(namespace_of(pod), uid_of(pod)));
+            claims.extend(
+                delta
+                    .states()
+                    .flat_map(|state| world.resource_claims.by_index(CONSUMER, uid_of(&state.metadata))),
+            );
+            claims.iter().map(|claim| key("claim", &claim.metadata)).chain([key("pod", pod)]).collect()
+        }
+        Change::ResourceClaim(delta) => {
+            let claim = &delta.latest().metadata;
+            let owner = controller_key::<Pod>(claim).and_then(|owner| world.pods.find(&owner));
+            let pods = owner.map_or_else(|| pods_naming(claim), |pod| vec![key("pod", &pod.metadata)]);
+            [pods, vec![key("claim", claim)]].concat()
+        }
+        Change::ResourceClaimTemplate(delta) => pods_naming(&delta.latest().metadata),
+        _ => Vec::new(),
+    }
+}
+
+fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
+    let actions = match key.name.split_once('/') {
+        Some(("pod", name)) => world.pods.get(&key.namespace, name).map(|found| pod::plan(world, &found)),
+        Some((_, name)) => world
+            .resource_claims
+            .get(&key.namespace, name)
+            .and_then(|found| claim::plan(world, &found))
+            .map(|step| vec![step]),
+        None => None,
+    };
+    actions.unwrap_or_default()
+}
+
+pub(crate) fn consumers(claim: &ResourceClaim) -> &[ResourceClaimConsumerReference] {
+    claim.status.as_ref().and_then(|status| status.reserved_for.as_deref()).unwrap_or_default()
+}
+
+fn wishes(pod: &Pod) -> &[PodResourceClaim] {
+    pod.spec.as_ref().and_then(|spec| spec.resource_claims.as_deref()).unwrap_or_default()
+}

@@ -1,0 +1,115 @@
+//! The cluster in memory as the [`Outside`] of questions. What is not an object comes from a script's `answer` commands.
+
+use async_trait::async_trait;
+use balsa_proto::client::{
+    DeleteOptions, Discovery, Error, ObjectKey, PartialObject, ResourceType, SubresourceRef,
+};
+use balsa_proto::meta::Selector;
+use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
+use k8s_openapi::api::core::v1::Pod;
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, from_value, json};
+
+use super::cluster::{CLUSTER_SCOPED, Cluster, id_of, plural_of};
+use crate::action::Deletion;
+use crate::ask::Outside;
+use crate::object::key_of;
+
+pub struct FakeOutside<'a>(pub Mutex<&'a mut Cluster>);
+
+impl FakeOutside<'_> {
+    fn list<T: DeserializeOwned>(&self, kind: &str, namespace: &str) -> Vec<T> {
+        let cluster = self.0.lock();
+        let found = cluster
+            .all()
+            .filter(|object| object["kind"] == kind && object["metadata"]["namespace"] == namespace);
+        found.map(|object| from_value(object.clone()).unwrap()).collect()
+    }
+}
+
+#[async_trait]
+impl Outside for FakeOutside<'_> {
+    async fn discovery(&self) -> Result<Discovery, Error> {
+        let cluster = self.0.lock();
+        let ty = |object: &Value| {
+            let group = object["apiVersion"].as_str().unwrap().split_once('/').map_or("", |(group, _)| group);
+            resource(group, &id_of(object).0)
+        };
+        let mut types: Vec<_> = cluster.all().map(ty).collect();
+        types.dedup();
+        let stale = cluster.answers.get("stale").map(|stale| from_value(stale.clone()).unwrap());
+        Ok(Discovery { types, stale: stale.unwrap_or_default() })
+    }
+
+    async fn resource_of(&self, group: &str, kind: &str) -> Result<Option<ResourceType>, Error> {
+        Ok(Some(resource(group, kind)))
+    }
+
+    async fn object(&self, address: &SubresourceRef) -> Result<Value, Error> {
+        let is_it = |object: &&Value| {
+            let (kind, key) = id_of(object);
+            plural_of(&kind) == address.resource && key == ObjectKey::new(&address.namespace, &address.name)
+        };
+        let found = self.0.lock().all().find(is_it).cloned();
+        let found = if address.subresource == "scale" { found.and_then(scale) } else { found };
+        found.ok_or_else(|| not_found(&address.name))
+    }
+
+    async fn objects(&self, ty: &ResourceType, namespace: &str) -> Result<Vec<PartialObject>, Error> {
+        Ok(self.list(&ty.kind, namespace))
+    }
+
+    async fn pods(&self, namespace: &str) -> Result<Vec<Pod>, Error> {
+        Ok(self.list("Pod", namespace))
+    }
+
+    async fn remove(
+        &self,
+        ty: &ResourceType,
+        object: &PartialObject,
+        _: &DeleteOptions,
+    ) -> Result<(), Error> {
+        self.0.lock().delete(&ty.kind, &key_of(&object.metadata), &Deletion::default());
+        Ok(())
+    }
+
+    async fn read(&self, path: &[&str], _: &[(&str, &str)]) -> Result<Value, Error> {
+        let path = path.join("/");
+        self.0.lock().answers.get(&path).cloned().ok_or_else(|| not_found(&path))
+    }
+
+    async fn allows(&self, review: SubjectAccessReviewSpec) -> Result<bool, Error> {
+        let question = format!(
+            "{} may {}",
+            review.user.unwrap(),
+            review.resource_attributes.unwrap().subresource.unwrap()
+        );
+        Ok(self.0.lock().answers.get(&question) == Some(&json!(true)))
+    }
+}
+
+fn resource(group: &str, kind: &str) -> ResourceType {
+    ResourceType {
+        group: group.to_owned(),
+        version: "v1".to_owned(),
+        resource: plural_of(kind),
+        kind: kind.to_owned(),
+        namespaced: !CLUSTER_SCOPED.contains(&kind),
+        verbs: ["list", "delete"].map(str::to_owned).into(),
+    }
+}
+
+fn scale(object: Value) -> Option<Value> {
+    let replicas = object["spec"]["replicas"].as_i64()?;
+    let labels = from_value(object["spec"]["selector"]["matchLabels"].clone()).unwrap_or_default();
+    let status = json!({ "replicas": replicas, "selector": Selector::from_map(&labels).to_string() });
+    Some(json!({ "metadata": object["metadata"], "spec": { "replicas": replicas }, "status": status }))
+}
+
+pub fn not_found(name: &str) -> Error {
+    let message = format!("\"{name}\" not found");
+    let status =
+        json!({ "code": 404, "reason": "NotFound", "message": message, "details": { "name": name } });
+    Error::Api(from_value(status).unwrap())
+}

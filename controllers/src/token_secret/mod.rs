@@ -1,0 +1,44 @@
+//! serviceaccount-token: fills Secrets of the type `kubernetes.io/service-account-token`, and deletes them with their account.
+//!
+//! Keys are `secret/account` in a namespace, so that the account is still known when the Secret is gone.
+
+mod key;
+mod plan;
+
+use balsa_proto::client::ObjectKey;
+use k8s_openapi::api::core::v1::Secret;
+
+pub use self::key::TokenKey;
+use crate::driver::Controller;
+use crate::object::{annotation, name_of, namespace_of};
+use crate::world::{Change, World};
+
+pub const CONTROLLER: Controller =
+    Controller { name: "serviceaccount-token-controller", workers: 5, keys, plan: plan::plan };
+
+pub const SECRET_TYPE: &str = "kubernetes.io/service-account-token";
+
+fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
+    let key = |secret: &Secret| {
+        let name = format!("{}/{}", name_of(&secret.metadata), account_of(secret)?);
+        Some(ObjectKey::new(namespace_of(&secret.metadata), name))
+    };
+    match change {
+        Change::Secret(delta) => key(delta.latest()).into_iter().collect(),
+        Change::ServiceAccount(delta) => {
+            let account = &delta.latest().metadata;
+            let secrets = world.secrets.in_namespace(namespace_of(account));
+            secrets
+                .iter()
+                .filter(|secret| account_of(secret) == account.name.as_deref())
+                .filter_map(|secret| key(secret))
+                .collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn account_of(secret: &Secret) -> Option<&str> {
+    annotation(&secret.metadata, "kubernetes.io/service-account.name")
+        .filter(|_| secret.type_.as_deref() == Some(SECRET_TYPE))
+}

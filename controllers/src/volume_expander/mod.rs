@@ -1,0 +1,38 @@
+//! persistentvolume-expander: says what a claim that has outgrown its volume waits for.
+//!
+//! The resizer of the volume's driver does the expansion, as in stock for every volume without an in-tree plugin.
+
+use balsa_proto::client::ObjectKey;
+use jiff::Timestamp;
+
+use crate::action::{Action, Severity};
+use crate::driver::Controller;
+use crate::object::key_of;
+use crate::volume::{bound_volume, capacity_bytes, requested_bytes};
+use crate::world::{Change, World};
+
+pub const CONTROLLER: Controller =
+    Controller { name: "persistentvolume-expander-controller", workers: 1, keys, plan };
+
+/// The size in bytes that the last event was about.
+struct Reported(i64);
+
+fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
+    let Change::PersistentVolumeClaim(delta) = change else { return Vec::new() };
+    vec![key_of(&delta.latest().metadata)]
+}
+
+fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
+    let Some(claim) = world.volume_claims.find(key) else { return Vec::new() };
+    let wanted = requested_bytes(&claim);
+    if bound_volume(world, &claim).is_none_or(|volume| capacity_bytes(&volume) >= wanted)
+        || world.memory.recall::<Reported>(&*claim).is_some_and(|reported| reported.0 == wanted)
+    {
+        return Vec::new();
+    }
+    let message = "waiting for an external controller to expand this PVC".to_owned();
+    vec![
+        Action::note(&*claim, Severity::Normal, "ExternalExpanding", message),
+        Action::remember(&*claim, Reported(wanted)),
+    ]
+}
