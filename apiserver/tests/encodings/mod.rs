@@ -153,7 +153,7 @@ impl Frames {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watches_are_framed() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let Some(mut cluster) = Cluster::start().await else { return };
     let admin = cluster.admin();
     admin.post(MAPS, &config_map("one", json!({}))).await.ok();
     let state = "watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
@@ -168,7 +168,8 @@ async fn watches_are_framed() {
     for watch in [&mut watch, &mut partial] {
         assert_eq!([watch.next().await, watch.next().await], ["ADDED two", "DELETED two"]);
     }
-    cluster.compact(1);
+    // The history of a cache begins where it was filled.
+    cluster.restart_server().await;
     let mut late = Frames::start(&admin, &format!("{MAPS}?watch=1&resourceVersion=1"), PROTOBUF).await;
     assert_eq!(late.next().await, "ERROR Expired");
 }
