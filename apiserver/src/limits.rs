@@ -64,6 +64,16 @@ pub const WINDOW_BYTES: usize = 8 * 1024 * 1024;
 pub const WINDOW_MIN_EVENTS: usize = 256;
 /// Events copied out of a window per lock: bounds how long the reflector can be held up.
 pub const WINDOW_BATCH: usize = 256;
+/// A watcher that has just read events lets the next ones gather, this long for each watcher of the resource. A wake-up with a
+/// write to a socket takes some 5 µs, so all watchers of a busy resource together take about a fifth of a core…
+pub const WATCH_PAUSE_EACH: Duration = Duration::from_micros(25);
+/// … unless the pause would be shorter than a timer can be, or so long that users notice.
+pub const WATCH_PAUSE_MIN: Duration = Duration::from_millis(1);
+pub const WATCH_PAUSE_MAX: Duration = Duration::from_millis(50);
+/// Calls that read single keys from etcd at the same time: one is on the wire while another is answered…
+pub const GET_CALLS: usize = 2;
+/// … and keys in each: a quarter of etcd's default `--max-txn-ops`, and at most 48 MiB of values.
+pub const GET_KEYS: usize = 32;
 /// Keys per page when the cache is filled from etcd.
 pub const FILL_PAGE_KEYS: i64 = 2000;
 /// Resources that wait to be added to the cache or removed; the callers wait, too.
@@ -147,8 +157,9 @@ pub const PRESENCE_INTERVAL: Duration = Duration::from_secs(10);
 pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(300);
 /// Attempts of `generateName` before AlreadyExists is returned; stock value.
 pub const GENERATE_NAME_ATTEMPTS: usize = 8;
-/// Attempts of read-modify-write (patch, delete, guaranteed updates) against concurrent writers.
-pub const CONFLICT_ATTEMPTS: usize = 10;
+/// Attempts of read-modify-write (patch, delete, guaranteed updates) against concurrent writers. One of them comes through
+/// each time, so this many may change an object at once.
+pub const CONFLICT_ATTEMPTS: usize = 256;
 /// Writes that add to a quota are done one after the other in each namespace; how long one waits for its turn. Stock value.
 pub const QUOTA_TIMEOUT: Duration = Duration::from_secs(10);
 /// Attempts of a create while others take the same addresses or room in the same quotas; each time one of them came through.

@@ -51,6 +51,10 @@ pub fn end_span() -> Option<OpenSpan> {
     SERVING.try_with(|serving| serving.span.take()).ok().flatten()
 }
 
+pub fn is_traced() -> bool {
+    SERVING.try_with(|serving| serving.span.borrow().is_some()).unwrap_or_default()
+}
+
 /// Tells another server which trace its part belongs to.
 pub fn hand_on_trace(headers: &mut http::HeaderMap) {
     let _ = SERVING.try_with(|serving| {

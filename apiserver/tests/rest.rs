@@ -9,6 +9,7 @@ mod guards;
 mod harness;
 mod identity;
 mod kinds;
+mod lagging;
 mod objects;
 mod proxied;
 mod recorded;

@@ -18,6 +18,8 @@ use crate::schema::canonicalize;
 const METADATA: &[u8] = b"\"metadata\":{";
 /// `metadata` comes third, after two short strings.
 const METADATA_WITHIN: usize = 512;
+const NAME: &str = "metadata.name";
+const NAMESPACE: &str = "metadata.namespace";
 
 #[derive(Debug, Clone)]
 pub struct CachedObject {
@@ -30,8 +32,8 @@ pub struct CachedObject {
     pub name: SmolStr,
     pub uid: SmolStr,
     pub labels: BTreeMap<String, String>,
-    /// Selectable fields, `metadata.name` and `metadata.namespace` included.
-    pub fields: Vec<(SmolStr, String)>,
+    /// Selectable fields other than name and namespace.
+    fields: Box<[(SmolStr, SmolStr)]>,
     /// Where the members of `metadata` begin in `bytes`.
     splice_at: usize,
     /// What it takes as an item of a protobuf list, once it has been one.
@@ -65,7 +67,7 @@ impl CachedObject {
             name: text("name"),
             uid: text("uid"),
             labels: labels_of(metadata),
-            fields: kind.fields(value),
+            fields: fields_of(kind, value),
             item_bytes: OnceLock::new(),
         })
     }
@@ -120,7 +122,11 @@ impl CachedObject {
     }
 
     pub fn field(&self, name: &str) -> Option<&str> {
-        self.fields.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
+        match name {
+            NAME => Some(&self.name),
+            NAMESPACE => Some(self.namespace.as_str()).filter(|namespace| !namespace.is_empty()),
+            _ => self.fields.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str()),
+        }
     }
 }
 
@@ -169,6 +175,11 @@ pub(super) fn metadata_start(bytes: &[u8]) -> Option<usize> {
     let at = head.windows(METADATA.len()).position(|window| window == METADATA)?;
     let is_first = !head[..at].iter().skip(1).any(|byte| matches!(byte, b'{' | b'['));
     is_first.then_some(at + METADATA.len())
+}
+
+fn fields_of(kind: &Kind, object: &Value) -> Box<[(SmolStr, SmolStr)]> {
+    let further = kind.fields(object).into_iter().filter(|(name, _)| name != NAME && name != NAMESPACE);
+    further.map(|(name, value)| (name, value.into())).collect()
 }
 
 fn labels_of(metadata: &Value) -> BTreeMap<String, String> {

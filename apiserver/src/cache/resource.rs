@@ -135,6 +135,10 @@ impl ResourceCache {
         self.news.subscribe()
     }
 
+    pub fn subscribers(&self) -> usize {
+        self.news.receiver_count()
+    }
+
     pub fn position_after(&self, revision: u64) -> Result<Position, u64> {
         self.window.lock().position_after(revision)
     }

@@ -11,8 +11,8 @@ use crate::error::{ApiError, FieldError};
 use crate::kinds::Kind;
 use crate::limits;
 use crate::protobuf;
+pub use crate::schema::decode::ACCEPTED;
 
-pub const ACCEPTED: &[&str] = &["application/json", "application/yaml", protobuf::CONTENT_TYPE];
 pub const ACCEPTED_STREAMS: &[&str] =
     &["application/json;stream=watch", "application/vnd.kubernetes.protobuf;stream=watch"];
 

@@ -130,7 +130,8 @@ pub fn invalid_options(error: FieldError) -> ApiError {
 
 fn timeout_of(query: &Query) -> Result<Duration, ApiError> {
     match query.number::<u64>("timeoutSeconds")? {
-        Some(seconds) if seconds > 0 => Ok(Duration::from_secs(seconds)),
+        // More would overflow the clock.
+        Some(seconds) if seconds > 0 => Ok(Duration::from_secs(seconds.min(u32::MAX.into()))),
         _ => Ok(lifetime()),
     }
 }

@@ -13,7 +13,7 @@ use super::{lists, reading, render};
 use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError, GroupKind, Status, StatusDetails};
 use crate::kinds::Kind;
-use crate::pipeline::body::{Decoded, decode_plain};
+use crate::pipeline::body::{Decoded, plain};
 use crate::pipeline::{Api, Target, Writer, reviews};
 use crate::schema::FieldValidation;
 use crate::schema::managed_fields::apply_body;
@@ -69,7 +69,7 @@ async fn bind(
     request: &Request,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let binding = decode_plain(request, "Binding")?;
+    let binding = plain(&request.body, content_type(request), "Binding")?;
     binding::bind(api, target, writer, &binding).await?;
     created_status(wanted)
 }
@@ -81,7 +81,7 @@ async fn evict(
     request: &Request,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let eviction = decode_plain(request, "Eviction")?;
+    let eviction = plain(&request.body, content_type(request), "Eviction")?;
     eviction::evict(api, target, writer, &eviction).await?;
     created_status(wanted)
 }
@@ -93,7 +93,7 @@ async fn token(
     request: &Request,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let wish = decode_plain(request, "TokenRequest")?;
+    let wish = plain(&request.body, content_type(request), "TokenRequest")?;
     let issued = reviews::token(api, target, writer, wish).await?;
     render::value_answer(StatusCode::CREATED, wanted, &issued)
 }
@@ -108,7 +108,7 @@ pub async fn update(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let wanted = request.wanted(&target.kind)?;
     let writer = writer(request)?;
     if target.subresource == "scale" {
-        let wish = decode_plain(request, "Scale")?;
+        let wish = plain(&request.body, content_type(request), "Scale")?;
         let value = scale::update(api, target, &writer, &wish).await?;
         return render::value_answer(StatusCode::OK, wanted, &value);
     }

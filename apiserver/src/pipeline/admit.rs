@@ -130,5 +130,5 @@ impl Api {
 }
 
 fn identity(object: &Value) -> [Value; 2] {
-    ["/metadata/namespace", "/metadata/name"].map(|place| object.pointer(place).cloned().unwrap_or_default())
+    ["namespace", "name"].map(|member| object["metadata"][member].clone())
 }

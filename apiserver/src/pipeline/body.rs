@@ -4,8 +4,6 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use crate::error::ApiError;
-use crate::http::resource::Request;
-use crate::http::writing::content_type;
 use crate::kinds::Kind;
 use crate::schema::{FieldValidation, Gvk, decode};
 
@@ -41,10 +39,6 @@ const PLAIN: &[Gvk<'static>] = &[
     Gvk::new("autoscaling", "v1", "Scale"),
 ];
 
-pub fn decode_plain(request: &Request, kind: &str) -> Result<Value, ApiError> {
-    plain(&request.body, content_type(request), kind)
-}
-
 pub fn plain(body: &[u8], content_type: &str, kind: &str) -> Result<Value, ApiError> {
     let gvk =
         PLAIN.iter().find(|known| known.kind == kind).copied().ok_or_else(ApiError::unknown_resource)?;
@@ -60,6 +54,6 @@ pub fn as_json(body: &Bytes, content_type: &str) -> Result<Bytes, ApiError> {
             let decoded = decode::object(gvk, body, content_type, FieldValidation::Ignore)?;
             Ok(Bytes::from(decoded.object.to_string()))
         }
-        None => Err(ApiError::unsupported_media_type(crate::http::negotiate::ACCEPTED)),
+        None => Err(ApiError::unsupported_media_type(decode::ACCEPTED)),
     }
 }

@@ -1,8 +1,7 @@
 //! A changed object: read, modify, write, guarded by the revision that was read.
 //!
-//! The first base is a guess from the cache. A failure on a guess is not believed: the store is asked, and if it
-//! has something newer the change is made again on that. A write that meets a newer state starts over from it;
-//! the modification decides whether that is a conflict (it sees the new base).
+//! The first [`Base`] is a guess from the cache. A write that meets a newer state starts over from it; the modification decides
+//! whether that is a conflict (it sees the new base).
 //! An object that is being deleted and has nothing left to wait for is removed instead of written.
 
 use std::sync::Arc;
@@ -10,7 +9,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{Api, Target, Writer, check_nesting, decode, meta, versions};
+use super::base::Base;
+use super::{Api, Target, Writer, check_nesting, meta, versions};
 use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
 use crate::authz::{check_escalation, check_signer};
 use crate::cache::{CachedObject, encode};
@@ -95,36 +95,29 @@ impl Change<'_> {
         api: &Api,
         modify: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
     ) -> Result<Arc<CachedObject>, ApiError> {
-        let mut base = api.guess(self.target).await?.ok_or_else(|| self.target.not_found())?;
-        let mut is_guess = true;
+        let mut base = Base::guess(api, self.target).await?;
         for _ in 0..limits::CONFLICT_ATTEMPTS {
-            let old = versions::shown(&api.cache, &self.target.kind, base.clone()).await?.value();
-            let attempt = match modify(&base, &old) {
+            let from = base.object.clone();
+            let old = versions::shown(&api.cache, &self.target.kind, from.clone()).await?.value();
+            let attempt = match modify(&from, &old) {
                 Ok(new) => self.prepare(api, &old, new).await,
                 Err(error) => Err(error),
             };
             let prepared = match attempt {
                 Ok(prepared) => prepared,
-                Err(error) if is_guess => {
-                    let current = api.read(self.target).await?;
-                    is_guess = false;
-                    if current.revision == base.revision {
-                        return Err(error);
-                    }
-                    base = current;
-                    continue;
-                }
+                Err(_) if base.was_outdated(api, self.target).await? => continue,
                 Err(error) => return Err(error),
             };
-            match self.write(api, &base, &old, &prepared).await {
+            match self.write(api, &from, &old, &prepared).await {
+                Ok(object)
+                    if object.revision == from.revision && base.was_outdated(api, self.target).await? => {}
                 Ok(object) => return versions::shown(&api.cache, &self.target.kind, object).await,
                 // Someone else was given the same address in the meantime.
                 Err(StoreError::ClaimTaken { key }) => api.allocator.taken(&key),
                 // Someone else has used up a part of the quota.
                 Err(StoreError::Outdated { revision }) => prepared.charge.settle(revision),
                 Err(StoreError::Conflict { current: Some(current) }) => {
-                    base = decode(self.target, current.bytes, current.revision)?;
-                    is_guess = false;
+                    base = Base::found(self.target, current)?
                 }
                 Err(error) => return Err(error.into_api(&self.target.group_resource(), &self.target.name)),
             }

@@ -5,6 +5,7 @@
 //! the verbs supply the object and the guard.
 
 mod admit;
+pub mod base;
 pub mod body;
 pub mod change;
 pub mod meta;
@@ -25,7 +26,7 @@ use crate::aggregation::AggregationConfig;
 use crate::audit::{AuditContext, Auditor};
 use crate::authn::Authenticator;
 use crate::authz::Authorizer;
-use crate::cache::{Cache, CachedObject};
+use crate::cache::{Cache, CachedObject, Reader};
 use crate::error::{ApiError, GroupKind, GroupResource};
 use crate::flowcontrol::FlowControl;
 use crate::kinds::Kind;
@@ -220,20 +221,26 @@ impl Api {
         let key = target.key(&self.store)?;
         let found =
             self.store.get(&key).await.map_err(|e| e.into_api(&target.group_resource(), &target.name))?;
-        found.map(|stored| decode(target, stored.bytes, stored.revision)).transpose()
+        let Some(stored) = found else { return Ok(None) };
+        // The cache has mostly parsed these very bytes already.
+        match self.cached(target) {
+            Some(cached) if cached.revision == stored.revision && cached.bytes == stored.bytes => {
+                Ok(Some(cached))
+            }
+            _ => decode(target, stored.bytes, stored.revision).map(Some),
+        }
     }
 
-    /// The object as the cache has it: possibly older than the store's, never newer. A first guess for writers,
-    /// whose guard tells when it was wrong.
+    /// The object as the cache has it, or else the store: possibly older than the store's, never newer.
     pub async fn guess(&self, target: &Target) -> Result<Option<Arc<CachedObject>>, ApiError> {
-        let cached = self
-            .cache
-            .resource(&target.kind)
-            .and_then(|resource| resource.snapshot().get(&target.namespace, &target.name));
-        match cached {
+        match self.cached(target) {
             Some(object) => Ok(Some(object)),
             None => self.find(target).await,
         }
+    }
+
+    fn cached(&self, target: &Target) -> Option<Arc<CachedObject>> {
+        self.cache.get(&target.kind, &target.namespace, &target.name)
     }
 }
 

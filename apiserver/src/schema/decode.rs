@@ -13,8 +13,11 @@ pub use super::body::Format;
 use super::node::Node;
 use super::{Gvk, body, builtin, canonical, check, repeated_keys};
 use crate::error::{ApiError, FieldError, GroupKind};
-use crate::http::negotiate::ACCEPTED;
 use crate::kinds::Custom;
+use crate::protobuf;
+
+/// Media types of objects.
+pub const ACCEPTED: &[&str] = &["application/json", "application/yaml", protobuf::CONTENT_TYPE];
 
 /// What to do about unknown and repeated members (`fieldValidation`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -4,7 +4,7 @@ use crate::error::{ApiError, GroupResource};
 
 use super::Stored;
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     #[error("key exists")]
     Exists,

@@ -9,6 +9,7 @@ mod call;
 mod compactor;
 mod connect;
 mod error;
+mod gets;
 mod lease;
 mod members;
 mod presence;
@@ -51,6 +52,7 @@ use members::{Members, Pace};
 pub struct Store {
     members: Arc<Members>,
     leases: Arc<lease::Leases>,
+    gets: Arc<parking_lot::Mutex<gets::Gets>>,
     pub metrics: StoreMetrics,
     /// `/registry/`
     prefix: Arc<str>,
@@ -86,6 +88,7 @@ impl Store {
         let prefix = format!("/{}/", prefix.trim_matches('/')).into();
         Store {
             leases: Arc::new(lease::Leases::new(members.clone())),
+            gets: Arc::default(),
             metrics: StoreMetrics::default(),
             members,
             prefix,
@@ -119,10 +122,9 @@ impl Store {
 
     /// Linearizable read of one key.
     pub async fn get(&self, key: &str) -> Result<Option<Stored>, StoreError> {
-        let request = pb::RangeRequest { key: key.to_owned().into(), limit: 1, ..Default::default() };
-        let mut response = self.measured(Operation::Get, key.as_bytes(), self.range_call(request)).await?;
-        self.at_rest.open(&mut response.kvs).await?;
-        Ok(response.kvs.pop().map(stored))
+        let mut found = self.measured(Operation::Get, key.as_bytes(), self.gathered_get(key)).await?;
+        self.at_rest.open(&mut found).await?;
+        Ok(found.pop().map(stored))
     }
 
     /// Whether the value would be encrypted in another way today: then it must be written even if nothing changes.
@@ -130,9 +132,7 @@ impl Store {
         if self.at_rest.is_plain() {
             return Ok(false);
         }
-        let request = pb::RangeRequest { key: key.to_owned().into(), limit: 1, ..Default::default() };
-        let mut response = self.range_call(request).await?;
-        self.at_rest.open(&mut response.kvs).await
+        self.at_rest.open(&mut self.gathered_get(key).await?).await
     }
 
     /// The newest revision of the whole store, linearizable.

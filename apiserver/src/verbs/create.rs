@@ -31,26 +31,24 @@ pub async fn make(
     target.prefix()?;
     let generates = meta::text(&object, "name").is_empty() && !meta::text(&object, "generateName").is_empty();
     let attempts = if generates { limits::GENERATE_NAME_ATTEMPTS } else { 1 };
-    let mut last = None;
-    for _ in 0..attempts {
-        let mut target = target.clone();
-        let mut object = object.clone();
-        new_object::settle_identity(&mut target, &mut object)?;
-        match make_once(api, &target, writer, object, applied).await {
-            Err(error) if error.is_already_exists() => last = Some(error),
+    for _ in 1..attempts {
+        match make_once(api, target.clone(), writer, object.clone(), applied).await {
+            Err(error) if error.is_already_exists() => {}
             outcome => return outcome,
         }
     }
-    Err(last.expect("the loop runs at least once and only falls through on an error"))
+    make_once(api, target.clone(), writer, object, applied).await
 }
 
 async fn make_once(
     api: &Api,
-    target: &Target,
+    mut target: Target,
     writer: &Writer,
     mut object: Value,
     applied: bool,
 ) -> Result<Arc<CachedObject>, ApiError> {
+    new_object::settle_identity(&mut target, &mut object)?;
+    let target = &target;
     new_object::make(api, target, writer, &mut object, applied).await?;
     let object = versions::stored(&api.cache, &target.kind, object).await?;
     let hub = target.kind.stored();

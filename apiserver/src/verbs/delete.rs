@@ -13,8 +13,9 @@ use crate::admission::{self, Operation, Options};
 use crate::cache::{CachedObject, encode};
 use crate::error::{ApiError, FieldError, GroupKind};
 use crate::limits;
+use crate::pipeline::base::Base;
 use crate::pipeline::change::nothing_left_to_wait_for;
-use crate::pipeline::{Api, Target, Writer, decode, meta, versions};
+use crate::pipeline::{Api, Target, Writer, meta, versions};
 use crate::storage::{Claims, Guard, StoreError};
 
 const FOREGROUND: &str = "foregroundDeletion";
@@ -59,28 +60,24 @@ pub async fn delete(
     options: &DeleteOptions,
 ) -> Result<Deleted, ApiError> {
     options.check()?;
-    let mut base = api.guess(target).await?.ok_or_else(|| target.not_found())?;
-    let mut is_guess = true;
-    let shown = versions::shown(&api.cache, &target.kind, base.clone()).await?;
-    admit(api, target, writer, options, &shown.value()).await?;
+    let mut base = Base::guess(api, target).await?;
     for _ in 0..limits::CONFLICT_ATTEMPTS {
-        if let Err(error) = options.preconditions.check(target, &base) {
-            let current = api.read(target).await?;
-            if !is_guess || current.revision == base.revision {
-                return Err(error);
-            }
-            (base, is_guess) = (current, false);
-            continue;
+        let from = base.object.clone();
+        let old = versions::shown(&api.cache, &target.kind, from.clone()).await?.value();
+        let admitted = admit(api, target, writer, options, &old).await;
+        match admitted.and_then(|()| options.preconditions.check(target, &from)) {
+            Ok(()) => {}
+            Err(_) if base.was_outdated(api, target).await? => continue,
+            Err(error) => return Err(error),
         }
-        match step(api, target, writer, options, &base).await {
+        match step(api, target, writer, options, &from).await {
+            Ok(deleted)
+                if deleted.object.revision == from.revision && base.was_outdated(api, target).await? => {}
             Ok(deleted) => {
                 let object = versions::shown(&api.cache, &target.kind, deleted.object).await?;
                 return Ok(Deleted { object, ..deleted });
             }
-            Err(StoreError::Conflict { current: Some(current) }) => {
-                base = decode(target, current.bytes, current.revision)?;
-                is_guess = false;
-            }
+            Err(StoreError::Conflict { current: Some(current) }) => base = Base::found(target, current)?,
             Err(error) => return Err(error.into_api(&target.group_resource(), &target.name)),
         }
     }

@@ -6,11 +6,13 @@
 //!
 //! States: initial objects (optional) → their end → following.
 //! Nothing is queued: both are read, a batch at a time, when the subscriber has taken what came before.
+//! An event after a quiet time is given at once. On a busy resource with many watchers, events gather for some milliseconds.
 
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::list::{caught_up, present};
@@ -77,6 +79,8 @@ pub struct Watcher {
     /// None once it is out.
     initial: Option<Initial>,
     batch: Vec<Arc<Event>>,
+    /// Events gather until then.
+    paused_until: Option<Instant>,
     /// None for one that is of no account to writes.
     _counted: Option<Watched>,
 }
@@ -179,13 +183,26 @@ impl Watcher {
         let mut news = resource.subscribe();
         // Events between `position` and now are in the window but may not be news any more.
         news.mark_changed();
-        Watcher { resource, selection, position, news, initial: None, batch: Vec::new(), _counted: None }
+        Watcher {
+            resource,
+            selection,
+            position,
+            news,
+            initial: None,
+            batch: Vec::new(),
+            paused_until: None,
+            _counted: None,
+        }
     }
 
     /// Waits until `poll` may have something. Cancel-safe.
     pub async fn ready(&mut self) {
         if self.has_initial() {
             return;
+        }
+        if let Some(until) = self.paused_until {
+            tokio::time::sleep_until(until).await;
+            self.paused_until = None;
         }
         // The resource, and with it the sender, lives in `self`.
         let _ = self.news.changed().await;
@@ -207,6 +224,10 @@ impl Watcher {
         }
         self.batch.clear();
         self.resource.read(&mut self.position, &mut self.batch).map_err(|_| Gone)?;
+        let pause = limits::WATCH_PAUSE_EACH * self.resource.subscribers() as u32;
+        if !self.batch.is_empty() && pause >= limits::WATCH_PAUSE_MIN {
+            self.paused_until = Some(Instant::now() + pause.min(limits::WATCH_PAUSE_MAX));
+        }
         let selection = &self.selection;
         let seen = self.batch.iter().filter_map(|event| Some((seen_as(selection, event)?, event)));
         out.extend(seen.map(|(kind, event)| Given::Event(kind, event.clone())));
