@@ -13,7 +13,8 @@ use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::format::{JsonFields, Writer};
+use tracing_subscriber::field::RecordFields;
+use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFields};
@@ -43,10 +44,8 @@ pub fn init(level: &str, settings: &LogSettings) -> anyhow::Result<()> {
             }
         };
     }
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter(level))
-        .with_writer(writer)
-        .fmt_fields(JsonFields::new());
+    let subscriber =
+        tracing_subscriber::fmt().with_env_filter(filter(level)).with_writer(writer).fmt_fields(SpanFields);
     match settings.format {
         LogFormat::Json => install(subscriber.event_format(EtcdJson).finish()),
         LogFormat::Console => install(subscriber.event_format(EtcdConsole).finish()),
@@ -59,7 +58,7 @@ pub fn init_json(level: &str) {
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter(level))
         .with_writer(std::io::stderr)
-        .fmt_fields(JsonFields::new())
+        .fmt_fields(SpanFields)
         .event_format(EtcdJson)
         .finish();
     install(subscriber);
@@ -157,11 +156,22 @@ where
     }
 }
 
+/// Appends one JSON object for each record on a span. Most spans never log, so their records are joined only when one does.
+struct SpanFields;
+
+impl<'w> FormatFields<'w> for SpanFields {
+    fn format_fields<R: RecordFields>(&self, mut out: Writer<'w>, record: R) -> fmt::Result {
+        let mut fields = Fields(Map::new());
+        record.record(&mut fields);
+        out.write_str(&serde_json::to_string(&fields.0).map_err(|_| fmt::Error)?)
+    }
+}
+
 /// Fields of an event; the message is called `msg`.
 struct Fields(Map<String, Value>);
 
 impl Fields {
-    /// Those of the spans around an event, as [`JsonFields`] wrote them; the innermost span wins.
+    /// Those of the spans around an event, as [`SpanFields`] wrote them; the innermost span wins.
     fn of_spans<S, N>(context: &FmtContext<'_, S, N>) -> Self
     where
         S: Subscriber + for<'a> LookupSpan<'a>,
@@ -171,9 +181,9 @@ impl Fields {
         for span in context.event_scope().into_iter().flat_map(|scope| scope.from_root()) {
             let extensions = span.extensions();
             let Some(written) = extensions.get::<FormattedFields<N>>() else { continue };
-            if let Ok(Value::Object(written)) = serde_json::from_str(&written.fields) {
-                fields.extend(written);
-            }
+            let records =
+                serde_json::Deserializer::from_str(&written.fields).into_iter::<Map<String, Value>>();
+            fields.extend(records.map_while(Result::ok).flatten());
         }
         Self(fields)
     }
@@ -236,7 +246,8 @@ mod tests {
     fn logged(install: impl FnOnce(Page) -> tracing::subscriber::DefaultGuard) -> String {
         let page = Page::default();
         let _guard = install(page.clone());
-        let request = tracing::error_span!("request", audit_id = "a-1", verb = "get");
+        let request = tracing::error_span!("request", audit_id = "a-1", verb = "post");
+        request.record("verb", "get");
         let _entered = request.enter();
         tracing::error!(code = 500, "failed");
         let bytes = page.0.lock().expect("no writer panics").clone();
@@ -245,9 +256,8 @@ mod tests {
 
     #[test]
     fn a_line_has_the_fields_of_its_spans_in_both_formats() {
-        let subscriber = |page: Page| {
-            tracing_subscriber::fmt().with_writer(move || page.clone()).fmt_fields(JsonFields::new())
-        };
+        let subscriber =
+            |page: Page| tracing_subscriber::fmt().with_writer(move || page.clone()).fmt_fields(SpanFields);
         let json =
             logged(|page| tracing::subscriber::set_default(subscriber(page).event_format(EtcdJson).finish()));
         let json: Value = serde_json::from_str(&json).expect("one JSON object a line");

@@ -4,27 +4,39 @@ use serde_json::Value;
 
 use super::Quantity;
 
+/// As [`Value::pointer`], which allocates twice for each segment.
+pub fn at<'v>(value: &'v Value, pointer: &str) -> Option<&'v Value> {
+    let Some(path) = pointer.strip_prefix('/').filter(|path| !path.contains('~')) else {
+        return value.pointer(pointer);
+    };
+    let (name, rest) = path.split_at(path.bytes().position(|byte| byte == b'/').unwrap_or(path.len()));
+    match value {
+        Value::Object(members) => at(members.get(name)?, rest),
+        _ => value.pointer(pointer),
+    }
+}
+
 /// The string at a JSON pointer, `""` if absent.
 pub fn text<'v>(value: &'v Value, pointer: &str) -> &'v str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+    at(value, pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 pub fn int(value: &Value, pointer: &str) -> Option<i64> {
-    value.pointer(pointer).and_then(Value::as_i64)
+    at(value, pointer).and_then(Value::as_i64)
 }
 
 pub fn flag(value: &Value, pointer: &str) -> bool {
-    value.pointer(pointer).and_then(Value::as_bool).unwrap_or(false)
+    at(value, pointer).and_then(Value::as_bool).unwrap_or(false)
 }
 
 /// The array at a JSON pointer, empty if absent.
 pub fn items<'v>(value: &'v Value, pointer: &str) -> &'v [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    at(value, pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 /// The object's entries at a JSON pointer, none if absent.
 pub fn entries<'v>(value: &'v Value, pointer: &str) -> impl Iterator<Item = (&'v String, &'v Value)> {
-    value.pointer(pointer).and_then(Value::as_object).into_iter().flatten()
+    at(value, pointer).and_then(Value::as_object).into_iter().flatten()
 }
 
 /// A quantity is a string, or a bare number.
@@ -33,5 +45,18 @@ pub fn quantity(value: &Value) -> Option<Quantity> {
         Value::String(text) => Quantity::parse(text).ok(),
         Value::Number(number) => Quantity::parse(&number.to_string()).ok(),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pointers_read_as_in_serde_json() {
+        let value = serde_json::json!({ "a": { "b": [1, { "c": 2 }], "": 3, "x/y": 4 } });
+        for pointer in ["", "a", "/", "/a", "/a/", "/a/b/1/c", "/a/b/01", "/a/x~1y", "/a/z", "/a/b/0/c"] {
+            assert_eq!(at(&value, pointer), value.pointer(pointer), "{pointer}");
+        }
     }
 }
