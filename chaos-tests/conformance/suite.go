@@ -1,10 +1,13 @@
 //go:build suite
 
-// Package conformance names what `./dev conformance` builds, so that `go mod tidy` keeps the modules that it needs.
+// Package conformance names what `./dev conformance` and `./dev bench api` build, so that `go mod tidy`
+// keeps the modules that it needs.
 package conformance
 
 import (
 	_ "github.com/onsi/ginkgo/v2/ginkgo"
+	_ "go.etcd.io/etcd/server/v3"
+	_ "k8s.io/kubernetes/cmd/kube-apiserver"
 	_ "k8s.io/kubernetes/cmd/kubectl"
 	_ "k8s.io/kubernetes/test/e2e"
 	_ "k8s.io/kubernetes/test/images/agnhost"

@@ -17,9 +17,9 @@ bench store [--quick] [--only PART] [--stock PATH] [--tls]
                                    the same, but short rounds and no large state (under three minutes), only the rows
                                    whose name holds PART, beside another etcd than the one on the path, or with members
                                    and clients that talk over TLS; writes nothing
-bench api --stock PATH [--etcd PATH] [--quick] [--only PART]
-                                   our API server and store beside a kube-apiserver and its etcd; rewrites
-                                   docs/benchmarks-api.md unless it is quick or in part
+bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
+                                   our API server and store beside a kube-apiserver and its etcd, which Go builds unless
+                                   they are named; rewrites docs/benchmarks-api.md unless it is quick or in part
 bench cluster                      a one-node cluster: time to Ready, memory, apply to Running";
 
 fn main() -> Result<()> {
@@ -50,14 +50,11 @@ fn api_options(words: &[String]) -> Result<api::Options> {
             continue;
         }
         match (word.as_str(), words.next()) {
-            ("--stock", Some(path)) => options.stock = path.into(),
+            ("--stock", Some(path)) => options.stock = Some(path.into()),
             ("--etcd", Some(path)) => options.etcd = Some(path.into()),
             ("--only", Some(part)) => options.only = Some(part.clone()),
             _ => bail!("{word} is not understood or lacks its value; the usage is\n{USAGE}"),
         }
-    }
-    if options.stock.as_os_str().is_empty() {
-        bail!("--stock says where the kube-apiserver to measure beside is; the usage is\n{USAGE}");
     }
     if !options.quick && options.only.is_none() {
         options.write_to = Some("docs/benchmarks-api.md".into());

@@ -23,8 +23,8 @@ use crate::scenario::run::INTERRUPTED;
 /// Until the nodes are ready, which import images first.
 const START_MAX: Duration = Duration::from_secs(300);
 const WORKERS: u8 = 2;
-/// Specs side by side: more only wait for each other's pods on two nodes.
-const PROCESSES: usize = 2;
+/// Specs side by side: most of their time is spent waiting.
+const PROCESSES: usize = 6;
 
 /// Which specs to run.
 pub struct Choice<'a> {

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::spec::{self, Spec};
 
-/// In the order of the module's own list, `conformance/suite.go`.
+/// The module lists these, too: `conformance/suite.go`.
 const PROGRAMS: [&str; 7] = [
     "github.com/onsi/ginkgo/v2/ginkgo",
     "k8s.io/kubernetes/cmd/kubectl",
@@ -29,15 +29,30 @@ pub struct Suite {
 impl Suite {
     /// Minutes the first time, seconds when nothing has changed.
     pub fn build(folder: &Path) -> Result<Self> {
-        let version = module("Version", "k8s.io/kubernetes")?;
-        let suite = Self { folder: folder.to_owned(), version };
+        let suite = Self::at(folder)?;
+        run(suite.compiler("build", "").args(PROGRAMS))?;
+        run(suite.compiler("test", "e2e.test").args(["-c", "-vet=off", SPECS]))?;
+        Ok(suite)
+    }
+
+    /// Builds one program of the module under `name`, and returns its path.
+    pub fn build_one(folder: &Path, package: &str, name: &str) -> Result<PathBuf> {
+        let suite = Self::at(folder)?;
+        run(suite.compiler("build", name).arg(package))?;
+        Ok(suite.program(name))
+    }
+
+    fn at(folder: &Path) -> Result<Self> {
+        let suite = Self { folder: folder.to_owned(), version: module("Version", "k8s.io/kubernetes")? };
         let bin = suite.program("");
         std::fs::create_dir_all(&bin).with_context(|| format!("create {}", bin.display()))?;
-        let flags = suite.linker_flags();
-        let common = ["-trimpath", "-ldflags", &flags, "-o"];
-        run(go("build").args(common).arg(&bin).args(PROGRAMS))?;
-        run(go("test").args(["-c", "-vet=off"]).args(common).arg(suite.program("e2e.test")).arg(SPECS))?;
         Ok(suite)
+    }
+
+    fn compiler(&self, verb: &str, output: &str) -> Command {
+        let mut command = go(verb);
+        command.args(["-trimpath", "-ldflags", &self.linker_flags(), "-o"]).arg(self.program(output));
+        command
     }
 
     /// kubectl and the specs compare their own version with the server's.

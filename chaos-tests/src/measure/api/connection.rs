@@ -10,10 +10,13 @@ use balsa_apiserver::pki::CertKey;
 use bytes::{Buf, BytesMut};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+
+/// The largest record of TLS.
+const RECORD_BYTES: usize = 16 * 1024;
 
 /// Where a server is, and who asks.
 #[derive(Clone)]
@@ -43,14 +46,16 @@ impl Access {
 }
 
 pub struct Connection {
-    stream: TlsStream<TcpStream>,
+    stream: TlsStream<BufReader<TcpStream>>,
     input: BytesMut,
     output: Vec<u8>,
 }
 
 pub struct Answer {
     pub code: u16,
+    /// Of a body in chunks only the first is kept: copying a long list would cost as much as serving it.
     pub body: BytesMut,
+    pub length: usize,
 }
 
 impl Connection {
@@ -58,28 +63,35 @@ impl Connection {
         let stream = TcpStream::connect(("127.0.0.1", access.port)).await.context("connect")?;
         stream.set_nodelay(true).context("set an option of the connection")?;
         let name = ServerName::try_from("localhost").context("name the server")?;
+        // rustls reads 4 KiB at a time.
+        let stream = BufReader::with_capacity(8 * RECORD_BYTES, stream);
         let stream = access.tls.connect(name, stream).await.context("secure the connection")?;
         Ok(Self { stream, input: BytesMut::with_capacity(1 << 16), output: Vec::new() })
     }
 
     pub async fn ask(&mut self, method: &str, path: &str, content_type: &str, body: &str) -> Result<Answer> {
-        let code = self.begin(method, path, content_type, body).await?;
-        let mut whole = BytesMut::new();
-        match code.1 {
+        let (code, length) = self.begin(method, path, content_type, body).await?;
+        let mut answer = Answer { code, body: BytesMut::new(), length: 0 };
+        let mut take = |piece: BytesMut| {
+            if answer.length == 0 {
+                answer.body.extend_from_slice(&piece);
+            }
+            answer.length += piece.len();
+        };
+        match length {
             Length::Bytes(bytes) => {
-                whole.reserve(bytes);
                 while self.input.len() < bytes {
                     self.read().await?;
                 }
-                whole.unsplit(self.input.split_to(bytes));
+                take(self.input.split_to(bytes));
             }
             Length::Chunks => {
                 while let Some(piece) = self.chunk().await? {
-                    whole.unsplit(piece);
+                    take(piece);
                 }
             }
         }
-        Ok(Answer { code: code.0, body: whole })
+        Ok(answer)
     }
 
     /// Begins a watch, whose events come by [`Connection::chunk`].
@@ -134,7 +146,6 @@ impl Connection {
         let size = std::str::from_utf8(&line).unwrap_or_default().trim();
         let bytes = usize::from_str_radix(size, 16).context("a chunk without its size")?;
         while self.input.len() < bytes + 2 {
-            self.input.reserve(bytes + 2);
             self.read().await?;
         }
         let piece = self.input.split_to(bytes);
@@ -143,7 +154,7 @@ impl Connection {
     }
 
     async fn read(&mut self) -> Result<()> {
-        self.input.reserve(1 << 16);
+        self.input.reserve(RECORD_BYTES);
         let count = self.stream.read_buf(&mut self.input).await.context("receive")?;
         ensure!(count > 0, "the connection ended");
         Ok(())

@@ -15,6 +15,9 @@ const OBJECTS: u64 = 1_000;
 const LISTED: u64 = 5_000;
 const PAGE: usize = 500;
 const DATA_BYTES: usize = 1024;
+/// Creates are counted and not timed, so that both servers hold the same objects when their memory is compared. A stock server
+/// makes about this many in a second for one client, and four times as many for more.
+const CREATES_PER_SECOND: u64 = 400;
 const FILL_CLIENTS: u64 = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,6 +73,7 @@ pub async fn run(access: &Access, operation: Operation, clients: usize, round: D
     // Names that no round before this one had.
     let first = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64 * 1_000_000;
     let next = Arc::new(AtomicU64::new(first));
+    let creates = CREATES_PER_SECOND * clients.min(4) as u64 * round.as_secs();
     let mut connections = Vec::new();
     for _ in 0..clients {
         connections.push(Connection::open(access).await?);
@@ -79,9 +83,17 @@ pub async fn run(access: &Access, operation: Operation, clients: usize, round: D
         let next = next.clone();
         tokio::spawn(async move {
             let mut latencies = Vec::new();
-            while started.elapsed() < round {
-                let asked = Instant::now();
-                once(&mut connection, operation, next.fetch_add(1, Ordering::Relaxed)).await?;
+            loop {
+                let (asked, number) = (Instant::now(), next.fetch_add(1, Ordering::Relaxed));
+                let is_over = if operation == Operation::Create {
+                    number - first >= creates
+                } else {
+                    asked - started >= round
+                };
+                if is_over {
+                    break;
+                }
+                once(&mut connection, operation, number).await?;
                 latencies.push(asked.elapsed());
             }
             anyhow::Ok(latencies)
@@ -115,6 +127,6 @@ async fn once(connection: &mut Connection, operation: Operation, number: u64) ->
         Operation::Create | Operation::Get | Operation::Patch => DATA_BYTES,
     };
     ensure!(answer.code < 300, "{operation:?} was answered {}", answer.code);
-    ensure!(answer.body.len() > least, "the answer to {operation:?} is not whole");
+    ensure!(answer.length > least, "the answer to {operation:?} is not whole");
     Ok(())
 }

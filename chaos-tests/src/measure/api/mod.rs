@@ -18,6 +18,8 @@ use self::servers::{Program, Side};
 use super::machine;
 use super::report::{Report, Row};
 use super::sample::Sample;
+use crate::conformance::suite::Suite;
+use crate::lab::binary;
 
 #[derive(Debug, Clone, Default)]
 pub struct Options {
@@ -25,9 +27,9 @@ pub struct Options {
     pub quick: bool,
     /// Only rows whose name holds this.
     pub only: Option<String>,
-    /// The kube-apiserver to measure beside.
-    pub stock: PathBuf,
-    /// The etcd below it; the one on the path unless it is given.
+    /// The kube-apiserver to measure beside; unless it is given, it is built from the module of the conformance suite.
+    pub stock: Option<PathBuf>,
+    /// The etcd below it, likewise.
     pub etcd: Option<PathBuf>,
     /// Where the report goes; it is printed in any case.
     pub write_to: Option<PathBuf>,
@@ -60,11 +62,13 @@ pub fn run(options: &Options) -> Result<()> {
     let dir = tempfile::Builder::new().prefix("balsa-bench-").tempdir_in("/var/tmp");
     let dir = dir.context("make a data directory")?;
     let runtime = Runtime::new().context("start a runtime")?;
-    let etcd = options.etcd.clone().unwrap_or_else(|| "etcd".into());
-    let stock = Program::Stock { server: options.stock.clone(), etcd };
+    let stock = Program::Stock {
+        server: given_or_built(&options.stock, "k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")?,
+        etcd: given_or_built(&options.etcd, "go.etcd.io/etcd/server/v3", "etcd")?,
+    };
     let head = format!(
         "Machine: {}. Stock: {}. One member of the store each, JSON over TLS, fsync on, all on this machine,\n\
-         {rounds} rounds of {} s in turns.",
+         {rounds} rounds of {} s in turns; a round of creates makes the same number of objects on both sides.",
         machine::describe(),
         stock.version()?,
         round.as_secs_f64(),
@@ -95,6 +99,18 @@ pub fn run(options: &Options) -> Result<()> {
         Some(path) => report.write(path),
         None => Ok(()),
     }
+}
+
+fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Result<PathBuf> {
+    if let Some(path) = given {
+        return Ok(path.clone());
+    }
+    eprintln!("building {name} (some minutes the first time)");
+    let ours = binary("balsa")?.canonicalize().context("find the build folder")?;
+    let builds = ours.ancestors().nth(2).context("find the build folder")?;
+    Suite::build_one(&builds.join("conformance"), package, name).with_context(|| {
+        format!("build {name}: install Go (go.dev/dl), or name the programs with --stock and --etcd")
+    })
 }
 
 fn measure(side: &Side, work: Work, round: Duration, runtime: &Runtime) -> Result<Sample> {

@@ -9,7 +9,7 @@ use super::load::maps;
 use crate::measure::sample::Sample;
 
 /// In the value that tells when a change was made.
-const MARK: &str = "sent-";
+const MARK: char = '@';
 
 /// `changes` are made one after the other, each heard by all `watchers`. A latency is that of one delivery.
 pub async fn run(access: &Access, watchers: usize, changes: usize) -> Result<Sample> {
@@ -47,12 +47,11 @@ async fn hear(mut connection: Connection, changes: usize, started: Instant) -> R
     while latencies.len() < changes {
         rest.extend_from_slice(&connection.chunk().await?.context("a watch ended")?);
         let now = started.elapsed();
-        while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = rest.drain(..=end).collect();
-            let line = String::from_utf8_lossy(&line);
-            let sent = line.split(MARK).nth(1).and_then(|text| text.split('"').next()?.parse().ok());
-            latencies.extend(sent.map(|nanos| now.saturating_sub(Duration::from_nanos(nanos))));
-        }
+        let whole = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        let lines = std::str::from_utf8(&rest[..whole]).context("events are no text")?;
+        let sent = lines.split(MARK).skip(1).filter_map(|text| text.split('"').next()?.parse().ok());
+        latencies.extend(sent.map(|nanos| now.saturating_sub(Duration::from_nanos(nanos))));
+        rest.drain(..whole);
     }
     Ok(latencies)
 }
