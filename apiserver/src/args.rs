@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use balsa_proto::flags::kubernetes::{LogFlags, gates};
+use balsa_proto::flags::value;
 
 use crate::aggregation::AggregationArgs;
 use crate::audit::AuditArgs;
@@ -70,6 +71,10 @@ pub struct Args {
     /// AdmissionConfiguration: what PodSecurity asks of namespaces without labels, and whom it exempts
     #[arg(long)]
     pub admission_control_config_file: Option<PathBuf>,
+    /// Whether containers may be privileged
+    #[arg(long, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = true, value_parser = value::boolean)]
+    pub allow_privileged: bool,
     #[command(flatten)]
     pub flow_control: FlowControlArgs,
     #[command(flatten)]

@@ -73,12 +73,13 @@ pub enum ConfigError {
 impl Args {
     pub fn into_config(self) -> Result<Config, ConfigError> {
         let authz = self.authorization.clone().into_config().map_err(ConfigError::Auth)?;
-        let admission = AdmissionConfig::from_flags(
+        let mut admission = AdmissionConfig::from_flags(
             &self.enable_admission_plugins,
             &self.disable_admission_plugins,
             self.admission_control_config_file.as_deref(),
         )
         .map_err(ConfigError::Admission)?;
+        admission.refuses_privileged = !self.allow_privileged;
         let tracing = self.tracing.config().map_err(ConfigError::Tracing)?;
         let flow_control = self.flow_control.config().map_err(ConfigError::FlowControl)?;
         let audit = self.audit.clone().into_config().map_err(ConfigError::Audit)?;

@@ -15,6 +15,8 @@ use super::pod_security::PodSecurityConfig;
 pub struct AdmissionConfig {
     plugins: Plugins,
     pub(super) pod_security: PodSecurityConfig,
+    /// Set by `--allow-privileged=false`.
+    pub refuses_privileged: bool,
 }
 
 /// `AdmissionConfiguration` of `apiserver.config.k8s.io/v1`.

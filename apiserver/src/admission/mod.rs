@@ -22,6 +22,7 @@ mod plugin;
 mod pod_security;
 mod policy;
 mod priority;
+mod privileged;
 mod quota;
 mod request;
 mod runtime_class;
@@ -50,7 +51,7 @@ use serde_json::Value;
 
 use crate::audit::{AuditContext, Level};
 use crate::cache::{CachedObject, Reader};
-use crate::error::{ApiError, GroupResource};
+use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
 use crate::kinds::{self, Kind};
 use crate::request::User;
 use crate::warnings::Warnings;
@@ -92,6 +93,10 @@ impl AdmissionContext<'_> {
 
     fn forbidden(&self, why: &str) -> ApiError {
         ApiError::forbidden(&GroupResource::new(&self.kind.group, &self.kind.plural), self.name, why)
+    }
+
+    fn invalid(&self, errors: Vec<FieldError>) -> ApiError {
+        ApiError::invalid(&GroupKind::new(&self.kind.group, &self.kind.kind), self.name, errors)
     }
 
     /// Adds an annotation to the request's audit event, or a line to the log if no event is recorded.
@@ -188,6 +193,9 @@ pub async fn validate(
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
     let runs = |plugin| ctx.config.runs(plugin);
+    if ctx.config.refuses_privileged {
+        privileged::validate(ctx, object, old)?;
+    }
     if runs(Plugin::LimitRanger) {
         limit_ranger::validate(ctx, object, old)?;
     }

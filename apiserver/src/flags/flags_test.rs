@@ -23,3 +23,10 @@ fn refused_flags_say_why_and_take_what_happens_anyway() {
         }
     }
 }
+
+#[test]
+fn the_command_line_of_kubeadm_is_accepted() {
+    let words = include_str!("../../testdata/kubeadm-flags.txt").lines();
+    let cli = Cli::try_parse_from(["apiserver"].into_iter().chain(words)).unwrap();
+    assert!(cli.args.allow_privileged);
+}
