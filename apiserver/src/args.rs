@@ -3,15 +3,16 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use balsa_proto::flags::kubernetes::{LogFlags, gates};
+use balsa_proto::flags::kubernetes::{LogFlags, ServingFlags, gates};
 use balsa_proto::flags::value;
 
+use crate::admission::TolerationSeconds;
 use crate::aggregation::AggregationArgs;
 use crate::audit::AuditArgs;
 use crate::authn::AuthnArgs;
 use crate::authz::AuthzArgs;
 use crate::encryption::EncryptionArgs;
-use crate::flags::Refused;
+use crate::flags::{Refused, Timing};
 use crate::flowcontrol::FlowControlArgs;
 use crate::trace::TracingArgs;
 
@@ -46,6 +47,12 @@ pub struct Args {
     /// Address that members of the cluster reach this server at; found out if unset
     #[arg(long)]
     pub advertise_address: Option<IpAddr>,
+    /// Name of this server in the address of its token keys: HOST[:PORT]; --advertise-address if unset
+    #[arg(long)]
+    pub external_hostname: Option<http::uri::Authority>,
+    /// With "lease" the servers that live are the endpoints of the Service kubernetes; "none" leaves these to you
+    #[arg(long, default_value = "lease", value_parser = ["lease", "none"])]
+    pub endpoint_reconciler_type: String,
     /// Port to serve HTTPS on
     #[arg(long, default_value_t = 6443)]
     pub secure_port: u16,
@@ -59,6 +66,10 @@ pub struct Args {
     #[arg(long, requires = "tls_cert_file")]
     pub tls_private_key_file: Option<PathBuf>,
     #[command(flatten)]
+    pub port: ServingFlags,
+    #[command(flatten)]
+    pub timing: Timing,
+    #[command(flatten)]
     pub authentication: AuthnArgs,
     #[command(flatten)]
     pub authorization: AuthzArgs,
@@ -68,9 +79,15 @@ pub struct Args {
     /// Default admission plugins that do not run
     #[arg(long, value_delimiter = ',')]
     pub disable_admission_plugins: Vec<String>,
-    /// AdmissionConfiguration: what PodSecurity asks of namespaces without labels, and whom it exempts
+    /// AdmissionConfiguration: the settings of PodSecurity and ResourceQuota, and credentials for webhooks
     #[arg(long)]
     pub admission_control_config_file: Option<PathBuf>,
+    /// How long a pod stays on a node that is not ready, unless it has a toleration of its own
+    #[arg(long, default_value_t = TolerationSeconds::default().not_ready)]
+    pub default_not_ready_toleration_seconds: i64,
+    /// How long a pod stays on a node that is unreachable, unless it has a toleration of its own
+    #[arg(long, default_value_t = TolerationSeconds::default().unreachable)]
+    pub default_unreachable_toleration_seconds: i64,
     /// Whether containers may be privileged
     #[arg(long, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = true, value_parser = value::boolean)]

@@ -5,15 +5,18 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use balsa_proto::flags::kubernetes::ServingFlags;
+use http::uri::Authority;
 use ipnet::IpNet;
 
-use crate::admission::AdmissionConfig;
+use crate::admission::{AdmissionConfig, TolerationSeconds};
 use crate::aggregation::AggregationConfig;
 use crate::args::Args;
 use crate::audit::AuditConfig;
 use crate::authn::{AuthnConfig, Identities};
 use crate::authz::AuthzConfig;
 use crate::encryption::EncryptionConfig;
+use crate::flags::Timing;
 use crate::flowcontrol::FlowControlConfig;
 use crate::pki::{CertKey, Pki, PkiError, PkiOptions, ServingFiles};
 use crate::storage::{EtcdConfig, EtcdTls};
@@ -26,7 +29,12 @@ pub struct Config {
     pub etcd: EtcdConfig,
     pub bind: SocketAddr,
     pub advertise_address: IpAddr,
+    pub external_hostname: Option<Authority>,
+    /// Whether this server writes the endpoints of the Service `kubernetes`.
+    pub keeps_endpoints: bool,
     pub serving: ServingFiles,
+    pub port: ServingFlags,
+    pub timing: Timing,
     pub authn: AuthnConfig,
     pub authz: AuthzConfig,
     pub service_range: IpNet,
@@ -80,6 +88,10 @@ impl Args {
         )
         .map_err(ConfigError::Admission)?;
         admission.refuses_privileged = !self.allow_privileged;
+        admission.toleration_seconds = TolerationSeconds {
+            not_ready: self.default_not_ready_toleration_seconds,
+            unreachable: self.default_unreachable_toleration_seconds,
+        };
         let tracing = self.tracing.config().map_err(ConfigError::Tracing)?;
         let flow_control = self.flow_control.config().map_err(ConfigError::FlowControl)?;
         let audit = self.audit.clone().into_config().map_err(ConfigError::Audit)?;
@@ -126,7 +138,11 @@ impl Args {
             etcd: self.etcd()?,
             bind: SocketAddr::new(self.bind_address, self.secure_port),
             advertise_address,
+            external_hostname: self.external_hostname,
+            keeps_endpoints: self.endpoint_reconciler_type == "lease",
             serving,
+            port: self.port,
+            timing: self.timing,
             kubelet_client,
             authn,
             authz,

@@ -143,8 +143,6 @@ pub const LEASE_MAX_OBJECTS: u32 = 1000;
 pub const PRESENCE_TTL: Duration = Duration::from_secs(15);
 /// … and how often it says so; stock value.
 pub const PRESENCE_INTERVAL: Duration = Duration::from_secs(10);
-/// History older than this is compacted away; stock `--etcd-compaction-interval`.
-pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(300);
 /// Attempts of `generateName` before AlreadyExists is returned; stock value.
 pub const GENERATE_NAME_ATTEMPTS: usize = 8;
 /// Attempts of read-modify-write (patch, delete, guaranteed updates) against concurrent writers.

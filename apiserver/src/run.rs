@@ -7,7 +7,6 @@ use std::sync::atomic::AtomicBool;
 use balsa_proto::reloading_cert::{CertError, ReloadingCert};
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs;
-use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
@@ -25,8 +24,9 @@ use crate::config::{Config, ConfigError, first_address};
 use crate::flowcontrol::{self, FlowControl};
 use crate::http::front::Front;
 use crate::http::serve::serve;
-use crate::http::tls::server_config;
+use crate::http::tls::{TlsError, server_config};
 use crate::kinds;
+use crate::limits;
 use crate::metrics::Metrics;
 use crate::pipeline::{Api, SharedApi};
 use crate::proxy::{Kubelets, KubeletsError};
@@ -46,8 +46,8 @@ pub enum Error {
     Kubelets(#[from] KubeletsError),
     #[error("the client certificate for other API servers cannot be used")]
     FrontProxy(#[source] CertError),
-    #[error("the serving certificate cannot be used")]
-    Tls(#[from] CertError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
     #[error("cannot listen on {address}")]
     Listen {
         address: SocketAddr,
@@ -56,28 +56,34 @@ pub enum Error {
     },
 }
 
-/// Serves until `shutdown`; `ready` fires when requests are answered and the first objects exist.
+/// Serves until `--shutdown-delay-duration` after `signal`; `ready` fires when requests are answered and the first objects exist.
 pub async fn run(
     mut config: Config,
     ready: oneshot::Sender<()>,
-    shutdown: CancellationToken,
+    signal: CancellationToken,
 ) -> Result<(), Error> {
-    let mut store = Store::connect(&config.etcd)?;
+    let timing = config.timing;
+    let mut store = Store::connect(&config.etcd)?.expiring(timing.event_ttl, timing.lease_reuse());
     let mut reloader = None;
     if let Some(encryption) = config.encryption.take() {
         let (encryption, reloads) = encryption.start().await;
         (store, reloader) = (store.encrypted(encryption), reloads);
     }
     let cache = Cache::new(kinds::all());
-    let acceptor = TlsAcceptor::from(server_config(config.serving.clone())?);
-    let listener = TcpListener::bind(config.bind)
-        .await
-        .map_err(|source| Error::Listen { address: config.bind, source })?;
+    let acceptor = TlsAcceptor::from(server_config(config.serving.clone(), &config.port)?);
+    let listener =
+        config.port.listen(config.bind).map_err(|source| Error::Listen { address: config.bind, source })?;
     let port = listener.local_addr().map_or(config.bind.port(), |address| address.port());
     let advertised = SocketAddr::new(config.advertise_address, port);
+    let external = external_address(&config, advertised);
+    let streams = match config.port.http2_max_streams_per_connection {
+        0 => limits::HTTP2_STREAMS,
+        given => given,
+    };
     let facts = Facts {
         service_address: first_address(config.service_range),
         advertised,
+        keeps_endpoints: config.keeps_endpoints,
         service_range: config.service_range,
         request_headers: config.authn.request_headers.clone(),
     };
@@ -86,6 +92,8 @@ pub async fn run(
     let (api, files) = api(config, auditor, store.clone(), cache.clone())?;
 
     let mut tasks = JoinSet::new();
+    let shutdown = CancellationToken::new();
+    tasks.spawn(drain(api.clone(), signal.clone(), shutdown.clone()));
     // The cache outlives the accept loop: requests that are still open need it.
     let cache_shutdown = CancellationToken::new();
     let _stops_cache = cache_shutdown.clone().drop_guard();
@@ -97,7 +105,9 @@ pub async fn run(
         tasks.spawn(backend.run(cache_shutdown.clone()));
     }
     tasks.spawn(Reflector::new(cache, store.clone()).run(cache_shutdown.clone()));
-    tasks.spawn(Compactor::new(store).run(shutdown.clone()));
+    if !timing.etcd_compaction_interval.is_zero() {
+        tasks.spawn(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
+    }
     tasks.spawn(api.authenticator.clone().follow(files.authn, shutdown.clone()));
     if let Some(file) = files.authz {
         tasks.spawn(api.authorizer.clone().follow(file, shutdown.clone()));
@@ -112,12 +122,28 @@ pub async fn run(
     let (publisher, aggregated) = watch::channel(Arc::<Aggregated>::default());
     tasks.spawn(Aggregator::new(api.clone(), identity, publisher).run(shutdown.clone()));
     tasks.spawn(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
-    tasks.spawn(start_up(api.clone(), facts, definitions, ready, shutdown.clone()));
-    let front = Arc::new(Front::new(api, advertised.to_string(), shutdown.clone()));
-    serve(listener, acceptor, front, shutdown).await;
+    tasks.spawn(start_up(api.clone(), facts, definitions, ready, signal));
+    let front = Arc::new(Front::new(api, external, shutdown.clone()));
+    serve(listener, acceptor, front, streams, shutdown).await;
     cache_shutdown.cancel();
     while tasks.join_next().await.is_some() {}
     Ok(())
+}
+
+/// Fails `/readyz` at the signal, and gives load balancers time to notice before the server shuts down.
+async fn drain(api: SharedApi, signal: CancellationToken, shutdown: CancellationToken) {
+    signal.cancelled().await;
+    api.draining.cancel();
+    tokio::time::sleep(api.timing.shutdown_delay_duration).await;
+    shutdown.cancel();
+}
+
+/// Returns `host:port` as clients outside of the cluster know this server.
+fn external_address(config: &Config, advertised: SocketAddr) -> String {
+    match &config.external_hostname {
+        Some(name) => format!("{}:{}", name.host(), name.port_u16().unwrap_or(advertised.port())),
+        None => advertised.to_string(),
+    }
 }
 
 /// What is shown to API servers behind this one.
@@ -157,20 +183,22 @@ pub(crate) fn api(
         authenticator: Authenticator::new(config.authn, reader.clone())?,
         authorizer,
         allocator: Allocator::new(alloc, reader),
-        admission: config.admission,
         mutations: FollowedMutations::default(),
         flow: FlowControl::new(config.flow_control, cache.clone(), metrics.flow.clone()),
         tracer: config.tracing.map(Tracer::new),
         policies: FollowedPolicies::default(),
-        webhooks: Webhooks::new(metrics.admission.clone()),
+        webhooks: Webhooks::new(metrics.admission.clone(), &config.admission),
         metrics,
         quotas: Quotas::new(store.clone(), cache.clone()),
+        admission: config.admission,
         store,
         cache,
         registry: registry::Current::new(Registry::builtin()),
         kubelets,
         aggregation: config.aggregation,
         auditor,
+        timing: config.timing,
+        draining: CancellationToken::new(),
         bootstrapped: AtomicBool::new(false),
     };
     Ok((Arc::new(api), files))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use http::header::{ACCEPT, CONTENT_TYPE, HOST, USER_AGENT};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
@@ -25,6 +25,7 @@ use crate::aggregation::ServicePort;
 use crate::cache::Reader;
 use crate::kinds::walk::{int, text};
 use crate::limits;
+use crate::remote::{Login, Logins};
 use crate::serving;
 use crate::trust;
 
@@ -35,6 +36,7 @@ pub struct Webhook {
     path: String,
     /// The error says why the certificates in `caBundle` are none.
     tls: Result<Arc<ClientConfig>, String>,
+    login: Option<Arc<Login>>,
     /// Connections on which nothing is asked now, and since when; the newest last.
     idle: Mutex<Vec<(Connection, Instant)>>,
 }
@@ -72,7 +74,22 @@ impl Webhook {
             (Server::Host { name, port, authority }, url.path().to_owned())
         };
         let path = if path.starts_with('/') { path } else { format!("/{path}") };
-        Webhook { server, path, tls: tls(text(config, "/caBundle")), idle: Mutex::default() }
+        Webhook { server, path, tls: tls(text(config, "/caBundle")), login: None, idle: Mutex::default() }
+    }
+
+    /// Authenticates to the server with the credentials that are meant for it, if there are any.
+    pub fn authenticated(mut self, logins: &Logins) -> Webhook {
+        self.login = match &self.server {
+            Server::Host { name, port, .. } => logins.find(name, *port),
+            Server::Service { namespace, name, port } => {
+                logins.find(&format!("{name}.{namespace}.svc"), *port)
+            }
+        };
+        let certificate = self.login.as_ref().and_then(|login| login.certificate.clone());
+        if let (Ok(tls), Some(certificate)) = (&mut self.tls, certificate) {
+            Arc::make_mut(tls).client_auth_cert_resolver = certificate;
+        }
+        self
     }
 
     /// Posts a value and reads the answer. `services` is where Services are found.
@@ -129,6 +146,11 @@ impl Webhook {
             .header(USER_AGENT, "balsa-apiserver")
             .body(Full::new(body))
             .map_err(|error| error.to_string())?;
+        if let Some(login) = &self.login
+            && let Some(value) = login.credential.header().await?
+        {
+            request.headers_mut().insert(AUTHORIZATION, value);
+        }
         serving::hand_on_trace(request.headers_mut());
         connection.ready().await.map_err(|error| error.to_string())?;
         let answer = connection.send_request(request).await.map_err(|error| error.to_string())?;

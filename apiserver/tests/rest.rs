@@ -4,6 +4,7 @@ mod aggregated;
 mod authorization;
 mod custom;
 mod encodings;
+mod flags;
 mod flow;
 mod guards;
 mod harness;

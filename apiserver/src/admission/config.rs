@@ -7,14 +7,22 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::TolerationSeconds;
 use super::plugin::{Plugin, Plugins, is_known};
 use super::pod_security::PodSecurityConfig;
+use super::quota::Limited;
+use crate::kinds::walk::remove;
+use crate::remote::{Logins, with_causes};
 
 /// Which plugins run, and how.
 #[derive(Clone, Debug, Default)]
 pub struct AdmissionConfig {
     plugins: Plugins,
     pub(super) pod_security: PodSecurityConfig,
+    pub(super) limited: Limited,
+    pub(super) mutating_logins: Logins,
+    pub(super) validating_logins: Logins,
+    pub toleration_seconds: TolerationSeconds,
     /// Set by `--allow-privileged=false`.
     pub refuses_privileged: bool,
 }
@@ -37,6 +45,13 @@ struct PluginSection {
     path: Option<PathBuf>,
     /// Counts more than `path`.
     configuration: Option<Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct WebhookSettings {
+    #[serde(default)]
+    kube_config_file: PathBuf,
 }
 
 const API_VERSIONS: &[&str] = &["apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"];
@@ -79,20 +94,55 @@ impl AdmissionConfig {
                 (None, Some(other)) => parse(&path.parent().unwrap_or(path).join(other)),
                 (None, None) => continue,
             };
-            match (name.as_str(), configuration) {
-                ("PodSecurity", Ok(value)) => match PodSecurityConfig::parse(value) {
-                    Ok(parsed) => self.pod_security = parsed,
-                    Err(found) => refusals.extend(found.iter().map(|why| format!("{name}: {why}"))),
-                },
-                (_, Err(why)) => refusals.push(format!("{name}: {why}")),
-                (_, Ok(_)) if is_known(&name) => {
-                    refusals.push(format!("{name} cannot be configured; only PodSecurity can"));
-                }
-                (_, Ok(_)) => refusals.push(format!("plugin {name:?} is unknown")),
+            if !is_known(&name) {
+                refusals.push(format!("plugin {name:?} is unknown"));
+                continue;
             }
+            let outcome =
+                configuration.map_err(|why| vec![why]).and_then(|value| self.configure(&name, value));
+            refusals.extend(outcome.err().iter().flatten().map(|why| format!("{name}: {why}")));
         }
         if refusals.is_empty() { Ok(()) } else { Err(refusals) }
     }
+
+    fn configure(&mut self, plugin: &str, value: Value) -> Result<(), Vec<String>> {
+        match plugin {
+            "PodSecurity" => self.pod_security = PodSecurityConfig::parse(value)?,
+            "ResourceQuota" => {
+                self.limited = settings(value, ["ResourceQuotaConfiguration", "Configuration"])?
+            }
+            "MutatingAdmissionWebhook" => self.mutating_logins = logins(value)?,
+            "ValidatingAdmissionWebhook" => self.validating_logins = logins(value)?,
+            _ => {
+                let why =
+                    "it takes no configuration; only PodSecurity, ResourceQuota and the webhook plugins do";
+                return Err(vec![why.to_owned()]);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads the settings of one plugin. `kinds` are their name in v1 and their name before.
+fn settings<T: serde::de::DeserializeOwned>(mut value: Value, kinds: [&str; 2]) -> Result<T, Vec<String>> {
+    let is_typed = remove(&mut value, "apiVersion").is_some()
+        && remove(&mut value, "kind").is_some_and(|kind| kinds.iter().any(|known| kind == *known));
+    if !is_typed {
+        return Err(vec![format!("expected a {} of {}", kinds[0], API_VERSIONS[0])]);
+    }
+    serde_json::from_value(value).map_err(|why| vec![why.to_string()])
+}
+
+fn logins(value: Value) -> Result<Logins, Vec<String>> {
+    let WebhookSettings { kube_config_file: path } =
+        settings(value, ["WebhookAdmissionConfiguration", "WebhookAdmission"])?;
+    if path.as_os_str().is_empty() {
+        return Ok(Logins::default());
+    }
+    if path.is_relative() {
+        return Err(vec![format!("kubeConfigFile: Invalid value: {path:?}: must be an absolute file path")]);
+    }
+    Logins::from_kubeconfig(&path).map_err(|error| vec![with_causes(&error)])
 }
 
 /// A YAML file; JSON is YAML.
@@ -143,7 +193,9 @@ mod tests {
                 format!(
                     "{flag} PodSecurity: defaults.warn-version: Invalid value: \"1\": must be \"latest\" or \"v1.x\""
                 ),
-                format!("{flag} ResourceQuota cannot be configured; only PodSecurity can"),
+                format!(
+                    "{flag} ResourceQuota: expected a ResourceQuotaConfiguration of apiserver.config.k8s.io/v1"
+                ),
             ]
         );
         let refusals = read("apiVersion: v1\nkind: Pod\n").expect_err("refused");

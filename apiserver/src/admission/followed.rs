@@ -11,7 +11,7 @@ use crate::kinds::{self, Kind};
 
 pub struct Followed<T, const N: usize> {
     kinds: [&'static Kind; N],
-    make: fn([Vec<Value>; N]) -> T,
+    make: Box<dyn Fn([Vec<Value>; N]) -> T + Send + Sync>,
     known: RwLock<Option<Known<T, N>>>,
 }
 
@@ -23,10 +23,13 @@ struct Known<T, const N: usize> {
 
 impl<T, const N: usize> Followed<T, N> {
     /// `plurals` are of `admissionregistration.k8s.io/v1`.
-    pub fn new(plurals: [&str; N], make: fn([Vec<Value>; N]) -> T) -> Followed<T, N> {
+    pub fn new(
+        plurals: [&str; N],
+        make: impl Fn([Vec<Value>; N]) -> T + Send + Sync + 'static,
+    ) -> Followed<T, N> {
         let kind = |plural| kinds::lookup("admissionregistration.k8s.io", "v1", plural);
         let kinds = plurals.map(|plural| &**kind(plural).expect("the table holds the kinds of admission"));
-        Followed { kinds, make, known: RwLock::new(None) }
+        Followed { kinds, make: Box::new(make), known: RwLock::new(None) }
     }
 
     pub fn current(&self, reader: &dyn Reader) -> Result<Arc<T>, ApiError> {

@@ -42,6 +42,7 @@ pub use plugin::Plugin;
 pub use policy::{FollowedMutations, FollowedPolicies, complaints as policy_complaints};
 pub use quota::{Charge, Quotas, Write as QuotaWrite};
 pub use request::Write;
+pub use toleration_seconds::TolerationSeconds;
 pub use webhook::{Webhooks, complaints as webhook_complaints};
 
 use std::sync::Arc;

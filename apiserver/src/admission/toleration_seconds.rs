@@ -5,9 +5,19 @@ use serde_json::{Value, json};
 use super::{AdmissionContext, Operation};
 use crate::kinds::walk::{child, items, set, text};
 
-/// Five minutes, the stock value.
-const SECONDS: i64 = 300;
-const TAINTS: &[&str] = &["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+/// How long a pod tolerates each of the two taints.
+#[derive(Clone, Copy, Debug)]
+pub struct TolerationSeconds {
+    pub not_ready: i64,
+    pub unreachable: i64,
+}
+
+impl Default for TolerationSeconds {
+    /// Stock waits five minutes.
+    fn default() -> Self {
+        TolerationSeconds { not_ready: 300, unreachable: 300 }
+    }
+}
 
 pub(super) fn admit(ctx: &AdmissionContext<'_>, pod: &mut Value) {
     let writes = matches!(ctx.operation, Operation::Create | Operation::Update);
@@ -15,10 +25,13 @@ pub(super) fn admit(ctx: &AdmissionContext<'_>, pod: &mut Value) {
         return;
     }
     let mut tolerations = items(pod, "/spec/tolerations").to_vec();
-    let missing: Vec<Value> = TAINTS
+    let TolerationSeconds { not_ready, unreachable } = ctx.config.toleration_seconds;
+    let taints =
+        [("node.kubernetes.io/not-ready", not_ready), ("node.kubernetes.io/unreachable", unreachable)];
+    let missing: Vec<Value> = taints
         .iter()
-        .filter(|taint| !tolerations.iter().any(|toleration| tolerates(toleration, taint)))
-        .map(|taint| json!({"key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": SECONDS}))
+        .filter(|(taint, _)| !tolerations.iter().any(|toleration| tolerates(toleration, taint)))
+        .map(|(taint, seconds)| json!({"key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds}))
         .collect();
     if !missing.is_empty() {
         tolerations.extend(missing);

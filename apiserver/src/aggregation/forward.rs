@@ -57,7 +57,7 @@ pub async fn forward(
     serving::hand_on_trace(onward.headers_mut());
     let is_upgrade = parts.headers.contains_key(UPGRADE);
     let asked = async { if is_upgrade { link.upgrade(onward).await } else { link.send(onward).await } };
-    let asked = match patience(info, is_upgrade) {
+    let asked = match patience(api, info, is_upgrade) {
         Some(patience) => tokio::time::timeout(patience, asked).await,
         None => Ok(asked.await),
     };
@@ -79,12 +79,12 @@ pub async fn forward(
 }
 
 /// How long the head of the answer may take; None: as long as it wants.
-fn patience(info: &RequestInfo, is_upgrade: bool) -> Option<Duration> {
+fn patience(api: &Api, info: &RequestInfo, is_upgrade: bool) -> Option<Duration> {
     let lasts = info.verb == "watch" || LASTING.contains(&info.subresource.as_str());
     if is_upgrade || lasts {
         return None;
     }
-    Some(if is_discovery(info) { limits::BACKEND_DISCOVERY_TIMEOUT } else { limits::REQUEST_TIMEOUT })
+    Some(if is_discovery(info) { limits::BACKEND_DISCOVERY_TIMEOUT } else { api.timing.request_timeout })
 }
 
 /// `/apis/GROUP/VERSION`: clients ask for that of all versions, and must not wait for one.

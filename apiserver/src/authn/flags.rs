@@ -33,6 +33,12 @@ pub struct AuthnArgs {
     /// Key that signs service account tokens; that of --cert-dir if unset
     #[arg(long)]
     pub service_account_signing_key_file: Option<PathBuf>,
+    /// Longest life of a service account token; a request for more gets this much. 0 sets no limit
+    #[arg(long, default_value = "0s", value_parser = token_life)]
+    pub service_account_max_token_expiration: Duration,
+    /// Where the issuer's configuration says that its keys are; at this server if unset
+    #[arg(long, value_parser = https_url)]
+    pub service_account_jwks_uri: Option<String>,
     /// Audiences of the API; the issuers of service account tokens if unset
     #[arg(long, value_delimiter = ',')]
     pub api_audiences: Vec<String>,
@@ -58,6 +64,17 @@ pub struct AuthnArgs {
     pub authentication_token_webhook_cache_ttl: Duration,
 }
 
+fn token_life(text: &str) -> Result<Duration, String> {
+    let life = duration::parse(text)?;
+    let fits = life.is_zero() || (3600..=1 << 32).contains(&life.as_secs());
+    if fits { Ok(life) } else { Err("it must be between 1 hour and 2^32 seconds".to_owned()) }
+}
+
+fn https_url(text: &str) -> Result<String, String> {
+    let fits = text.parse::<http::Uri>().is_ok_and(|url| url.scheme_str() == Some("https"));
+    if fits { Ok(text.to_owned()) } else { Err("it must be a URL that begins with https://".to_owned()) }
+}
+
 /// What the authenticator is built from. [`AuthnConfig::new`] knows certificates and service account tokens.
 pub struct AuthnConfig {
     /// CAs whose client certificates count, PEM, any number.
@@ -69,6 +86,8 @@ pub struct AuthnConfig {
     pub issuers: Vec<String>,
     /// Empty: the issuers.
     pub api_audiences: Vec<String>,
+    pub longest_token_life: Option<Duration>,
+    pub jwks_uri: Option<String>,
     pub anonymous: AnonymousConfig,
     pub static_tokens: Option<StaticTokens>,
     pub bootstrap_tokens: bool,
@@ -91,6 +110,8 @@ impl AuthnConfig {
             token_keys,
             issuers,
             api_audiences: Vec::new(),
+            longest_token_life: None,
+            jwks_uri: None,
             anonymous: AnonymousConfig { enabled: true, conditions: Vec::new() },
             static_tokens: None,
             bootstrap_tokens: false,
@@ -154,6 +175,9 @@ impl AuthnArgs {
         };
         Ok(AuthnConfig {
             api_audiences: self.api_audiences.clone(),
+            longest_token_life: Some(self.service_account_max_token_expiration)
+                .filter(|life| !life.is_zero()),
+            jwks_uri: self.service_account_jwks_uri.clone(),
             anonymous: self.anonymous(file.anonymous, allows_everybody),
             static_tokens,
             bootstrap_tokens: self.enable_bootstrap_token_auth,

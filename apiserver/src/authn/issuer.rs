@@ -23,7 +23,7 @@ impl Authenticator {
         algorithms.dedup();
         json!({
             "issuer": tokens.issuer(),
-            "jwks_uri": format!("https://{server}/openid/v1/jwks"),
+            "jwks_uri": self.inner.jwks_uri.clone().unwrap_or_else(|| format!("https://{server}/openid/v1/jwks")),
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
             "id_token_signing_alg_values_supported": algorithms,

@@ -27,6 +27,7 @@ mod websocket_token;
 mod x509;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use http::HeaderMap;
@@ -72,6 +73,8 @@ struct Inner {
     certificates: ArcSwap<CertificateVerifier>,
     static_tokens: ArcSwapOption<StaticTokens>,
     tokens: TokenVerifier,
+    longest_token_life: Option<Duration>,
+    jwks_uri: Option<String>,
     bootstrap_tokens: bool,
     issuers: ArcSwap<Vec<JwtAuthenticator>>,
     webhook: Option<TokenWebhook>,
@@ -95,6 +98,8 @@ impl Authenticator {
             client_ca_pem: ArcSwap::from_pointee(client_ca_pem),
             static_tokens: ArcSwapOption::new(config.static_tokens.map(Arc::new)),
             tokens: TokenVerifier { keys: ArcSwap::from_pointee(token_keys), issuers, api_audiences, reader },
+            longest_token_life: config.longest_token_life,
+            jwks_uri: config.jwks_uri,
             bootstrap_tokens: config.bootstrap_tokens,
             issuers: ArcSwap::from_pointee(config.jwt.into_iter().map(JwtAuthenticator::start).collect()),
             webhook: config.webhook,

@@ -1,7 +1,7 @@
 //! `serviceaccounts/token`: signs a token, bound to a pod, a secret or a node if asked.
 //!
 //! In: a TokenRequest as posted. Out: the same with `status`. Unlike stock with its default
-//! `--service-account-extend-token-expiration`, the lifetime is exactly the one asked for.
+//! `--service-account-extend-token-expiration`, the lifetime is never longer than the one asked for.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -44,6 +44,9 @@ impl Authenticator {
             given => given.as_i64().unwrap_or_default(),
         };
         check_expiration(expiration_seconds)?;
+        let longest =
+            self.inner.longest_token_life.map_or(MAX_EXPIRATION_SECONDS, |life| life.as_secs() as i64);
+        let expiration_seconds = expiration_seconds.min(longest);
         let mut audiences: Vec<String> = spec["audiences"]
             .as_array()
             .into_iter()

@@ -19,6 +19,9 @@ use crate::storage::StoreError;
 
 pub(super) async fn ensure_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {
     ensure(api, &target("", "v1", "services", "default", "kubernetes")?, service(facts)).await?;
+    if !facts.keeps_endpoints {
+        return Ok(());
+    }
     if facts.advertised.ip().is_loopback() {
         tracing::warn!("the advertised address is a loopback one: the Service kubernetes gets no endpoints");
         return Ok(());
@@ -28,7 +31,7 @@ pub(super) async fn ensure_all(api: &Api, facts: &Facts) -> Result<(), ApiError>
 
 /// Keeps this server among the endpoints, and those that died out of them; at shutdown takes this one out.
 pub(super) async fn keep(api: &Api, facts: &Facts, shutdown: &CancellationToken) {
-    if facts.advertised.ip().is_loopback() {
+    if !facts.keeps_endpoints || facts.advertised.ip().is_loopback() {
         return;
     }
     while shutdown.run_until_cancelled(tokio::time::sleep(limits::PRESENCE_INTERVAL)).await.is_some() {

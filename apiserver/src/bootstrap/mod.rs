@@ -29,6 +29,8 @@ pub struct Facts {
     pub service_address: IpAddr,
     /// Where clients reach this server.
     pub advertised: SocketAddr,
+    /// Whether this server writes the endpoints of the `kubernetes` Service.
+    pub keeps_endpoints: bool,
     /// Where ClusterIPs come from.
     pub service_range: IpNet,
     /// Proxies that say in headers who asks.

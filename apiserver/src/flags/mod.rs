@@ -5,5 +5,7 @@
 #[cfg(test)]
 mod flags_test;
 pub mod refused;
+mod timing;
 
 pub use refused::Refused;
+pub use timing::Timing;

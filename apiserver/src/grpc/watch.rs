@@ -27,7 +27,7 @@ use crate::error::ApiError;
 use crate::flowcontrol::Listing;
 use crate::http::front::{log_error, watch_span};
 use crate::http::negotiate::META_V1;
-use crate::http::{render, watching};
+use crate::http::render;
 use crate::limits;
 use crate::metrics::{Manner, Sent, Subject};
 use crate::pipeline::{SharedApi, Target, versions};
@@ -74,7 +74,7 @@ impl Session {
 
     async fn read(mut self, mut requests: impl Stream<Item = Result<pb::WatchRequest, Status>> + Unpin) {
         // As over REST. The client goes on with a new stream, and what it may see is then looked at again.
-        let mut end = std::pin::pin!(tokio::time::sleep(watching::lifetime()));
+        let mut end = std::pin::pin!(tokio::time::sleep(self.door.api.timing.watch_lifetime()));
         loop {
             let message = tokio::select! {
                 message = requests.next() => message,

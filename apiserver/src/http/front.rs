@@ -201,7 +201,7 @@ impl Front {
             shutdown: self.shutdown.clone(),
         };
         let served = resource::serve(&self.api, kind, &request);
-        tokio::time::timeout(limits::REQUEST_TIMEOUT, served)
+        tokio::time::timeout(self.api.timing.request_timeout, served)
             .await
             .map_err(|_| ApiError::timeout("request did not complete within the allotted timeout"))?
     }
@@ -265,7 +265,7 @@ impl Front {
             let arrived = self.arriving.read_up_to(limits::GRPC_MESSAGE_BYTES, incoming).await?;
             let request = Request::from_parts(parts, Full::new(arrived.bytes()));
             let called = self.grpc_calls.clone().oneshot(request);
-            let answer = tokio::time::timeout(limits::REQUEST_TIMEOUT, called).await;
+            let answer = tokio::time::timeout(self.api.timing.request_timeout, called).await;
             let late = |_| ApiError::timeout("request did not complete within the allotted timeout");
             answer.map_err(late)?.map_err(ApiError::internal)?
         };
@@ -283,7 +283,7 @@ impl Front {
             return Err(ApiError::method_not_allowed());
         }
         let path = info.path.trim_end_matches('/');
-        if let Some(answer) = health::answer(&self.api, path, query, self.shutdown.is_cancelled()).await {
+        if let Some(answer) = health::answer(&self.api, path, query, self.api.draining.is_cancelled()).await {
             return Ok(answer);
         }
         let headers = request.headers();

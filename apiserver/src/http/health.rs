@@ -48,10 +48,14 @@ fn live_checks() -> Vec<Check> {
 }
 
 async fn ready_checks(api: &Api) -> Vec<Check> {
-    let etcd = api.store.check_health().await.is_ok();
+    let answers = async |timeout| api.store.check_health_within(timeout).await.is_ok();
+    let (etcd, ready) = tokio::join!(
+        answers(api.timing.etcd_healthcheck_timeout),
+        answers(api.timing.etcd_readycheck_timeout)
+    );
     let mut checks = vec![
         Check { name: "etcd", passes: etcd },
-        Check { name: "etcd-readiness", passes: etcd },
+        Check { name: "etcd-readiness", passes: ready },
         Check { name: "informer-sync", passes: api.cache.is_filled() },
         // An object that cannot be read makes lists of its kind fail; the log names it.
         Check { name: "storage-readable", passes: api.cache.unreadable().is_none() },

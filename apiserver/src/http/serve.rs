@@ -23,6 +23,7 @@ pub async fn serve(
     listener: TcpListener,
     acceptor: TlsAcceptor,
     front: Arc<Front>,
+    streams: u32,
     shutdown: CancellationToken,
 ) {
     let graceful = GracefulShutdown::new();
@@ -52,7 +53,7 @@ pub async fn serve(
                 let (front, peer) = (front.clone(), peer.clone());
                 async move { Ok::<_, std::convert::Infallible>(front.answer(request, peer, client).await) }
             });
-            let builder = builder();
+            let builder = builder(streams);
             let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
             let connection = watcher.watch(connection.into_owned());
             if let Err(error) = connection.await
@@ -66,13 +67,13 @@ pub async fn serve(
     let _ = tokio::time::timeout(limits::SHUTDOWN_GRACE, graceful.shutdown()).await;
 }
 
-fn builder() -> auto::Builder<TokioExecutor> {
+fn builder(streams: u32) -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new());
     builder
         .http2()
         .timer(TokioTimer::new())
-        .max_concurrent_streams(limits::HTTP2_STREAMS)
+        .max_concurrent_streams(streams)
         .initial_stream_window_size(256 * 1024)
         .initial_connection_window_size(4 * 1024 * 1024)
         .keep_alive_interval(std::time::Duration::from_secs(30));

@@ -6,19 +6,56 @@
 
 use std::sync::Arc;
 
+use balsa_proto::flags::kubernetes::ServingFlags;
 use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use balsa_proto::tls_choice::Unsupported;
 use rustls::ServerConfig;
 
 use crate::pki::ServingFiles;
 
-pub fn server_config(files: ServingFiles) -> Result<Arc<ServerConfig>, CertError> {
-    let builder =
-        ServerConfig::builder().with_client_cert_verifier(crate::authn::request_client_certificate());
-    let provider = builder.crypto_provider().clone();
-    let shown = ReloadingCert::open(files.certificate, files.key, provider)?;
-    let mut config = builder.with_cert_resolver(Arc::new(shown));
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {
+    #[error("the serving certificate cannot be used")]
+    Certificate(#[from] CertError),
+    #[error("a certificate of --tls-sni-cert-key cannot be used")]
+    NamedCertificate(#[source] CertError),
+    #[error("--tls-cipher-suites or --tls-curve-preferences")]
+    Unsupported(#[from] Unsupported),
+    #[error("--tls-min-version, --tls-cipher-suites and --tls-curve-preferences do not fit together")]
+    Choice(#[from] rustls::Error),
+}
+
+pub fn server_config(files: ServingFiles, flags: &ServingFlags) -> Result<Arc<ServerConfig>, TlsError> {
+    let mut choice = flags.choice();
+    choice.suites = offered_suites(choice.suites);
+    let provider = choice.provider()?;
+    let usual = ReloadingCert::open(files.certificate, files.key, provider.clone())?;
+    let shown = flags.certificates(usual, &provider).map_err(TlsError::NamedCertificate)?;
+    let mut config = ServerConfig::builder_with_provider(provider)
+        .with_protocol_versions(choice.versions())?
+        .with_client_cert_verifier(crate::authn::request_client_certificate())
+        .with_cert_resolver(shown);
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Arc::new(config))
+}
+
+/// Hardening guides list the suites of TLS 1.3, which rustls names differently, and weak ones, which it lacks. The flag says
+/// what is allowed, so the weak ones are left out. A list of nothing else stays as it is, and is refused.
+fn offered_suites(allowed: Vec<String>) -> Vec<String> {
+    let is_weak = |name: &String| ["TLS_RSA_", "_CBC_", "_RC4_"].iter().any(|part| name.contains(part));
+    let (weak, safe): (Vec<_>, Vec<_>) = allowed.into_iter().partition(is_weak);
+    if safe.is_empty() {
+        return weak;
+    }
+    if !weak.is_empty() {
+        tracing::warn!(
+            suites = weak.join(","),
+            "--tls-cipher-suites allows weak suites, which are not offered"
+        );
+    }
+    let renamed =
+        |name: &String| name.replace("TLS_AES_", "TLS13_AES_").replace("TLS_CHACHA20_", "TLS13_CHACHA20_");
+    safe.iter().map(renamed).collect()
 }
 
 #[cfg(test)]
@@ -26,6 +63,7 @@ mod tests {
     use std::net::Ipv4Addr;
     use std::path::Path;
 
+    use clap::{Args, FromArgMatches};
     use rustls::pki_types::{CertificateDer, ServerName};
     use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -55,10 +93,48 @@ mod tests {
         client.unwrap().get_ref().1.peer_certificates().unwrap()[0].clone().into_owned()
     }
 
+    fn flags(line: &str) -> ServingFlags {
+        let command = ServingFlags::augment_args(clap::Command::new("apiserver").no_binary_name(true));
+        ServingFlags::from_arg_matches(&command.get_matches_from(line.split_whitespace())).unwrap()
+    }
+
+    /// Returns the suite that a client of TLS 1.2 gets if it asks for `api.example.test` and trusts only `ca`.
+    async fn suite(config: Arc<ServerConfig>, ca: &Pki) -> Option<String> {
+        let client = rustls::ClientConfig::builder_with_protocol_versions(&[&rustls::version::TLS12])
+            .with_root_certificates(crate::remote::roots(Some(ca.ca_pem().as_bytes())).unwrap())
+            .with_no_client_auth();
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let client =
+            TlsConnector::from(Arc::new(client)).connect("api.example.test".try_into().unwrap(), near);
+        let (client, _) = tokio::join!(client, TlsAcceptor::from(config).accept(far));
+        Some(format!("{:?}", client.ok()?.get_ref().1.negotiated_cipher_suite()?.suite()))
+    }
+
+    #[tokio::test]
+    async fn flags_choose_the_certificate_the_version_and_the_suite() {
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+        let directory = tempfile::tempdir().unwrap();
+        let usual = pki(&directory.path().join("usual"), &[]);
+        let named = pki(&directory.path().join("named"), &["api.example.test"]);
+        let ServingFiles { certificate, key } = named.serving_files();
+        let sni = format!("--tls-sni-cert-key={},{}", certificate.display(), key.display());
+        let config = |line: &str| server_config(usual.serving_files(), &flags(line));
+        let chacha = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256";
+        let weak = "--tls-cipher-suites=TLS_RSA_WITH_AES_128_CBC_SHA";
+        for (line, expected) in [
+            (format!("{sni} {weak},TLS_AES_128_GCM_SHA256,{chacha}"), Some(chacha)),
+            (format!("{sni} --tls-min-version=VersionTLS13"), None),
+            (String::new(), None),
+        ] {
+            assert_eq!(suite(config(&line).unwrap(), &named).await.as_deref(), expected, "{line}");
+        }
+        assert!(matches!(config(weak), Err(TlsError::Unsupported(_))));
+    }
+
     #[tokio::test]
     async fn a_renewed_certificate_is_shown_without_a_restart() {
         let directory = tempfile::tempdir().unwrap();
-        let config = server_config(pki(directory.path(), &[]).serving_files()).unwrap();
+        let config = server_config(pki(directory.path(), &[]).serving_files(), &flags("")).unwrap();
         let first = shown(&config).await;
         assert_eq!(shown(&config).await, first);
         // A name more has it issued anew.

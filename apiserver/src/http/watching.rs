@@ -38,7 +38,7 @@ pub struct Asked<'a> {
 pub async fn answer(api: &Api, target: &Target, asked: Asked<'_>) -> Result<Answer, ApiError> {
     let events = Events::new(target.kind.clone(), asked.wanted)?;
     let start = start_of(asked.query)?;
-    let deadline = Instant::now() + timeout_of(asked.query)?;
+    let deadline = Instant::now() + timeout_of(api, asked.query)?;
     let mut bookmarks =
         tokio::time::interval_at(Instant::now() + limits::BOOKMARK_INTERVAL, limits::BOOKMARK_INTERVAL);
     bookmarks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -128,17 +128,11 @@ pub fn invalid_options(error: FieldError) -> ApiError {
     ApiError::invalid(&GroupKind::new("meta.k8s.io", "ListOptions"), "", vec![error])
 }
 
-fn timeout_of(query: &Query) -> Result<Duration, ApiError> {
+fn timeout_of(api: &Api, query: &Query) -> Result<Duration, ApiError> {
     match query.number::<u64>("timeoutSeconds")? {
         Some(seconds) if seconds > 0 => Ok(Duration::from_secs(seconds)),
-        _ => Ok(lifetime()),
+        _ => Ok(api.timing.watch_lifetime()),
     }
-}
-
-/// Of a watch whose client says nothing: by chance, so that not all come back at once.
-pub fn lifetime() -> Duration {
-    let least = limits::WATCH_MIN_TIMEOUT.as_secs();
-    Duration::from_secs(rand::random_range(least..2 * least))
 }
 
 struct Stream {

@@ -61,6 +61,9 @@ pub struct Api {
     pub tracer: Option<Tracer>,
     pub aggregation: AggregationConfig,
     pub auditor: Auditor,
+    pub timing: crate::flags::Timing,
+    /// Cancelled at the signal to end. Requests are still served for a while, but `/readyz` fails.
+    pub draining: tokio_util::sync::CancellationToken,
     /// The first objects exist; from then on the server is ready.
     pub bootstrapped: AtomicBool,
 }
@@ -208,6 +211,7 @@ impl Api {
             old,
             dry_run: writer.dry_run,
         };
+        self.quotas.require_cover(&self.admission, &write).await?;
         self.quotas.charge(&write).await
     }
 

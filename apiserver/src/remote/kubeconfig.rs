@@ -2,6 +2,7 @@
 //!
 //! Paths in it are relative to the file. What we cannot do is refused when the file is read, not at the first call.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,13 +12,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderValue, Uri};
 use rustls::ClientConfig;
+use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::https::{HttpsClient, Schemes, TlsError, roots};
+use super::logins::{Login, Logins};
 
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
@@ -52,6 +56,7 @@ pub struct Connection {
     pub credential: Credential,
 }
 
+#[derive(Debug)]
 pub enum Credential {
     /// A client certificate, or nothing.
     Tls,
@@ -94,6 +99,7 @@ struct NamedContext {
 
 #[derive(Deserialize)]
 struct Context {
+    #[serde(default)]
     cluster: String,
     #[serde(default)]
     user: String,
@@ -129,12 +135,51 @@ struct User {
     impersonate: Option<String>,
 }
 
-impl Connection {
-    pub fn from_kubeconfig(path: &Path, schemes: Schemes) -> Result<Connection, KubeconfigError> {
+impl Kubeconfig {
+    fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let text = std::fs::read_to_string(path)
             .map_err(|source| KubeconfigError::Read { path: path.to_owned(), source })?;
-        let parsed: Kubeconfig = serde_saphyr::from_str(&text)
-            .map_err(|error| KubeconfigError::Parse { path: path.to_owned(), message: error.to_string() })?;
+        serde_saphyr::from_str(&text)
+            .map_err(|error| KubeconfigError::Parse { path: path.to_owned(), message: error.to_string() })
+    }
+}
+
+impl Credential {
+    /// Returns the value of the header `Authorization` for one call.
+    pub async fn header(&self) -> Result<Option<HeaderValue>, String> {
+        match self {
+            Credential::Tls => Ok(None),
+            Credential::Header(value) => Ok(Some(value.clone())),
+            Credential::TokenFile(path) => {
+                let token = tokio::fs::read_to_string(path)
+                    .await
+                    .map_err(|error| format!("read {}: {error}", path.display()))?;
+                let mut value = HeaderValue::from_str(&format!("Bearer {}", token.trim()))
+                    .map_err(|_| "the token file holds no token")?;
+                value.set_sensitive(true);
+                Ok(Some(value))
+            }
+        }
+    }
+}
+
+impl Logins {
+    pub fn from_kubeconfig(path: &Path) -> Result<Logins, KubeconfigError> {
+        let (parsed, file) = (Kubeconfig::read(path)?, File { path });
+        let mut by_name = BTreeMap::new();
+        for NamedUser { name, user } in parsed.users {
+            file.check(&user)?;
+            let login = Login { certificate: file.certificate(&user)?, credential: file.credential(&user)? };
+            by_name.insert(name, Arc::new(login));
+        }
+        let current = parsed.contexts.into_iter().find(|entry| entry.name == parsed.current_context);
+        Ok(Logins { by_name, current: current.map(|entry| entry.context.user) })
+    }
+}
+
+impl Connection {
+    pub fn from_kubeconfig(path: &Path, schemes: Schemes) -> Result<Connection, KubeconfigError> {
+        let parsed = Kubeconfig::read(path)?;
         let file = File { path };
         let context = parsed.contexts.iter().find(|entry| entry.name == parsed.current_context);
         let context = context.ok_or_else(|| file.wrong("current-context names no context of the file"))?;
@@ -143,7 +188,10 @@ impl Connection {
         let nobody = User::default();
         let user = parsed.users.iter().find(|entry| entry.name == context.context.user);
         let user = user.map_or(&nobody, |entry| &entry.user);
-        file.check(cluster, user)?;
+        if cluster.proxy_url.is_some() {
+            return Err(file.wrong("proxy-url is not supported: name the server itself"));
+        }
+        file.check(user)?;
         let server: Uri = cluster.server.parse().map_err(|_| file.wrong("server is not a URL"))?;
         let is_plain = schemes == Schemes::HttpToo && server.scheme_str() == Some("http");
         if !(is_plain || server.scheme_str() == Some("https")) || server.host().is_none() {
@@ -165,9 +213,8 @@ impl File<'_> {
         KubeconfigError::Content { path: self.path.to_owned(), what: what.to_owned() }
     }
 
-    fn check(&self, cluster: &Cluster, user: &User) -> Result<(), KubeconfigError> {
+    fn check(&self, user: &User) -> Result<(), KubeconfigError> {
         let unsupported = [
-            (cluster.proxy_url.is_some(), "proxy-url is not supported: name the server itself"),
             (user.exec.is_some(), "exec is not supported: use tokenFile or a client certificate"),
             (
                 user.auth_provider.is_some(),
@@ -215,25 +262,34 @@ impl File<'_> {
                 .map_err(|source| KubeconfigError::Authority { path: self.path.to_owned(), source })?;
             builder.with_root_certificates(roots)
         };
+        Ok(match self.certificate(user)? {
+            Some(shown) => builder.with_client_cert_resolver(shown),
+            None => builder.with_no_client_auth(),
+        })
+    }
+
+    fn certificate(&self, user: &User) -> Result<Option<Arc<dyn ResolvesClientCert>>, KubeconfigError> {
+        let provider = Arc::new(aws_lc_rs::default_provider());
         if let (Some(cert), Some(key), None, None) =
             (&user.client_certificate, &user.client_key, &user.client_certificate_data, &user.client_key_data)
         {
             let shown = ReloadingCert::open(self.beside(cert), self.beside(key), provider)
                 .map_err(|source| KubeconfigError::Client { path: self.path.to_owned(), source })?;
-            return Ok(builder.with_client_cert_resolver(Arc::new(shown)));
+            return Ok(Some(Arc::new(shown)));
         }
         let cert =
             self.bytes(&user.client_certificate_data, &user.client_certificate, "client-certificate")?;
         let key = self.bytes(&user.client_key_data, &user.client_key, "client-key")?;
         let (cert, key) = match (cert, key) {
             (Some(cert), Some(key)) => (cert, key),
-            (None, None) => return Ok(builder.with_no_client_auth()),
+            (None, None) => return Ok(None),
             _ => return Err(self.wrong("client-certificate and client-key go together")),
         };
         let unusable = || self.wrong("client-certificate and client-key are not a usable pair");
         let chain = CertificateDer::pem_slice_iter(&cert).collect::<Result<Vec<_>, _>>();
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|_| unusable())?;
-        builder.with_client_auth_cert(chain.map_err(|_| unusable())?, key).map_err(|_| unusable())
+        let pair = CertifiedKey::from_der(chain.map_err(|_| unusable())?, key, &provider);
+        Ok(Some(Arc::new(SingleCertAndKey::from(pair.map_err(|_| unusable())?))))
     }
 
     fn credential(&self, user: &User) -> Result<Credential, KubeconfigError> {

@@ -5,11 +5,13 @@
 mod answers;
 mod https;
 mod kubeconfig;
+mod logins;
 mod webhook;
 
 pub use answers::Answers;
 pub use https::{HttpsClient, TlsError, roots};
 pub use kubeconfig::KubeconfigError;
+pub use logins::{Login, Logins};
 pub use webhook::{CallError, RemoteWebhook};
 
 /// An error and what led to it, in one line.

@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 
 use super::https::Schemes;
-use super::kubeconfig::{Connection, Credential, KubeconfigError};
+use super::kubeconfig::{Connection, KubeconfigError};
 use crate::limits;
 
 pub struct RemoteWebhook {
@@ -111,19 +111,7 @@ impl RemoteWebhook {
     }
 
     async fn authorization(&self) -> Result<Option<HeaderValue>, CallError> {
-        match &self.connection.credential {
-            Credential::Tls => Ok(None),
-            Credential::Header(value) => Ok(Some(value.clone())),
-            Credential::TokenFile(path) => {
-                let token = tokio::fs::read_to_string(path)
-                    .await
-                    .map_err(|error| self.failed(&format!("read {}: {error}", path.display()), false))?;
-                let mut value = HeaderValue::from_str(&format!("Bearer {}", token.trim()))
-                    .map_err(|_| self.failed("the token file holds no token", false))?;
-                value.set_sensitive(true);
-                Ok(Some(value))
-            }
-        }
+        self.connection.credential.header().await.map_err(|why| self.failed(&why, false))
     }
 }
 

@@ -3,13 +3,14 @@
 //! All apiservers race for the key `compact_rev_key`; its version says which round it is. The winner of a round
 //! writes the revision of now and compacts at the revision of one interval ago; losers learn the round.
 
+use std::time::Duration;
+
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use balsa_proto::etcd::etcdserverpb::{request_op::Request, response_op::Response};
 use tokio_util::sync::CancellationToken;
 
 use super::{Store, StoreError, kv};
-use crate::limits;
 
 const KEY: &str = "compact_rev_key";
 
@@ -26,8 +27,8 @@ impl Compactor {
         Compactor { store, round: 0, revision: 0 }
     }
 
-    pub async fn run(mut self, shutdown: CancellationToken) {
-        let mut ticks = tokio::time::interval(limits::COMPACTION_INTERVAL);
+    pub async fn run(mut self, interval: Duration, shutdown: CancellationToken) {
+        let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {

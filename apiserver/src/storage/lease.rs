@@ -13,6 +13,8 @@ use crate::limits;
 
 pub(super) struct Leases {
     members: Arc<Members>,
+    event_ttl: Duration,
+    reuse: Duration,
     /// A tokio mutex: held across the grant, so that a burst of events makes one.
     current: Mutex<Option<Current>>,
 }
@@ -24,18 +26,21 @@ struct Current {
 }
 
 impl Leases {
-    pub(super) fn new(members: Arc<Members>) -> Leases {
-        Leases { members, current: Mutex::new(None) }
+    pub(super) fn new(members: Arc<Members>, event_ttl: Duration, reuse: Duration) -> Leases {
+        Leases { members, event_ttl, reuse, current: Mutex::new(None) }
     }
 
-    /// A lease that lives at least the event TTL from now.
+    /// A lease that lives at least the event TTL from now; 0, which is no lease, if events do not expire.
     pub(super) async fn for_event(&self) -> Result<i64, StoreError> {
+        if self.event_ttl.is_zero() {
+            return Ok(0);
+        }
         let mut current = self.current.lock().await;
-        if let Some(lease) = current.as_mut().filter(|lease| lease.is_reusable()) {
+        if let Some(lease) = current.as_mut().filter(|lease| lease.is_reusable(self.reuse)) {
             lease.objects += 1;
             return Ok(lease.id);
         }
-        let id = self.grant(limits::EVENT_TTL + limits::LEASE_REUSE).await?;
+        let id = self.grant(self.event_ttl + self.reuse).await?;
         *current = Some(Current { id, granted: Instant::now(), objects: 1 });
         Ok(id)
     }
@@ -55,7 +60,7 @@ impl Leases {
 }
 
 impl Current {
-    fn is_reusable(&self) -> bool {
-        self.objects < limits::LEASE_MAX_OBJECTS && self.granted.elapsed() < limits::LEASE_REUSE
+    fn is_reusable(&self, reuse: Duration) -> bool {
+        self.objects < limits::LEASE_MAX_OBJECTS && self.granted.elapsed() < reuse
     }
 }

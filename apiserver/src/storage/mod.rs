@@ -23,7 +23,7 @@ mod members_test;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
@@ -85,12 +85,17 @@ impl Store {
         let members = Arc::new(members);
         let prefix = format!("/{}/", prefix.trim_matches('/')).into();
         Store {
-            leases: Arc::new(lease::Leases::new(members.clone())),
+            leases: Arc::new(lease::Leases::new(members.clone(), limits::EVENT_TTL, limits::LEASE_REUSE)),
             metrics: StoreMetrics::default(),
             members,
             prefix,
             at_rest: AtRest::default(),
         }
+    }
+
+    /// Events expire after `ttl`, or never if it is zero. Those written within `reuse` share a lease.
+    pub fn expiring(self, ttl: Duration, reuse: Duration) -> Store {
+        Store { leases: Arc::new(lease::Leases::new(self.members.clone(), ttl, reuse)), ..self }
     }
 
     /// From now on values are encrypted. Before the first is read or written.
@@ -145,7 +150,11 @@ impl Store {
 
     /// For health checks: that it answers, and soon.
     pub async fn check_health(&self) -> Result<(), StoreError> {
-        let answer = tokio::time::timeout(limits::ETCD_HEALTH_TIMEOUT, self.current_revision());
+        self.check_health_within(limits::ETCD_HEALTH_TIMEOUT).await
+    }
+
+    pub async fn check_health_within(&self, timeout: Duration) -> Result<(), StoreError> {
+        let answer = tokio::time::timeout(timeout, self.current_revision());
         answer.await.map_err(|_| StoreError::Timeout)?.map(drop)
     }
 

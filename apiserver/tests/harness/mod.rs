@@ -111,6 +111,11 @@ impl Cluster {
         self.start_server().await;
     }
 
+    /// Tells the server to end, and does not wait for it.
+    pub fn signal_server(&self) {
+        self.shutdown.cancel();
+    }
+
     pub fn admin(&self) -> Client {
         self.user("admin", &["system:masters"])
     }

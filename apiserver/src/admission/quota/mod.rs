@@ -13,6 +13,7 @@
 //! Nothing relies on the status, which is for people: the resourcequota controller completes it, and gives back what is gone.
 //! Not promised: that a quota holds for writes that began before the cache had seen it.
 
+mod limited;
 mod plan;
 
 use std::collections::HashMap;
@@ -25,7 +26,9 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+pub(super) use self::limited::Limited;
 use self::plan::{Cluster, Memory, plan, quotas};
+use super::AdmissionConfig;
 use crate::cache::{Cache, Reader, encode};
 use crate::error::ApiError;
 use crate::kinds::{self, Kind};
@@ -80,6 +83,20 @@ impl Charge {
 impl Quotas {
     pub fn new(store: Store, cache: Cache) -> Quotas {
         Quotas { store, cache, lanes: Mutex::default() }
+    }
+
+    /// Refuses a write that uses one of the `limitedResources` without a quota for it.
+    pub async fn require_cover(&self, config: &AdmissionConfig, write: &Write<'_>) -> Result<(), ApiError> {
+        if !config.limited.concerns(write) || !may_grow(write) {
+            return Ok(());
+        }
+        let cluster = Cluster { reader: &self.cache, namespace: write.namespace, now: Timestamp::now() };
+        if config.limited.check(&cluster, write).is_ok() {
+            return Ok(());
+        }
+        // The quota may have been created a moment ago.
+        self.catch_up().await?;
+        config.limited.check(&cluster, write)
     }
 
     /// Finds room in all quotas, or says which is exceeded.

@@ -140,7 +140,7 @@ pub(super) fn plan(
     Ok(renewed)
 }
 
-fn resource_of(kind: &Kind) -> GroupResource<'_> {
+pub(super) fn resource_of(kind: &Kind) -> GroupResource<'_> {
     GroupResource { group: &kind.group, plural: &kind.plural }
 }
 

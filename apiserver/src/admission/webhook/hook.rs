@@ -8,6 +8,7 @@ use crate::admission::policy::{Compiled, condition_complaints, environment};
 use crate::cel::Type;
 use crate::error::FieldError;
 use crate::kinds::walk::{int, items, text};
+use crate::remote::Logins;
 use crate::webhook::Webhook;
 
 pub(super) struct Hook {
@@ -32,13 +33,16 @@ const REVIEWS: [&str; 2] = ["v1", "v1beta1"];
 
 impl Hook {
     /// The webhooks of a configuration. One without rules is for nothing.
-    pub fn all(configuration: &Value) -> Vec<Hook> {
+    pub fn all(configuration: &Value, logins: &Logins) -> Vec<Hook> {
         let name = text(configuration, "/metadata/name");
         let hooks = items(configuration, "/webhooks").iter();
-        hooks.filter(|hook| !items(hook, "/rules").is_empty()).map(|hook| Hook::new(name, hook)).collect()
+        hooks
+            .filter(|hook| !items(hook, "/rules").is_empty())
+            .map(|hook| Hook::new(name, hook, logins))
+            .collect()
     }
 
-    fn new(configuration: &str, hook: &Value) -> Hook {
+    fn new(configuration: &str, hook: &Value, logins: &Logins) -> Hook {
         let environment = environment(false, true);
         let conditions = items(hook, "/matchConditions")
             .iter()
@@ -57,7 +61,7 @@ impl Hook {
             may_run_dry: matches!(text(hook, "/sideEffects"), "None" | "NoneOnDryRun"),
             wants_changes: text(hook, "/reinvocationPolicy") == "IfNeeded",
             review_version: accepted.find_map(|version| REVIEWS.into_iter().find(|known| *known == version)),
-            server: Webhook::new(&hook["clientConfig"]),
+            server: Webhook::new(&hook["clientConfig"]).authenticated(logins),
         }
     }
 

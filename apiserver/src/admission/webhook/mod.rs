@@ -16,14 +16,15 @@ mod review_test;
 use futures::future::join_all;
 use serde_json::Value;
 
-use super::AdmissionContext;
 use super::followed::Followed;
 use super::passes::Passes;
 use super::request::{Asked, Write};
+use super::{AdmissionConfig, AdmissionContext};
 use crate::authz::Authorizer;
 use crate::error::ApiError;
 use crate::metrics::AdmissionMetrics;
 use crate::registry::Registry;
+use crate::remote::Logins;
 use call::{Asking, Failure};
 use hook::Hook;
 
@@ -36,11 +37,18 @@ pub struct Webhooks {
 }
 
 impl Webhooks {
-    pub fn new(metrics: AdmissionMetrics) -> Webhooks {
-        let hooks = |[configurations]: [Vec<Value>; 1]| configurations.iter().flat_map(Hook::all).collect();
+    pub fn new(metrics: AdmissionMetrics, config: &AdmissionConfig) -> Webhooks {
+        let hooks = |logins: Logins| {
+            move |[configurations]: [Vec<Value>; 1]| {
+                configurations.iter().flat_map(|one| Hook::all(one, &logins)).collect()
+            }
+        };
         Webhooks {
-            changing: Followed::new(["mutatingwebhookconfigurations"], hooks),
-            judging: Followed::new(["validatingwebhookconfigurations"], hooks),
+            changing: Followed::new(["mutatingwebhookconfigurations"], hooks(config.mutating_logins.clone())),
+            judging: Followed::new(
+                ["validatingwebhookconfigurations"],
+                hooks(config.validating_logins.clone()),
+            ),
             metrics,
         }
     }

@@ -1,0 +1,70 @@
+//! The flags that say how long the server waits, and how long it keeps events and history. The defaults are stock's.
+
+use std::time::Duration;
+
+use balsa_proto::flags::duration;
+
+use crate::limits;
+
+/// A hundred years: a longer duration could overflow a deadline or the TTL of an etcd lease.
+const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
+
+#[derive(Debug, Clone, Copy, clap::Args)]
+pub struct Timing {
+    /// How long a request may take, unless it is a watch or a stream
+    #[arg(long, default_value = "1m0s", value_parser = positive)]
+    pub request_timeout: Duration,
+    /// A watch without timeoutSeconds ends after one to two times this many seconds
+    #[arg(long, default_value_t = limits::WATCH_MIN_TIMEOUT.as_secs() as u32, value_parser = clap::value_parser!(u32).range(1..))]
+    pub min_request_timeout: u32,
+    /// How long requests are still served after the signal to end, while /readyz already fails
+    #[arg(long, default_value = "0s", value_parser = bounded)]
+    pub shutdown_delay_duration: Duration,
+    /// How long events are kept; 0 keeps them until they are deleted
+    #[arg(long, default_value = "1h0m0s", value_parser = off_or_seconds)]
+    pub event_ttl: Duration,
+    /// How many seconds new events share one etcd lease; at most a twentieth of --event-ttl
+    #[arg(long, default_value_t = 60)]
+    pub lease_reuse_duration_seconds: u32,
+    /// How often etcd's history is compacted; 0 leaves that to etcd
+    #[arg(long, default_value = "5m0s", value_parser = off_or_seconds)]
+    pub etcd_compaction_interval: Duration,
+    /// How long the health check "etcd" waits for an answer
+    #[arg(long, default_value = "2s", value_parser = positive)]
+    pub etcd_healthcheck_timeout: Duration,
+    /// How long the health check "etcd-readiness" waits for an answer
+    #[arg(long, default_value = "2s", value_parser = positive)]
+    pub etcd_readycheck_timeout: Duration,
+}
+
+impl Timing {
+    /// Returns how long a watch without a timeout lasts. It is random, so that clients do not all come back at once.
+    pub fn watch_lifetime(&self) -> Duration {
+        let least = u64::from(self.min_request_timeout);
+        Duration::from_secs(rand::random_range(least..2 * least))
+    }
+
+    /// An event outlives its TTL by at most this long.
+    pub fn lease_reuse(&self) -> Duration {
+        Duration::from_secs(u64::from(self.lease_reuse_duration_seconds).min(self.event_ttl.as_secs() / 20))
+    }
+}
+
+fn bounded(text: &str) -> Result<Duration, String> {
+    let value = duration::parse(text)?;
+    if value > LONGEST { Err("it must be at most a hundred years".to_owned()) } else { Ok(value) }
+}
+
+fn positive(text: &str) -> Result<Duration, String> {
+    let value = bounded(text)?;
+    if value.is_zero() { Err("it must be longer than 0".to_owned()) } else { Ok(value) }
+}
+
+fn off_or_seconds(text: &str) -> Result<Duration, String> {
+    let value = bounded(text)?;
+    if value.is_zero() || value.as_secs() > 0 {
+        Ok(value)
+    } else {
+        Err("it must be 0, or at least 1s".to_owned())
+    }
+}
