@@ -10,6 +10,7 @@
 mod claim_resize;
 mod config;
 mod default_class;
+mod devices;
 mod followed;
 mod limit_ranger;
 mod matching;
@@ -180,6 +181,7 @@ pub async fn admit(
     if runs(Plugin::RuntimeClass) {
         runtime_class::admit(ctx, object).await?;
     }
+    devices::admit(ctx, object);
     signing_request::admit(ctx, object);
     if runs(Plugin::PodTopologyLabels) {
         topology_labels::admit(ctx, object);
@@ -194,6 +196,7 @@ pub async fn validate(
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
     let runs = |plugin| ctx.config.runs(plugin);
+    devices::validate(ctx, object, old).await?;
     if ctx.config.refuses_privileged {
         privileged::validate(ctx, object, old)?;
     }

@@ -44,7 +44,7 @@ pub fn read(kind: &Kind, bytes: Bytes) -> Result<(Value, Bytes), DecodeError> {
     }
     let has_our_form = !is_protobuf && bytes.ends_with(b"}") && metadata_start(&bytes).is_some();
     let is_ours = has_our_form && is_version_of(kind, &value);
-    if is_ours {
+    if is_ours && !kinds::pod::may_lack_defaults(&value) {
         return Ok((value, bytes));
     }
     to_served_version(kind, &mut value)?;

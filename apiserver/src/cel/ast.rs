@@ -78,7 +78,7 @@ pub enum Literal {
 pub struct Fold {
     pub range: Expr,
     /// [`ACCUMULATOR`], or the name that a binding gives to `init`.
-    pub accumulator: &'static str,
+    pub accumulator: String,
     pub variable: String,
     /// The second variable of two-variable forms: `variable` is then the index or key.
     pub second: Option<String>,

@@ -315,7 +315,7 @@ impl Checker<'_> {
             }
         };
         let outer = self.scopes.len();
-        self.scopes.push((fold.accumulator.into(), accumulator.clone()));
+        self.scopes.push((fold.accumulator.clone(), accumulator.clone()));
         if let (Some(second), Some(ty)) = (&fold.second, variables.pop_if(|_| fold.second.is_some())) {
             self.scopes.push((second.clone(), ty));
         }

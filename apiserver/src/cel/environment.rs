@@ -10,6 +10,8 @@ pub struct Environment {
     variables: Vec<(String, Variable)>,
     /// Expressions may make objects and patches.
     pub(super) makes_patches: bool,
+    /// Expressions may name a value with `cel.bind`.
+    pub(super) has_bindings: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -49,6 +51,10 @@ impl Environment {
     /// With the types of [`super::message`].
     pub fn with_patches(self) -> Environment {
         Environment { makes_patches: true, ..self }
+    }
+
+    pub(super) fn with_bindings(self) -> Environment {
+        Environment { has_bindings: true, ..self }
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {

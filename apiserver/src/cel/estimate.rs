@@ -17,7 +17,7 @@ use range::Range;
 
 /// Cost units, saturated.
 pub fn most(expr: &Expr, checked: &Checked, environment: &Environment) -> u64 {
-    let root = match environment.get("self") {
+    let root = match environment.get("self").or(environment.get("device")) {
         Some(Variable::Shaped(shape) | Variable::Optional(shape)) => Some(&**shape),
         _ => None,
     };
@@ -123,7 +123,7 @@ impl Estimator<'_> {
         let cost = self.cost(&fold.range).plus(self.cost(&fold.init));
         let outer = self.scopes.len();
         let size = self.size(&fold.init);
-        self.push(fold.accumulator, self.path(&fold.init), size, self.entries_of(&fold.init));
+        self.push(&fold.accumulator, self.path(&fold.init), size, self.entries_of(&fold.init));
         if fold.is_binding() {
             let cost = cost.plus(self.cost(&fold.result));
             self.copy_sizes(expr, &fold.result);

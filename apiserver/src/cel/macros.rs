@@ -35,6 +35,11 @@ pub fn member_call(
         ("all" | "exists" | "exists_one" | "existsOne" | "filter", 2) | ("map", 2 | 3) => false,
         ("all" | "exists" | "exists_one" | "existsOne", 3)
         | ("transformList" | "transformMap" | "transformMapEntry", 3 | 4) => true,
+        ("bind", 3)
+            if parser.has_bindings && matches!(&target.kind, ExprKind::Ident(name) if name == "cel") =>
+        {
+            return bind(parser, at, args);
+        }
         ("sortBy", 2) => return sort_by(parser, at, target, args),
         ("optMap" | "optFlatMap", 2) => return optional_map(parser, at, &name, target, args),
         _ => return parser.node(at, ExprKind::Call { function: name, target: Some(Box::new(target)), args }),
@@ -77,7 +82,7 @@ pub fn member_call(
     let [init, condition, step, result] = parts;
     builder.node(ExprKind::Fold(Box::new(Fold {
         range: target,
-        accumulator: ACCUMULATOR,
+        accumulator: ACCUMULATOR.into(),
         variable,
         second,
         init,
@@ -98,15 +103,27 @@ fn sort_by(parser: &mut Parser<'_>, at: u32, target: Expr, args: Vec<Expr>) -> R
         target: Some(list),
         args: vec![keys],
     })?;
+    binding(builder, SORTED.into(), target, result)
+}
+
+/// `cel.bind(name, value, result)`.
+fn bind(parser: &mut Parser<'_>, at: u32, args: Vec<Expr>) -> Result<Expr, Problem> {
+    let [name, value, result] = <[Expr; 3]>::try_from(args).map_err(|_| not_a_name(at))?;
+    let name = variable(&name, "cel.bind() variable names must be simple identifiers")?;
+    binding(Builder { parser, at }, name, value, result)
+}
+
+/// A fold without rounds, whose accumulator gives `value` a name in `result`.
+fn binding(mut builder: Builder<'_, '_>, name: String, value: Expr, result: Expr) -> Result<Expr, Problem> {
     let range = builder.node(ExprKind::List(Vec::new()))?;
     let condition = builder.literal(Literal::Bool(false))?;
-    let step = builder.node(ExprKind::Ident(SORTED.into()))?;
+    let step = builder.node(ExprKind::Ident(name.clone()))?;
     let fold = Fold {
         range,
-        accumulator: SORTED,
+        accumulator: name,
         variable: "#unused".into(),
         second: None,
-        init: target,
+        init: value,
         condition,
         step,
         result,

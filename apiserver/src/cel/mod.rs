@@ -33,6 +33,7 @@ mod library;
 mod value;
 mod variables;
 
+pub mod device;
 pub mod rules;
 
 pub mod field_path;
@@ -68,7 +69,7 @@ pub fn aside<R>(evaluate: impl FnOnce() -> R) -> R {
 /// Whether an expression reads `variable.field`, be it as `has(variable.field)` or `variable.?field`.
 pub fn reads_field(expression: &str, variable: &str, field: &str) -> bool {
     let source: Vec<char> = expression.chars().collect();
-    parse::parse(&source).is_ok_and(|(expr, _)| expr.reads(variable, field))
+    parse::parse(&source, &Environment::new()).is_ok_and(|(expr, _)| expr.reads(variable, field))
 }
 
 /// A compiled expression.
@@ -97,7 +98,7 @@ impl Program {
             let shown: Vec<String> = problems.iter().map(|problem| problem.show(&source)).collect();
             CompileError::Text(shown.join("\n"))
         };
-        let (expr, nodes) = parse::parse(&source).map_err(|problem| show(&[problem]))?;
+        let (expr, nodes) = parse::parse(&source, environment).map_err(|problem| show(&[problem]))?;
         let checked = check::check(&expr, nodes, environment).map_err(|problems| show(&problems))?;
         let problems = validate::validate(&expr, &checked);
         if !problems.is_empty() {

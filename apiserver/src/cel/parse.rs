@@ -1,6 +1,7 @@
 //! Tokens to a tree, by recursive descent with a bounded depth. The first error ends it.
 
 use super::ast::{Entry, Expr, ExprKind, Field, Literal};
+use super::environment::Environment;
 use super::lex::{Placed, Token, tokens};
 use super::limits;
 use super::macros;
@@ -32,7 +33,7 @@ const BINARY: [(&[&str], u8); 3] =
     [(&["<", "<=", ">=", ">", "==", "!=", "in"], 1), (&["+", "-"], 2), (&["*", "/", "%"], 3)];
 
 /// The tree of `source` and how many nodes it has.
-pub fn parse(source: &[char]) -> Result<(Expr, usize), Problem> {
+pub fn parse(source: &[char], environment: &Environment) -> Result<(Expr, usize), Problem> {
     if source.len() > limits::EXPRESSION_CHARS {
         let message = format!(
             "expression code point size exceeds limit: size: {}, limit {}",
@@ -41,7 +42,14 @@ pub fn parse(source: &[char]) -> Result<(Expr, usize), Problem> {
         );
         return Err(Problem { at: None, message });
     }
-    let mut parser = Parser { source, tokens: tokens(source), next: 0, depth: 0, nodes: 0 };
+    let mut parser = Parser {
+        source,
+        tokens: tokens(source),
+        next: 0,
+        depth: 0,
+        nodes: 0,
+        has_bindings: environment.has_bindings,
+    };
     let expr = parser.expr()?;
     if parser.peek() != &Token::End {
         return Err(parser.unexpected("<EOF>"));
@@ -55,6 +63,7 @@ pub(super) struct Parser<'s> {
     next: usize,
     depth: u16,
     nodes: usize,
+    pub has_bindings: bool,
 }
 
 impl Parser<'_> {

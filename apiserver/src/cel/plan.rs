@@ -266,7 +266,7 @@ impl Planner<'_> {
         let range = self.step(&fold.range)?;
         let init = self.step(&fold.init)?;
         let accumulator = self.scopes.len();
-        self.scopes.push(fold.accumulator.into());
+        self.scopes.push(fold.accumulator.clone());
         self.scopes.push(fold.variable.clone());
         self.scopes.extend(fold.second.clone());
         let condition = match self.step(&fold.condition)? {

@@ -33,6 +33,8 @@ pub enum Kind {
     Duration,
     Date,
     Timestamp,
+    /// Only the capacities of devices have it.
+    Quantity,
     List(Arc<Shape>, ListKind),
     Map(Arc<Shape>),
     Object(Arc<Object>),
@@ -171,6 +173,7 @@ impl Shape {
             Kind::Bytes => Type::Bytes,
             Kind::Duration => Type::Duration,
             Kind::Date | Kind::Timestamp => Type::Timestamp,
+            Kind::Quantity => Type::Opaque("kubernetes.Quantity"),
             Kind::List(items, _) => Type::list(items.ty()),
             Kind::Map(each) => Type::map(Type::String, each.ty()),
             Kind::Object(object) => Type::Object(object.clone()),
@@ -185,6 +188,8 @@ impl Shape {
             (Kind::List(items, _), "@items") => items.below(rest),
             (Kind::Map(each), "@values") => each.below(rest),
             (Kind::Map(_), "@keys") => KEY.below(rest),
+            // The attributes of a device are also selected like fields.
+            (Kind::Map(each), _) if matches!(each.kind, Kind::Dyn) => each.below(rest),
             (Kind::Object(object), field) => object.fields.get(field)?.shape.below(rest),
             _ => None,
         }

@@ -110,6 +110,10 @@ impl<'a> Value<'a> {
                 Value::List(List { items: Items::Json(elements, items), kind, depth: 0 })
             }
             (Kind::Map(_) | Kind::Object(_), Json::Object(members)) => Value::Map(Map::Json(members, shape)),
+            (Kind::Quantity, _) => match balsa_proto::meta::json::quantity(json) {
+                Some(quantity) => Value::Opaque(Opaque::Quantity(quantity)),
+                None => return invalid("quantity"),
+            },
             (Kind::Bool, _) => return invalid("bool"),
             (Kind::Int, _) => return invalid("int"),
             (Kind::Double, _) => return invalid("float"),

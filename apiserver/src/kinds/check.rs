@@ -1,5 +1,7 @@
 //! Validation vocabulary: common checks that append the stock complaint to a list of field errors.
 
+use std::collections::HashSet;
+
 use serde_json::Value;
 
 use super::names;
@@ -20,8 +22,6 @@ pub(super) enum Check {
     NotNegative(&'static str, &'static str),
     /// If present and not empty, one of these.
     OneOf(&'static str, &'static str, &'static [&'static str]),
-    /// If present, within the bounds.
-    Range(&'static str, &'static str, i64, i64),
     /// If present and not empty, free of complaints.
     Named(&'static str, &'static str, fn(&str) -> Vec<String>),
 }
@@ -44,9 +44,6 @@ impl Check {
             }
             Check::OneOf(at, field, allowed) => {
                 each(object, at, &mut |path, place| one_of(place, path, field, allowed, errors));
-            }
-            Check::Range(at, field, low, high) => {
-                each(object, at, &mut |path, place| range(place, path, field, (low, high), errors));
             }
             Check::Named(at, field, complaints) => {
                 each(object, at, &mut |path, place| named(place, path, field, complaints, errors));
@@ -179,4 +176,17 @@ pub(crate) fn percent(text: &str) -> Option<u64> {
         return None;
     }
     digits.parse().ok()
+}
+
+/// Checks that each of these members is unchanged.
+pub(super) fn all_immutable(new: &Value, old: &Value, pointers: &[&str]) -> Errors {
+    let mut errors = Vec::new();
+    pointers.iter().for_each(|pointer| immutable(new, old, pointer, &mut errors));
+    errors
+}
+
+/// Drops the errors that the stored object has too: a rule that is newer than an object must not block its updates.
+pub(super) fn ratchet(errors: &mut Errors, stored: &[FieldError]) {
+    let stored: HashSet<String> = stored.iter().map(ToString::to_string).collect();
+    errors.retain(|error| !stored.contains(&error.to_string()));
 }

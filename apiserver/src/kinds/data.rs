@@ -34,7 +34,17 @@ pub(super) const SECRET: Hooks = Hooks {
     ..Hooks::NONE
 };
 
-pub(super) const SERVICE_ACCOUNT: Hooks = Hooks::NONE;
+pub(super) const SERVICE_ACCOUNT: Hooks = Hooks {
+    prepare_create: secret_names_only,
+    prepare_update: |new, _| secret_names_only(new),
+    ..Hooks::NONE
+};
+
+/// An account refers only to Secrets of its own namespace, so a reference keeps nothing but the name.
+fn secret_names_only(account: &mut Value) {
+    let references = account.get_mut("secrets").and_then(Value::as_array_mut).into_iter().flatten();
+    references.filter_map(Value::as_object_mut).for_each(|members| members.retain(|key, _| key == "name"));
+}
 
 /// `stringData` is a convenience of the writer: it ends up, encoded, in `data`.
 fn default_secret(secret: &mut Value) {

@@ -5,10 +5,11 @@ use serde_json::{Value, json};
 
 use super::bounds::CRON_JOB_NAME_BYTES;
 use super::check::{self, Check, Errors, immutable, one_of};
+use super::cursor::judge;
 use super::default_rules::{Constant::*, Rule, fill};
 use super::pod::{defaults, validate as pod};
-use super::walk::{child, each_mut, flag, int, set, set_absent, text};
-use super::{Hooks, names};
+use super::walk::{child, each_mut, flag, int, items, set, set_absent, text};
+use super::{Hooks, job_policy, names};
 use crate::error::FieldError;
 
 pub(super) const JOB: Hooks = Hooks {
@@ -71,30 +72,14 @@ fn own_selector(job: &mut Value) {
     }
 }
 
-const JOB_COUNTS: &[Check] = &[
-    Check::NotNegative("spec", "parallelism"),
-    Check::NotNegative("spec", "completions"),
-    Check::NotNegative("spec", "activeDeadlineSeconds"),
-    Check::NotNegative("spec", "backoffLimit"),
-    Check::NotNegative("spec", "ttlSecondsAfterFinished"),
-    Check::NotNegative("spec", "backoffLimitPerIndex"),
-    Check::NotNegative("spec", "maxFailedIndexes"),
-    Check::OneOf("spec", "completionMode", &["Indexed", "NonIndexed"]),
-    Check::OneOf("spec", "podReplacementPolicy", &["Failed", "TerminatingOrFailed"]),
-];
-
 const RULES: pod::TemplateRules =
     pod::TemplateRules { owner: "Job", restart_policies: &["OnFailure", "Never"], deadline: true };
 
 fn validate_job(job: &Value) -> Errors {
-    let mut errors = Vec::new();
-    check::run(job, JOB_COUNTS, &mut errors);
+    let mut errors = judge(job, |job| job_policy::validate(job.at("spec")));
     let selector = job.pointer("/spec/selector");
     if selector.is_none() {
         errors.push(FieldError::required("spec.selector", ""));
-    }
-    if text(job, "/spec/completionMode") == "Indexed" && job.pointer("/spec/completions").is_none() {
-        errors.push(FieldError::required("spec.completions", "when completion mode is Indexed"));
     }
     pod::template(job, selector, &RULES, &mut errors);
     errors
@@ -102,15 +87,33 @@ fn validate_job(job: &Value) -> Errors {
 
 fn update_job(new: &Value, old: &Value) -> Errors {
     let mut errors = Vec::new();
-    for field in ["selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy"] {
+    for field in [
+        "selector",
+        "completionMode",
+        "podFailurePolicy",
+        "backoffLimitPerIndex",
+        "managedBy",
+        "successPolicy",
+    ] {
         immutable(new, old, &format!("/spec/{field}"), &mut errors);
     }
     if text(new, "/spec/completionMode") != "Indexed" {
         immutable(new, old, "/spec/completions", &mut errors);
+    } else if let Some(count) = int(new, "/spec/completions")
+        && old["spec"]["completions"] != count
+        && new["spec"]["parallelism"] != count
+    {
+        errors.push(FieldError::invalid(
+            "spec.completions",
+            count,
+            "can only be modified in tandem with spec.parallelism",
+        ));
     }
-    // A job that has not started yet may still be aimed at other nodes.
-    let unstarted = flag(old, "/spec/suspend") && old.pointer("/status/startTime").is_none();
-    if !unstarted {
+    // A job that is suspended and runs no pods may get other nodes and resources.
+    let is_suspended = |condition: &Value| condition["type"] == "Suspended" && condition["status"] == "True";
+    let rests =
+        old["status"]["startTime"].is_null() || items(old, "/status/conditions").iter().any(is_suspended);
+    if !(flag(old, "/spec/suspend") && rests && int(old, "/status/active").unwrap_or(0) == 0) {
         immutable(new, old, "/spec/template", &mut errors);
     }
     errors
@@ -151,6 +154,7 @@ fn validate_cron_job(cron_job: &Value) -> Errors {
     if let Some(zone) = cron_job.pointer("/spec/timeZone").and_then(Value::as_str) {
         time_zone(zone, &mut errors);
     }
+    errors.extend(judge(cron_job, |cron_job| job_policy::validate(cron_job.at("spec.jobTemplate.spec"))));
     let template = cron_job.pointer("/spec/jobTemplate/spec/template/spec").unwrap_or(&Value::Null);
     let path = "spec.jobTemplate.spec.template.spec";
     pod::lone_template(&json!({ "spec": template }), "spec.jobTemplate.spec.template", &mut errors);

@@ -28,7 +28,7 @@ fn documents(text: &str) -> Vec<Value> {
     parts.map(|part| serde_saphyr::from_str(part).expect("valid YAML")).collect()
 }
 
-fn kind_of(object: &Value) -> &'static Kind {
+pub(super) fn kind_of(object: &Value) -> &'static Kind {
     let api_version = object["apiVersion"].as_str().expect("an apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     lookup_kind(group, version, object["kind"].as_str().expect("a kind")).expect("a known kind")

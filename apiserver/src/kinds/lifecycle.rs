@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::bounds::ANNOTATIONS_BYTES;
-use super::check::{Errors, immutable, value_named};
+use super::check::{Errors, immutable, ratchet, value_named};
+use super::cursor::Cursor;
 use super::walk::{entries, int, items, keep, remove, set, text};
 use super::{Custom, Kind, Part, names};
 use crate::error::FieldError;
@@ -93,7 +94,7 @@ pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
     validate_name(kind, object, &mut errors);
     validate_namespace(kind, object, &mut errors);
     labels(object, "/metadata/labels", "metadata.labels", &mut errors);
-    annotations(object, &mut errors);
+    annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
     owners(object, &mut errors);
     for finalizer in items(object, "/metadata/finalizers").iter().filter_map(Value::as_str) {
         validate_finalizer(finalizer, "metadata.finalizers", &mut errors);
@@ -136,19 +137,26 @@ pub(super) fn labels(object: &Value, pointer: &str, path: &str, errors: &mut Err
     }
 }
 
-fn annotations(object: &Value, errors: &mut Errors) {
+/// The metadata of a template for claims holds only labels and annotations.
+pub(super) fn template_metadata(metadata: Cursor) {
+    metadata.at("annotations").check(annotations);
+    metadata.at("labels").check(|map, path, errors| labels(map, "", path, errors));
+    for (name, _) in metadata.entries().filter(|(name, _)| !matches!(*name, "labels" | "annotations")) {
+        metadata.forbid_all(&[name], "cannot be set");
+    }
+}
+
+fn annotations(map: &Value, path: &str, errors: &mut Errors) {
     let mut bytes = 0;
-    for (key, value) in entries(object, "/metadata/annotations") {
+    for (key, value) in entries(map, "") {
         let lower = key.to_lowercase();
         errors.extend(
-            names::qualified(&lower)
-                .into_iter()
-                .map(|why| FieldError::invalid("metadata.annotations", key.as_str(), why)),
+            names::qualified(&lower).into_iter().map(|why| FieldError::invalid(path, key.as_str(), why)),
         );
         bytes += key.len() + value.as_str().map_or(0, str::len);
     }
     if bytes > ANNOTATIONS_BYTES {
-        errors.push(FieldError::too_long("metadata.annotations", ANNOTATIONS_BYTES));
+        errors.push(FieldError::too_long(path, ANNOTATIONS_BYTES));
     }
 }
 
@@ -193,6 +201,26 @@ pub(super) fn validate_finalizer(name: &str, path: &str, errors: &mut Errors) {
         let detail = "name is neither a standard finalizer name nor is it fully qualified";
         errors.push(FieldError::invalid(path, name, detail));
     }
+}
+
+/// Runs the hooks that judge an update. The stored object may be older than a rule or a default, so a refusal is checked
+/// again: against that object with today's defaults, and without the errors that it has itself.
+pub(super) fn validate_change(kind: &Kind, new: &Value, old: &Value) -> Errors {
+    let of_change = (kind.hooks.validate_update)(new, old);
+    if kind.traits.ratchets {
+        return of_change;
+    }
+    let mut errors = (kind.hooks.validate)(new);
+    if errors.is_empty() && of_change.is_empty() {
+        return errors;
+    }
+    let mut old = old.clone();
+    (kind.hooks.default)(&mut old);
+    ratchet(&mut errors, &(kind.hooks.validate)(&old));
+    if !of_change.is_empty() {
+        errors.extend((kind.hooks.validate_update)(new, &old));
+    }
+    errors
 }
 
 /// `(new, old)`: identity never changes, and a deletion that began takes no new finalizers.

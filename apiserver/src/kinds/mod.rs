@@ -11,34 +11,43 @@ mod admission_policy;
 mod admission_rules;
 mod admission_webhook;
 mod amounts;
+mod autoscaler;
 mod bounds;
 pub mod check;
 pub(crate) mod client_config;
-mod configuration;
 mod convert;
+mod cursor;
 mod custom;
 mod data;
 mod default_rules;
+mod device;
 mod event;
 mod extension;
 mod fields;
 mod flow_control;
 mod index;
+mod ingress;
 mod job;
+mod job_policy;
 mod lease;
 mod lifecycle;
+mod limit_range;
 pub mod names;
 mod namespace;
 mod network;
 mod node;
+mod node_selector;
 pub mod pod;
 mod policy;
+mod quota;
 mod rbac;
+mod resource_names;
 mod row;
+mod runtime_class;
 pub mod selector;
 pub(crate) mod service;
 mod signing_request;
-mod storage_kinds;
+mod storage;
 pub mod table;
 pub(crate) mod walk;
 mod workload;
@@ -358,10 +367,7 @@ impl Kind {
     /// `warnings` gets what is wrong, and tolerated since it was so before.
     pub fn validate_update(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
         let mut errors = lifecycle::validate_metadata_update(self, new, old);
-        if !self.traits.ratchets {
-            errors.extend((self.hooks.validate)(new));
-        }
-        errors.extend((self.hooks.validate_update)(new, old));
+        errors.extend(lifecycle::validate_change(self, new, old));
         errors.extend(self.custom.iter().flat_map(|custom| custom.validate(new, Some(old), warnings)));
         errors
     }
@@ -409,3 +415,5 @@ impl Kind {
 mod completeness_test;
 #[cfg(test)]
 mod kinds_test;
+#[cfg(test)]
+mod scripts_test;

@@ -25,6 +25,9 @@ const LABEL_VALUE: &str = "a valid label must be an empty string or consist of a
      used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
 const CONFIG_KEY: &str = "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. \
      'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
+const IDENTIFIER: &str = "a valid C identifier must start with alphabetic character or '_', followed by a string of \
+     alphanumeric characters or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName', regex used for validation is \
+     '[A-Za-z_][A-Za-z0-9_]*')";
 const HEADER: &str = "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', regex \
      used for validation is '[-A-Za-z0-9]+')";
 
@@ -114,7 +117,9 @@ pub fn qualified(value: &str) -> Vec<String> {
 }
 
 pub fn label_value(value: &str) -> Vec<String> {
-    complaints(value, LABEL_BYTES, value.is_empty() || is_word(value), LABEL_VALUE)
+    let mut found = Vec::from_iter((value.len() > LABEL_BYTES).then(|| too_long(LABEL_BYTES)));
+    found.extend(complain_if(!value.is_empty() && !is_word(value), LABEL_VALUE));
+    found
 }
 
 /// A key of a ConfigMap or a Secret: it may become a file name.
@@ -171,6 +176,32 @@ pub fn port_name(value: &str) -> Vec<String> {
     found
 }
 
+/// A path of the host, which may be absolute.
+pub(super) fn no_backsteps(path: &str) -> Vec<String> {
+    complain_if(path.split('/').any(|part| part == ".."), "must not contain '..'")
+}
+
+/// A path inside a volume must stay there.
+pub(super) fn descending_path(path: &str) -> Vec<String> {
+    [complain_if(path.starts_with('/'), "must be a relative path"), no_backsteps(path)].concat()
+}
+
+/// A file that the node writes into a volume, where names that begin with two dots are its own.
+pub(super) fn projected_path(path: &str) -> Vec<String> {
+    let is_reserved = path.starts_with("..") && !path.starts_with("../");
+    [descending_path(path), complain_if(is_reserved, "must not start with '..'")].concat()
+}
+
+pub(super) fn c_identifier(value: &str) -> Vec<String> {
+    let good = value.starts_with(|c: char| !c.is_ascii_digit())
+        && value.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
+    complain_if(!good, IDENTIFIER)
+}
+
+pub(super) fn complain_if(is_wrong: bool, text: &str) -> Vec<String> {
+    if is_wrong { vec![text.to_owned()] } else { Vec::new() }
+}
+
 fn complaints(value: &str, limit_bytes: usize, good: bool, text: &str) -> Vec<String> {
     let mut found = length(value, limit_bytes);
     if !good {
@@ -180,7 +211,11 @@ fn complaints(value: &str, limit_bytes: usize, good: bool, text: &str) -> Vec<St
 }
 
 fn length(value: &str, limit_bytes: usize) -> Vec<String> {
-    if value.len() > limit_bytes { vec![too_long(limit_bytes)] } else { Vec::new() }
+    if value.len() > limit_bytes {
+        vec![format!("must be no more than {limit_bytes} characters")]
+    } else {
+        Vec::new()
+    }
 }
 
 fn is_subdomain(value: &str) -> bool {
@@ -216,7 +251,7 @@ mod tests {
     #[test]
     fn bad_names_are_named() {
         assert_eq!(dns_label("a.b"), ["must not contain dots"]);
-        assert_eq!(dns_label(&"a".repeat(64)), ["must be no more than 63 bytes"]);
+        assert_eq!(dns_label(&"a".repeat(64)), ["must be no more than 63 characters"]);
         assert_eq!(qualified("/x"), ["prefix part must be non-empty"]);
         assert_eq!(port_name("80"), ["must contain at least one letter (a-z)"]);
         assert_eq!(path_segment("a/b"), ["may not contain '/'"]);

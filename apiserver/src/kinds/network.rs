@@ -1,18 +1,19 @@
-//! Networking: Endpoints, EndpointSlice, Ingress, IngressClass, NetworkPolicy, IPAddress, ServiceCIDR.
+//! Networking: Endpoints, EndpointSlice, NetworkPolicy, IPAddress, ServiceCIDR.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::bounds::{ENDPOINT_ADDRESSES, SLICE_ENDPOINTS, SLICE_PORTS};
-use super::check::{self, Check, Errors, immutable, named, one_of, port, required, value_named};
+use super::check::{self, Errors, all_immutable, immutable, named, one_of, port, required, value_named};
+use super::cursor::{Cursor, judge, judge_at};
 use super::default_rules::{Constant::*, Rule, fill};
-use super::walk::{each, items, join, set, text};
+use super::walk::{each, items, join, text};
 use super::{Hooks, names, selector};
 use crate::error::{FieldError, FieldErrorKind};
 
-const ADDRESS: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
+pub(super) const ADDRESS: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 const CIDR: &str = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
 const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
 
@@ -33,54 +34,61 @@ pub(super) const ENDPOINT_SLICE: Hooks = Hooks {
     },
     ..Hooks::NONE
 };
-pub(super) const INGRESS: Hooks = Hooks {
-    prepare_create: |ingress| set(ingress, "status", json!({"loadBalancer": {}})),
-    validate: validate_ingress,
-    ..Hooks::NONE
-};
-pub(super) const INGRESS_CLASS: Hooks = Hooks {
-    default: |class| fill(class, &[Rule("spec.parameters", "scope", Text("Cluster"))]),
-    validate: |class| {
-        let mut errors = Vec::new();
-        check::run(class, &[Check::Required("spec", "controller")], &mut errors);
-        errors
-    },
-    validate_update: |new, old| {
-        let mut errors = Vec::new();
-        immutable(new, old, "/spec/controller", &mut errors);
-        errors
-    },
-    ..Hooks::NONE
-};
 pub(super) const NETWORK_POLICY: Hooks =
     Hooks { default: default_network_policy, validate: validate_network_policy, ..Hooks::NONE };
 pub(super) const IP_ADDRESS: Hooks = Hooks {
-    validate: |address| {
-        let mut errors = Vec::new();
-        let parent = address.pointer("/spec/parentRef").unwrap_or(&Value::Null);
-        required(parent, "spec.parentRef", "resource", &mut errors);
-        required(parent, "spec.parentRef", "name", &mut errors);
-        errors
-    },
-    name: |name| if name.parse::<IpAddr>().is_ok() { Vec::new() } else { vec![ADDRESS.to_owned()] },
+    validate: |address| judge(address, |address| parent(address.at("spec.parentRef"))),
+    validate_update: |new, old| all_immutable(new, old, &["/spec/parentRef"]),
+    name: |name| names::complain_if(name.parse::<IpAddr>().is_err(), ADDRESS),
     ..Hooks::NONE
 };
 pub(super) const SERVICE_CIDR: Hooks = Hooks {
-    validate: |cidr| {
-        let mut errors = Vec::new();
-        check::run(cidr, &[Check::Required("spec", "cidrs")], &mut errors);
-        for (index, value) in items(cidr, "/spec/cidrs").iter().filter_map(Value::as_str).enumerate() {
-            cidr_value(value, &format!("spec.cidrs[{index}]"), &mut errors);
-        }
-        errors
+    validate: |object| judge(object, |object| service_ranges(object.at("spec.cidrs"))),
+    validate_update: |new, old| {
+        judge(new, |new| kept_ranges(new.at("spec.cidrs"), items(old, "/spec/cidrs")))
     },
     ..Hooks::NONE
 };
 
-fn cidr_value(value: &str, path: &str, errors: &mut Errors) {
-    if value.parse::<IpNet>().is_err() {
-        errors.push(FieldError::invalid(path, value, CIDR));
+fn parent(parent: Cursor) {
+    if !parent.is_set() {
+        return parent.missing("");
     }
+    parent.at("group").optional_name(names::dns_subdomain);
+    parent.at("resource").required_name(names::path_segment);
+    parent.at("name").required_name(names::path_segment);
+    parent.at("namespace").optional_name(names::path_segment);
+}
+
+fn service_ranges(ranges: Cursor) {
+    ranges.required_because("at least one CIDR required");
+    if ranges.len() > 2 {
+        return ranges.invalid("may only hold up to 2 values");
+    }
+    if !has_distinct_families(ranges) {
+        ranges.invalid(
+            "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64",
+        );
+    }
+}
+
+/// A range of the other family may be added.
+fn kept_ranges(ranges: Cursor, before: &[Value]) {
+    if ranges.len() < before.len() {
+        return ranges.invalid(check::IMMUTABLE);
+    }
+    ranges.items().zip(before).for_each(|(range, before)| range.unchanged(before));
+}
+
+/// Checks each range of a list, and tells whether there is at most one of IPv4 and one of IPv6.
+pub(super) fn has_distinct_families(ranges: Cursor) -> bool {
+    let (v4, v6): (Vec<_>, Vec<_>) =
+        ranges.items().filter_map(cidr).partition(|range| range.addr().is_ipv4());
+    v4.len() <= 1 && v6.len() <= 1
+}
+
+fn cidr(range: Cursor) -> Option<IpNet> {
+    range.text().parse().inspect_err(|_| range.invalid(CIDR)).ok()
 }
 
 /// A reachable address of a pod or of something outside; never this host's own or a link's.
@@ -92,13 +100,17 @@ fn endpoint_address(address: &str, path: &str, errors: &mut Errors) {
         IpAddr::V4(ip) => ip.is_link_local(),
         IpAddr::V6(ip) => (ip.segments()[0] & 0xffc0) == 0xfe80,
     };
+    let link_multicast = match ip {
+        IpAddr::V4(ip) => ip.octets()[..3] == [224, 0, 0],
+        IpAddr::V6(ip) => (ip.segments()[0] & 0xff0f) == 0xff02,
+    };
     let why = if ip.is_unspecified() {
         Some(format!("may not be unspecified ({address})"))
     } else if ip.is_loopback() {
         Some("may not be in the loopback range (127.0.0.0/8, ::1/128)".to_owned())
     } else if link_local {
         Some("may not be in the link-local range (169.254.0.0/16, fe80::/10)".to_owned())
-    } else if ip.is_multicast() {
+    } else if link_multicast {
         Some("may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)".to_owned())
     } else {
         None
@@ -166,6 +178,13 @@ fn validate_slice(slice: &Value) -> Errors {
         one_of(entry, &path, "protocol", PROTOCOLS, &mut errors);
         port(entry, &path, "port", &mut errors);
     }
+    errors.extend(judge(slice, |slice| {
+        slice.at("ports").unique("name");
+        for endpoint in slice.at("endpoints").items() {
+            endpoint.at("nodeName").optional_name(names::dns_subdomain);
+            endpoint.at("hostname").optional_name(names::dns_label);
+        }
+    }));
     errors
 }
 
@@ -186,84 +205,6 @@ fn too_many(count: usize, limit: usize, path: &str, errors: &mut Errors) {
             bad_value: Some(Value::from(count)),
             detail: format!("must have at most {limit} items"),
         });
-    }
-}
-
-fn validate_ingress(ingress: &Value) -> Errors {
-    let mut errors = Vec::new();
-    let rules = items(ingress, "/spec/rules");
-    let default_backend = ingress.pointer("/spec/defaultBackend");
-    if rules.is_empty() && default_backend.is_none() {
-        let detail = "either `defaultBackend` or `rules` must be specified";
-        errors.push(FieldError::invalid("spec", json!([]), detail));
-    }
-    if let Some(backend) = default_backend {
-        validate_backend(backend, "spec.defaultBackend", &mut errors);
-    }
-    for (index, rule) in rules.iter().enumerate() {
-        ingress_rule(rule, &format!("spec.rules[{index}]"), &mut errors);
-    }
-    check::run(ingress, &[Check::Named("spec", "ingressClassName", names::dns_subdomain)], &mut errors);
-    errors
-}
-
-fn ingress_rule(rule: &Value, path: &str, errors: &mut Errors) {
-    let host = text(rule, "/host");
-    if host.parse::<IpAddr>().is_ok() {
-        errors.push(FieldError::invalid(join(path, "host"), host, "must be a DNS name, not an IP address"));
-    } else if host.contains('*') {
-        value_named(host, &join(path, "host"), names::wildcard_subdomain, errors);
-    } else if !host.is_empty() {
-        value_named(host, &join(path, "host"), names::dns_subdomain, errors);
-    }
-    let Some(http) = rule.get("http") else { return };
-    let path = join(path, "http");
-    required(http, &path, "paths", errors);
-    for (index, entry) in items(http, "/paths").iter().enumerate() {
-        let path = format!("{path}.paths[{index}]");
-        match text(entry, "/pathType") {
-            "" => errors.push(FieldError::required(join(&path, "pathType"), "pathType must be specified")),
-            "Exact" | "Prefix" if !text(entry, "/path").starts_with('/') => {
-                errors.push(FieldError::invalid(
-                    join(&path, "path"),
-                    text(entry, "/path"),
-                    "must be an absolute path",
-                ));
-            }
-            _ => one_of(entry, &path, "pathType", &["Exact", "ImplementationSpecific", "Prefix"], errors),
-        }
-        validate_backend(entry.get("backend").unwrap_or(&Value::Null), &join(&path, "backend"), errors);
-    }
-}
-
-fn validate_backend(backend: &Value, path: &str, errors: &mut Errors) {
-    match (backend.get("service"), backend.get("resource")) {
-        (None, None) => {
-            errors.push(FieldError::required(path, "must specify a backend: service or resource"))
-        }
-        (Some(_), Some(_)) => {
-            let detail = "cannot set both resource and service backends";
-            errors.push(FieldError::invalid(path, "", detail));
-        }
-        (Some(service), None) => backend_service(service, &join(path, "service"), errors),
-        (None, Some(_)) => {}
-    }
-}
-
-fn backend_service(service: &Value, path: &str, errors: &mut Errors) {
-    if required(service, path, "name", errors) {
-        named(service, path, "name", names::dns_label_1035, errors);
-    }
-    let entry = service.get("port").unwrap_or(&Value::Null);
-    let path = join(path, "port");
-    match (text(entry, "/name"), entry.get("number")) {
-        ("", None) => errors.push(FieldError::required(&path, "port name or number is required")),
-        ("", Some(_)) => port(entry, &path, "number", errors),
-        (name, None) => value_named(name, &join(&path, "name"), names::port_name, errors),
-        (_, Some(_)) => {
-            let detail = "cannot set both port name & port number";
-            errors.push(FieldError::invalid(&path, entry.clone(), detail));
-        }
     }
 }
 
@@ -296,6 +237,7 @@ fn validate_network_policy(policy: &Value) -> Errors {
             if entry.get("port").is_some() {
                 check::port_or_name(entry, path, "port", &mut errors);
             }
+            errors.extend(judge_at(entry, path, end_port));
         });
     }
     for (index, kind) in items(policy, "/spec/policyTypes").iter().filter_map(Value::as_str).enumerate() {
@@ -314,7 +256,7 @@ fn validate_peer(peer: &Value, path: &str, errors: &mut Errors) {
         Some(_) if selectors > 0 => {
             errors.push(FieldError::forbidden(path, "may not specify both ipBlock and another peer"));
         }
-        Some(block) => cidr_value(text(block, "/cidr"), &format!("{path}.ipBlock.cidr"), errors),
+        Some(block) => errors.extend(judge_at(block, &join(path, "ipBlock"), ip_block)),
         None if selectors == 0 => errors.push(FieldError::required(path, "must specify a peer")),
         None => {}
     }
@@ -322,5 +264,27 @@ fn validate_peer(peer: &Value, path: &str, errors: &mut Errors) {
         if let Some(labels) = peer.get(field) {
             selector::validate(labels, &join(path, field), errors);
         }
+    }
+}
+
+fn ip_block(block: Cursor) {
+    let Some(whole) = Some(block.at("cidr")).filter(Cursor::required).and_then(cidr) else { return };
+    for except in block.at("except").items() {
+        if cidr(except).is_some_and(|part| !whole.contains(&part) || part.prefix_len() == whole.prefix_len())
+        {
+            except.invalid("must be a strict subset of `cidr`");
+        }
+    }
+}
+
+fn end_port(entry: Cursor) {
+    let (first, Some(last)) = (entry.at("port"), entry.get("endPort")) else { return };
+    match first.value {
+        Value::Null => last.invalid("may not be specified when `port` is not specified"),
+        Value::String(_) => last.invalid("may not be specified when `port` is non-numeric"),
+        _ if last.int() < first.int() => {
+            last.invalid_as(first.int(), "must be greater than or equal to `port`")
+        }
+        _ => last.within(1, 65535),
     }
 }

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::check::{Errors, one_of, required, value_named};
+use super::cursor::judge;
 use super::walk::{child, flag, items, set_absent, text};
-use super::{Hooks, names};
+use super::{Hooks, names, network};
 use crate::error::FieldError;
 
 pub(super) const HOOKS: Hooks = Hooks {
@@ -28,7 +29,12 @@ fn default(node: &mut Value) {
 }
 
 fn validate(node: &Value) -> Errors {
-    let mut errors = Vec::new();
+    let mut errors = judge(node, |node| {
+        let ranges = node.at("spec.podCIDRs");
+        if !network::has_distinct_families(ranges) {
+            ranges.invalid("may specify no more than one CIDR for each IP family");
+        }
+    });
     let taints = items(node, "/spec/taints");
     let mut seen = BTreeSet::new();
     for (index, taint) in taints.iter().enumerate() {

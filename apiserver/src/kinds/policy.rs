@@ -1,15 +1,11 @@
-//! Policies: disruption budgets, autoscalers, limit ranges, quotas, priorities.
-
-use std::collections::BTreeSet;
+//! Policies: disruption budgets and priorities.
 
 use serde_json::{Value, json};
 
-use super::amounts::to_thousandths;
 use super::bounds::USER_PRIORITY;
-use super::check::{self, Check, Errors, count_or_percent, immutable};
+use super::check::{self, Errors, count_or_percent, immutable};
 use super::default_rules::{Constant::*, Rule, fill};
-use super::pod::qos::parse_quantity;
-use super::walk::{child, each_mut, entries, int, items, join, set, set_absent, text};
+use super::walk::{int, set, text};
 use super::{Hooks, selector};
 use crate::error::FieldError;
 
@@ -20,22 +16,6 @@ pub(super) const DISRUPTION_BUDGET: Hooks = Hooks {
         set(budget, "status", counts);
     },
     validate: validate_budget,
-    ..Hooks::NONE
-};
-pub(super) const AUTOSCALER: Hooks = Hooks {
-    default: default_autoscaler,
-    prepare_create: |scaler| set(scaler, "status", json!({"currentMetrics": null, "desiredReplicas": 0})),
-    validate: validate_autoscaler,
-    ..Hooks::NONE
-};
-/// Everything but the default of `minReplicas` is left to the stored form.
-pub(super) const AUTOSCALER_V1: Hooks =
-    Hooks { default: |scaler| fill(scaler, &[Rule("spec", "minReplicas", Number(1))]), ..Hooks::NONE };
-pub(super) const LIMIT_RANGE: Hooks =
-    Hooks { default: default_limit_range, validate: validate_limit_range, ..Hooks::NONE };
-pub(super) const RESOURCE_QUOTA: Hooks = Hooks {
-    default: |quota| to_thousandths(quota, &["spec.hard", "status.hard", "status.used"]),
-    validate: validate_quota,
     ..Hooks::NONE
 };
 pub(super) const PRIORITY_CLASS: Hooks = Hooks {
@@ -71,121 +51,6 @@ fn validate_budget(budget: &Value) -> Errors {
         &["AlwaysAllow", "IfHealthyBudget"],
         &mut errors,
     );
-    errors
-}
-
-fn default_autoscaler(scaler: &mut Value) {
-    fill(scaler, &[Rule("spec", "minReplicas", Number(1))]);
-    let cpu = json!([{
-        "type": "Resource",
-        "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}},
-    }]);
-    each_mut(scaler, "spec", &mut |spec| {
-        if items(spec, "/metrics").is_empty() {
-            set(spec, "metrics", cpu.clone());
-        }
-    });
-    each_mut(scaler, "spec.behavior", &mut default_behavior);
-}
-
-fn default_behavior(behavior: &mut Value) {
-    let fastest = json!([
-        {"type": "Pods", "value": 4, "periodSeconds": 15},
-        {"type": "Percent", "value": 100, "periodSeconds": 15},
-    ]);
-    let all_at_once = json!([{"type": "Percent", "value": 100, "periodSeconds": 15}]);
-    for (side, policies) in [("scaleUp", fastest), ("scaleDown", all_at_once)] {
-        let rules = child(behavior, side);
-        set_absent(rules, "policies", policies);
-        set_absent(rules, "selectPolicy", "Max");
-    }
-    set_absent(child(behavior, "scaleUp"), "stabilizationWindowSeconds", 0);
-}
-
-fn validate_autoscaler(scaler: &Value) -> Errors {
-    let mut errors = Vec::new();
-    let (low, high) = (int(scaler, "/spec/minReplicas"), int(scaler, "/spec/maxReplicas").unwrap_or(0));
-    if let Some(low) = low.filter(|low| *low < 1) {
-        errors.push(FieldError::invalid("spec.minReplicas", low, "must be greater than or equal to 1"));
-    }
-    if high < 1 {
-        errors.push(FieldError::invalid("spec.maxReplicas", high, "must be greater than 0"));
-    }
-    if low.is_some_and(|low| high < low) {
-        let detail = "must be greater than or equal to `minReplicas`";
-        errors.push(FieldError::invalid("spec.maxReplicas", high, detail));
-    }
-    let target =
-        [Check::Required("spec.scaleTargetRef", "kind"), Check::Required("spec.scaleTargetRef", "name")];
-    check::run(scaler, &target, &mut errors);
-    errors
-}
-
-const LIMIT_LISTS: &[&str] = &[
-    "spec.limits[].max",
-    "spec.limits[].min",
-    "spec.limits[].default",
-    "spec.limits[].defaultRequest",
-    "spec.limits[].maxLimitRequestRatio",
-];
-
-/// Limits of containers without a default are their maximum; requests follow the limits, or the minimum.
-fn default_limit_range(range: &mut Value) {
-    to_thousandths(range, LIMIT_LISTS);
-    each_mut(range, "spec.limits[]", &mut |limit| {
-        if text(limit, "/type") != "Container" {
-            return;
-        }
-        for (source, target) in [("max", "default"), ("default", "defaultRequest"), ("min", "defaultRequest")]
-        {
-            let amounts: Vec<(String, Value)> =
-                entries(limit, &format!("/{source}")).map(|(k, v)| (k.clone(), v.clone())).collect();
-            for (name, amount) in amounts {
-                set_absent(child(limit, target), &name, amount);
-            }
-        }
-    });
-}
-
-fn validate_limit_range(range: &Value) -> Errors {
-    let mut errors = Vec::new();
-    let limits = items(range, "/spec/limits");
-    let mut seen = BTreeSet::new();
-    for (index, limit) in limits.iter().enumerate() {
-        let path = format!("spec.limits[{index}]");
-        let kind = text(limit, "/type");
-        if !seen.insert(kind) {
-            errors.push(FieldError::duplicate(join(&path, "type"), kind));
-        }
-        for (name, low) in entries(limit, "/min") {
-            let high = limit.get("max").and_then(|max| max.get(name));
-            ordered(name, low, high, &path, &mut errors);
-        }
-    }
-    errors
-}
-
-fn ordered(name: &str, low: &Value, high: Option<&Value>, path: &str, errors: &mut Errors) {
-    let (Some(low_amount), Some(high_amount)) = (parse_quantity(low), high.and_then(parse_quantity)) else {
-        return;
-    };
-    if low_amount.milli_value() > high_amount.milli_value() {
-        let word = |amount: &Value| amount.as_str().map_or_else(|| amount.to_string(), str::to_owned);
-        let detail =
-            format!("min value {} is greater than max value {}", word(low), word(high.unwrap_or(low)));
-        errors.push(FieldError::invalid(format!("{path}.min[{name}]"), low.clone(), detail));
-    }
-}
-
-fn validate_quota(quota: &Value) -> Errors {
-    let mut errors = Vec::new();
-    for (name, amount) in entries(quota, "/spec/hard") {
-        let path = format!("spec.hard[{name}]");
-        check::value_named(name, &path, super::names::qualified, &mut errors);
-        if parse_quantity(amount).is_some_and(|amount| amount.is_negative()) {
-            errors.push(FieldError::invalid(path, amount.clone(), check::NOT_NEGATIVE));
-        }
-    }
     errors
 }
 

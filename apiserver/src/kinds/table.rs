@@ -12,9 +12,9 @@ use super::row::{
     part, review, status, subresource,
 };
 use super::{
-    Kind, Subresource, admission_policy, admission_webhook, configuration, convert, data, event, extension,
-    flow_control, job, lease, namespace, network, node, pod, policy, rbac, service, signing_request,
-    storage_kinds, workload,
+    Kind, Subresource, admission_policy, admission_webhook, autoscaler, convert, data, device, event,
+    extension, flow_control, ingress, job, lease, limit_range, namespace, network, node, pod, policy, quota,
+    rbac, runtime_class, service, signing_request, storage, workload,
 };
 use crate::table as print;
 
@@ -74,7 +74,7 @@ fn rows() -> Vec<Kind> {
         namespaced("", "v1", Words("LimitRange", "limitranges", "limitrange"))
             .short(&["limits"])
             .creates_on_update()
-            .hooks(policy::LIMIT_RANGE)
+            .hooks(limit_range::HOOKS)
             .prints(print::CREATED_AT),
         cluster("", "v1", Words("Namespace", "namespaces", "namespace"))
             .short(&["ns"])
@@ -96,13 +96,13 @@ fn rows() -> Vec<Kind> {
         )
         .short(&["pvc"])
         .with_status(const { &[status("PersistentVolumeClaim")] })
-        .hooks(storage_kinds::CLAIM)
+        .hooks(storage::claim::HOOKS)
         .prints(print::CLAIM)
         .idle(),
         cluster("", "v1", Words("PersistentVolume", "persistentvolumes", "persistentvolume"))
             .short(&["pv"])
             .with_status(const { &[status("PersistentVolume")] })
-            .hooks(storage_kinds::VOLUME)
+            .hooks(storage::volume::HOOKS)
             .prints(print::VOLUME)
             .idle(),
         namespaced("", "v1", Words("Pod", "pods", "pod"))
@@ -132,7 +132,7 @@ fn rows() -> Vec<Kind> {
         namespaced("", "v1", Words("ResourceQuota", "resourcequotas", "resourcequota"))
             .short(&["quota"])
             .with_status(const { &[status("ResourceQuota")] })
-            .hooks(policy::RESOURCE_QUOTA)
+            .hooks(quota::HOOKS)
             .prints(print::RESOURCE_QUOTA),
         namespaced("", "v1", Words("Secret", "secrets", "secret")).hooks(data::SECRET).prints(print::SECRET),
         namespaced("", "v1", Words("ServiceAccount", "serviceaccounts", "serviceaccount"))
@@ -236,7 +236,7 @@ fn rows() -> Vec<Kind> {
         .short(&["hpa"])
         .in_all()
         .with_status(const { &[status("HorizontalPodAutoscaler")] })
-        .hooks(policy::AUTOSCALER)
+        .hooks(autoscaler::HOOKS)
         .prints(print::AUTOSCALER)
         .idle(),
         namespaced(
@@ -247,7 +247,7 @@ fn rows() -> Vec<Kind> {
         .short(&["hpa"])
         .in_all()
         .with_status(const { &[status("HorizontalPodAutoscaler")] })
-        .hooks(policy::AUTOSCALER_V1)
+        .hooks(autoscaler::V1)
         .prints(print::AUTOSCALER)
         .converts(convert::AUTOSCALER)
         .idle(),
@@ -287,14 +287,14 @@ fn rows() -> Vec<Kind> {
         // networking.k8s.io
         cluster("networking.k8s.io", "v1", Words("IngressClass", "ingressclasses", "ingressclass"))
             .counts_generations()
-            .hooks(network::INGRESS_CLASS)
+            .hooks(ingress::CLASS)
             .prints(print::INGRESS_CLASS),
         namespaced("networking.k8s.io", "v1", Words("Ingress", "ingresses", "ingress"))
             .at("ingress")
             .short(&["ing"])
             .with_status(const { &[status("Ingress")] })
             .counts_generations()
-            .hooks(network::INGRESS)
+            .hooks(ingress::HOOKS)
             .prints(print::INGRESS),
         cluster("networking.k8s.io", "v1", Words("IPAddress", "ipaddresses", "ipaddress"))
             .short(&["ip"])
@@ -342,24 +342,28 @@ fn rows() -> Vec<Kind> {
         // storage.k8s.io
         cluster("storage.k8s.io", "v1", Words("CSIDriver", "csidrivers", "csidriver"))
             .counts_generations()
-            .hooks(storage_kinds::CSI_DRIVER)
+            .hooks(storage::csi::DRIVER)
             .prints(print::CSI_DRIVER)
             .idle(),
-        cluster("storage.k8s.io", "v1", Words("CSINode", "csinodes", "csinode")).prints(print::CSI_NODE),
+        cluster("storage.k8s.io", "v1", Words("CSINode", "csinodes", "csinode"))
+            .hooks(storage::csi::NODE)
+            .prints(print::CSI_NODE),
         namespaced(
             "storage.k8s.io",
             "v1",
             Words("CSIStorageCapacity", "csistoragecapacities", "csistoragecapacity"),
         )
+        .hooks(storage::csi::CAPACITY)
         .prints(print::CSI_CAPACITY)
         .idle(),
         cluster("storage.k8s.io", "v1", Words("StorageClass", "storageclasses", "storageclass"))
             .short(&["sc"])
-            .hooks(storage_kinds::CLASS)
+            .hooks(storage::class::STORAGE)
             .prints(print::STORAGE_CLASS)
             .idle(),
         cluster("storage.k8s.io", "v1", Words("VolumeAttachment", "volumeattachments", "volumeattachment"))
             .with_status(const { &[status("VolumeAttachment")] })
+            .hooks(storage::attachment::HOOKS)
             .prints(print::VOLUME_ATTACHMENT)
             .idle(),
         cluster(
@@ -368,6 +372,7 @@ fn rows() -> Vec<Kind> {
             Words("VolumeAttributesClass", "volumeattributesclasses", "volumeattributesclass"),
         )
         .short(&["vac"])
+        .hooks(storage::class::ATTRIBUTES)
         .prints(print::VOLUME_ATTRIBUTES_CLASS)
         .idle(),
         // admissionregistration.k8s.io
@@ -473,7 +478,7 @@ fn rows() -> Vec<Kind> {
             .prints(print::LEASE),
         // node.k8s.io
         cluster("node.k8s.io", "v1", Words("RuntimeClass", "runtimeclasses", "runtimeclass"))
-            .hooks(configuration::RUNTIME_CLASS)
+            .hooks(runtime_class::HOOKS)
             .prints(print::RUNTIME_CLASS),
         // discovery.k8s.io
         namespaced("discovery.k8s.io", "v1", Words("EndpointSlice", "endpointslices", "endpointslice"))
@@ -497,10 +502,12 @@ fn rows() -> Vec<Kind> {
         .prints(print::PRIORITY_LEVEL),
         // resource.k8s.io
         cluster("resource.k8s.io", "v1", Words("DeviceClass", "deviceclasses", "deviceclass"))
+            .hooks(device::class::HOOKS)
             .counts_generations()
             .idle(),
         namespaced("resource.k8s.io", "v1", Words("ResourceClaim", "resourceclaims", "resourceclaim"))
             .with_status(const { &[status("ResourceClaim")] })
+            .hooks(device::claim::HOOKS)
             .prints(print::RESOURCE_CLAIM)
             .idle(),
         namespaced(
@@ -508,10 +515,11 @@ fn rows() -> Vec<Kind> {
             "v1",
             Words("ResourceClaimTemplate", "resourceclaimtemplates", "resourceclaimtemplate"),
         )
+        .hooks(device::claim::TEMPLATE)
         .idle(),
         cluster("resource.k8s.io", "v1", Words("ResourceSlice", "resourceslices", "resourceslice"))
             .counts_generations()
-            .hooks(configuration::RESOURCE_SLICE)
+            .hooks(device::slice::HOOKS)
             .prints(print::RESOURCE_SLICE)
             .idle(),
     ]

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::check::{self, Check, Errors, count_or_percent, immutable, not_negative, one_of, percent};
+use super::cursor::judge_at;
 use super::default_rules::{Constant::*, Rule, fill};
 use super::pod::{defaults, validate as pod};
+use super::storage::claim;
 use super::walk::{each_mut, entries, int, items, keep, remove, set, set_absent, text};
 use super::{Hooks, selector};
 use crate::error::FieldError;
@@ -280,6 +282,13 @@ fn validate_stateful_set(set: &Value) -> Errors {
     let mut errors = common(&as_its_pods(set), "StatefulSet", "statefulset");
     let spec = set.get("spec").unwrap_or(&Value::Null);
     one_of(spec, "spec", "podManagementPolicy", &["OrderedReady", "Parallel"], &mut errors);
+    errors.extend(judge_at(spec, "spec", |spec| {
+        spec.at("ordinals.start").not_negative();
+        for event in ["whenDeleted", "whenScaled"] {
+            spec.at("persistentVolumeClaimRetentionPolicy").at(event).optional_one_of(&["Retain", "Delete"]);
+        }
+        spec.at("volumeClaimTemplates").items().for_each(|template| claim::spec(template.at("spec")));
+    }));
     let strategy = spec.get("updateStrategy").unwrap_or(&Value::Null);
     let path = "spec.updateStrategy";
     let kind = text(strategy, "/type");

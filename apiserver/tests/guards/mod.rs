@@ -6,7 +6,7 @@ mod webhooks;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Cluster};
+use crate::harness::{Client, Cluster, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quota_holds_against_many_at_once() {
@@ -128,4 +128,18 @@ async fn policies_judge_every_write() {
         json!({ "metadata": { "name": "s" }, "spec": { "maxReplicas": 2, "scaleTargetRef": target } });
     let path = "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers";
     assert!(admin.post(path, &scaler).await.failure().ends_with("denied request: seen"));
+}
+
+#[tokio::test]
+async fn admin_access_to_devices_needs_a_label_on_the_namespace() {
+    let Some(cluster) = Cluster::start().await else { return };
+    let admin = cluster.admin();
+    let claims = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
+    let request = json!({ "name": "a", "exactly": { "deviceClassName": "c", "adminAccess": true } });
+    let claim = json!({ "metadata": { "name": "c" }, "spec": { "devices": { "requests": [request] } } });
+    let refusal = admin.post(claims, &claim).await.json();
+    assert_eq!(refusal["details"]["causes"][0]["field"], "spec.devices.requests[0].adminAccess");
+    let label = json!({ "metadata": { "labels": { "resource.kubernetes.io/admin-access": "true" } } });
+    admin.patch("/api/v1/namespaces/default", "application/merge-patch+json", &label).await.ok();
+    until("the label counts", async || (admin.post(claims, &claim).await.code == 201).then_some(())).await;
 }

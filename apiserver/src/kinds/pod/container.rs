@@ -1,36 +1,46 @@
-//! Validation of containers: names, images, ports, environment, mounts, probes, resources.
+//! Validation of containers: names, images, ports, environment, probes.
 
 use std::collections::BTreeSet;
 
-use balsa_proto::meta::quantity::Quantity;
 use serde_json::Value;
 
 use super::super::check::{Errors, named, not_negative, one_of, port, port_or_name, required, value_named};
+use super::super::cursor::{Cursor, judge_at};
 use super::super::names;
-use super::super::walk::{entries, flag, int, items, join, text};
-use super::qos;
+use super::super::walk::{flag, int, items, join, text};
+use super::downward;
 use crate::error::FieldError;
 
-const PULL_POLICIES: &[&str] = &["Always", "IfNotPresent", "Never"];
+pub(super) const PULL_POLICIES: &[&str] = &["Always", "IfNotPresent", "Never"];
 const MESSAGE_POLICIES: &[&str] = &["FallbackToLogsOnError", "File"];
 const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
 const SCHEMES: &[&str] = &["HTTP", "HTTPS"];
-const ENV_FIELDS: &[&str] = &[
-    "metadata.name",
-    "metadata.namespace",
-    "metadata.uid",
-    "spec.nodeName",
-    "spec.serviceAccountName",
-    "status.hostIP",
-    "status.hostIPs",
-    "status.podIP",
-    "status.podIPs",
-];
 const ENV_SOURCES: &[&str] =
     &["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
 
-/// All containers of a pod spec at `path`; `volumes` are the names that mounts may use.
-pub(super) fn all(spec: &Value, path: &str, volumes: &BTreeSet<&str>, errors: &mut Errors) {
+/// Runs a rule on the containers of all three lists.
+pub(super) fn visit(spec: Cursor, mut rule: impl FnMut(Cursor)) {
+    for list in ["containers", "initContainers", "ephemeralContainers"] {
+        spec.at(list).items().for_each(&mut rule);
+    }
+}
+
+/// Containers that run side by side cannot share a port of the host.
+pub(super) fn distinct_host_ports(containers: Cursor) {
+    let mut seen = BTreeSet::new();
+    for container in containers.items() {
+        for port in container.at("ports").items().filter(|port| port.at("hostPort").int() != 0) {
+            let number = port.at("hostPort");
+            let key = format!("{}/{}/{}", port.text_of("protocol"), port.text_of("hostIP"), number.int());
+            if let Some(key) = seen.replace(key) {
+                number.duplicate(key);
+            }
+        }
+    }
+}
+
+/// All containers of a pod spec at `path`.
+pub(super) fn all(spec: &Value, path: &str, errors: &mut Errors) {
     if items(spec, "/containers").is_empty() {
         errors.push(FieldError::required(join(path, "containers"), ""));
     }
@@ -39,7 +49,7 @@ pub(super) fn all(spec: &Value, path: &str, volumes: &BTreeSet<&str>, errors: &m
     for list in ["containers", "initContainers"] {
         for (index, container) in items(spec, &format!("/{list}")).iter().enumerate() {
             let path = format!("{path}.{list}[{index}]");
-            one(container, &path, volumes, errors);
+            one(container, &path, errors);
             ports(container, &path, host_network, errors);
             let name = text(container, "/name");
             if !name.is_empty() && !seen.insert(name) {
@@ -52,7 +62,7 @@ pub(super) fn all(spec: &Value, path: &str, volumes: &BTreeSet<&str>, errors: &m
     }
 }
 
-pub(super) fn one(container: &Value, path: &str, volumes: &BTreeSet<&str>, errors: &mut Errors) {
+pub(super) fn one(container: &Value, path: &str, errors: &mut Errors) {
     if required(container, path, "name", errors) {
         named(container, path, "name", names::dns_label, errors);
     }
@@ -60,8 +70,6 @@ pub(super) fn one(container: &Value, path: &str, volumes: &BTreeSet<&str>, error
     one_of(container, path, "imagePullPolicy", PULL_POLICIES, errors);
     one_of(container, path, "terminationMessagePolicy", MESSAGE_POLICIES, errors);
     environment(container, path, errors);
-    mounts(container, path, volumes, errors);
-    resources(container, path, errors);
     probes(container, path, errors);
     hooks(container, path, errors);
 }
@@ -160,98 +168,10 @@ fn value_from(variable: &Value, source: &Value, path: &str, errors: &mut Errors)
             }
         }
     }
-    if let Some(reference) = source.get("fieldRef") {
-        field_ref(reference, &join(path, "fieldRef"), errors);
-    }
-}
-
-fn field_ref(reference: &Value, path: &str, errors: &mut Errors) {
-    if !required(reference, path, "fieldPath", errors) {
-        return;
-    }
-    let field = text(reference, "/fieldPath");
-    let subscripted =
-        ["metadata.labels['", "metadata.annotations['"].iter().any(|head| field.starts_with(head));
-    if !subscripted && !ENV_FIELDS.contains(&field) {
-        errors.push(FieldError::not_supported(join(path, "fieldPath"), field, ENV_FIELDS));
-    }
-}
-
-fn mounts(container: &Value, path: &str, volumes: &BTreeSet<&str>, errors: &mut Errors) {
-    let mut seen = BTreeSet::new();
-    for (index, mount) in items(container, "/volumeMounts").iter().enumerate() {
-        let path = format!("{path}.volumeMounts[{index}]");
-        let (name, target) = (text(mount, "/name"), text(mount, "/mountPath"));
-        if name.is_empty() {
-            errors.push(FieldError::required(join(&path, "name"), ""));
-        } else if !volumes.contains(name) {
-            errors.push(FieldError::not_found(join(&path, "name"), name));
-        }
-        if target.is_empty() {
-            errors.push(FieldError::required(join(&path, "mountPath"), ""));
-        } else if !seen.insert(target) {
-            errors.push(FieldError::invalid(join(&path, "mountPath"), target, "must be unique"));
-        }
-        relative(mount, &path, "subPath", errors);
-    }
-}
-
-/// A path inside a volume must stay there.
-pub(super) fn relative(place: &Value, path: &str, field: &str, errors: &mut Errors) {
-    let value = place.get(field).and_then(Value::as_str).unwrap_or_default();
-    if value.starts_with('/') {
-        errors.push(FieldError::invalid(join(path, field), value, "must be a relative path"));
-    }
-    if value.split('/').any(|part| part == "..") {
-        errors.push(FieldError::invalid(join(path, field), value, "must not contain '..'"));
-    }
-}
-
-fn resources(container: &Value, path: &str, errors: &mut Errors) {
-    for side in ["limits", "requests"] {
-        for (name, quantity) in entries(container, &format!("/resources/{side}")) {
-            let at = format!("{path}.resources.{side}[{name}]");
-            if let Some(parsed) = qos::parse_quantity(quantity)
-                && parsed.is_negative()
-            {
-                errors.push(FieldError::invalid(&at, shown(quantity), super::super::check::NOT_NEGATIVE));
-            }
-            if !is_standard_resource(name) {
-                value_named(name, &at, names::qualified, errors);
-                if !name.contains('/') {
-                    errors.push(FieldError::invalid(
-                        &at,
-                        name.as_str(),
-                        "must be a standard resource type or fully qualified",
-                    ));
-                }
-            }
-        }
-    }
-    for (name, request) in entries(container, "/resources/requests") {
-        let limit = container.pointer("/resources/limits").and_then(|limits| limits.get(name));
-        let Some(limit) = limit else { continue };
-        if more(qos::parse_quantity(request), qos::parse_quantity(limit)) {
-            let detail = format!("must be less than or equal to {name} limit of {}", shown(limit));
-            errors.push(FieldError::invalid(format!("{path}.resources.requests"), shown(request), detail));
-        }
-    }
-}
-
-fn more(request: Option<Quantity>, limit: Option<Quantity>) -> bool {
-    match (request, limit) {
-        (Some(request), Some(limit)) => request.milli_value() > limit.milli_value(),
-        _ => false,
-    }
-}
-
-/// A quantity given as a bare number is shown as the text that it stands for.
-fn shown(quantity: &Value) -> String {
-    quantity.as_str().map_or_else(|| quantity.to_string(), str::to_owned)
-}
-
-fn is_standard_resource(name: &str) -> bool {
-    matches!(name, "cpu" | "memory" | "ephemeral-storage" | "storage") || name.starts_with("hugepages-")
+    errors.extend(judge_at(source, path, |source| {
+        source.at("fieldRef").if_set(|field| downward::field(field, downward::ENV_FIELDS));
+        source.at("resourceFieldRef").if_set(downward::resource);
+    }));
 }
 
 fn probes(container: &Value, path: &str, errors: &mut Errors) {

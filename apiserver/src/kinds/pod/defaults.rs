@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 
 use super::super::amounts::to_thousandths;
 use super::super::default_rules::{Constant::*, Rule, fill};
+use super::super::storage::source;
 use super::super::walk::{each_mut, flag, set, set_absent, text};
 
 const CONTAINER_LISTS: &[&str] = &["initContainers[]", "containers[]", "ephemeralContainers[]"];
@@ -24,8 +25,6 @@ const SPEC: &[Rule] = &[
     Rule("volumes[].projected.sources[].serviceAccountToken", "expirationSeconds", Number(3600)),
     Rule("volumes[].projected.sources[].downwardAPI.items[].fieldRef", "apiVersion", Text("v1")),
     Rule("volumes[].projected.sources[].downwardAPI.items[].resourceFieldRef", "divisor", Text("0")),
-    Rule("volumes[].hostPath", "type", Text("")),
-    Rule("volumes[].iscsi", "iscsiInterface", Text("default")),
     Rule("volumes[].ephemeral.volumeClaimTemplate.spec", "volumeMode", Text("Filesystem")),
 ];
 
@@ -76,7 +75,7 @@ pub(in super::super) fn template(template: &mut Value) {
 }
 
 fn spec(spec: &mut Value) {
-    each_mut(spec, "volumes[]", &mut empty_dir_without_source);
+    each_mut(spec, "volumes[]", &mut volume);
     fill(spec, SPEC);
     service_account(spec);
     for list in CONTAINER_LISTS {
@@ -122,7 +121,20 @@ fn service_account(spec: &mut Value) {
     }
 }
 
-fn empty_dir_without_source(volume: &mut Value) {
+/// Earlier releases stored some volume sources without their defaults. A workload with one of them gets these when it is
+/// read: else a Deployment would not recognize the template of the ReplicaSet that it has just made.
+pub fn may_lack_defaults(workload: &Value) -> bool {
+    let mut volumes = workload["spec"]["template"]["spec"]["volumes"].as_array().into_iter().flatten();
+    volumes
+        .any(|volume| ["image", "rbd", "azureDisk", "scaleIO"].iter().any(|kind| volume.get(kind).is_some()))
+}
+
+fn volume(volume: &mut Value) {
+    fill(volume, source::DEFAULTS);
+    each_mut(volume, "image", &mut |image| {
+        let policy = pull_policy(text(image, "/reference")).unwrap_or("IfNotPresent");
+        set_absent(image, "pullPolicy", policy);
+    });
     if volume.as_object().is_some_and(|map| map.keys().all(|key| key == "name")) {
         set(volume, "emptyDir", json!({}));
     }

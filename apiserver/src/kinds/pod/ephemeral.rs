@@ -60,20 +60,19 @@ fn validate(new: &Value, old: &Value) -> Errors {
         errors.push(FieldError::forbidden("spec.ephemeralContainers", detail));
     }
     each(new, &mut errors);
+    errors.extend(super::validate::changed_spec(new, old));
     errors
 }
 
 fn each(pod: &Value, errors: &mut Errors) {
     let spec = &pod["spec"];
-    let volumes: BTreeSet<&str> =
-        items(spec, "/volumes").iter().map(|volume| text(volume, "/name")).collect();
     let lists = ["/initContainers", "/containers"];
     let mut names: BTreeSet<&str> =
         lists.iter().flat_map(|list| items(spec, list)).map(|container| text(container, "/name")).collect();
     let targets = names.clone();
     for (index, container) in items(spec, "/ephemeralContainers").iter().enumerate() {
         let path = format!("spec.ephemeralContainers[{index}]");
-        container::one(container, &path, &volumes, errors);
+        container::one(container, &path, errors);
         let name = text(container, "/name");
         if !name.is_empty() && !names.insert(name) {
             errors.push(FieldError::duplicate(format!("{path}.name"), name));

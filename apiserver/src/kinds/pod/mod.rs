@@ -5,19 +5,28 @@
 
 mod container;
 pub(super) mod defaults;
+mod downward;
 pub(super) mod ephemeral;
+mod mount;
+mod projection;
 pub mod qos;
 pub(super) mod resize;
-mod scheduling;
+pub(super) mod resources;
+pub(super) mod scheduling;
+mod security;
 mod sysctl;
 mod update;
 pub(super) mod validate;
 mod volume;
+mod windows;
+
+pub use defaults::may_lack_defaults;
 
 use serde_json::{Value, json};
 
 use super::Hooks;
 use super::check::Errors;
+use super::cursor::judge;
 use super::fields::mirror;
 use super::walk::{int, items, keep, set, set_absent, text};
 
@@ -63,6 +72,7 @@ fn prepare_status(new: &mut Value, old: &Value) {
 fn validate_pod(pod: &Value) -> Errors {
     let mut errors = Vec::new();
     validate::spec(pod.get("spec").unwrap_or(&Value::Null), "spec", &mut errors);
+    errors.extend(judge(pod, volume::of_pod));
     errors
 }
 

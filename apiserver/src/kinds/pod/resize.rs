@@ -48,7 +48,7 @@ fn validate_resize(new: &Value, old: &Value) -> Errors {
             }
         }
     }
-    validate::spec(&new["spec"], "spec", &mut errors);
+    errors.extend(validate::changed_spec(new, old));
     errors
 }
 

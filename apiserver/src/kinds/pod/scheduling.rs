@@ -3,13 +3,13 @@
 use serde_json::Value;
 
 use super::super::check::{Errors, named, one_of, range, value_named};
+use super::super::cursor::judge_at;
 use super::super::walk::{int, items, join, text};
-use super::super::{names, selector};
+use super::super::{names, node_selector, selector};
 use crate::error::FieldError;
 
 const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
 const UNSATISFIABLE: &[&str] = &["DoNotSchedule", "ScheduleAnyway"];
-const NODE_OPERATORS: &[&str] = &["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"];
 
 pub(super) fn validate(spec: &Value, path: &str, errors: &mut Errors) {
     for (index, toleration) in items(spec, "/tolerations").iter().enumerate() {
@@ -26,7 +26,7 @@ pub(super) fn validate(spec: &Value, path: &str, errors: &mut Errors) {
     }
 }
 
-fn toleration(toleration: &Value, path: &str, errors: &mut Errors) {
+pub(in crate::kinds) fn toleration(toleration: &Value, path: &str, errors: &mut Errors) {
     let (key, operator) = (text(toleration, "/key"), text(toleration, "/operator"));
     if !key.is_empty() {
         value_named(key, &join(path, "key"), names::qualified, errors);
@@ -86,49 +86,12 @@ fn affinity(affinity: &Value, path: &str, errors: &mut Errors) {
 fn node_affinity(node: &Value, path: &str, errors: &mut Errors) {
     if let Some(hard) = node.get("requiredDuringSchedulingIgnoredDuringExecution") {
         let path = join(path, "requiredDuringSchedulingIgnoredDuringExecution");
-        let terms = items(hard, "/nodeSelectorTerms");
-        if terms.is_empty() {
-            let detail = "must have at least one node selector term";
-            errors.push(FieldError::required(join(&path, "nodeSelectorTerms"), detail));
-        }
-        for (index, term) in terms.iter().enumerate() {
-            node_term(term, &format!("{path}.nodeSelectorTerms[{index}]"), errors);
-        }
+        errors.extend(judge_at(hard, &path, node_selector::validate));
     }
     for (index, soft) in items(node, "/preferredDuringSchedulingIgnoredDuringExecution").iter().enumerate() {
         let path = format!("{path}.preferredDuringSchedulingIgnoredDuringExecution[{index}]");
         range(soft, &path, "weight", (1, 100), errors);
-        node_term(soft.get("preference").unwrap_or(&Value::Null), &join(&path, "preference"), errors);
-    }
-}
-
-fn node_term(term: &Value, path: &str, errors: &mut Errors) {
-    for (index, expression) in items(term, "/matchExpressions").iter().enumerate() {
-        let path = format!("{path}.matchExpressions[{index}]");
-        let values = items(expression, "/values").len();
-        named(expression, &path, "key", names::qualified, errors);
-        match text(expression, "/operator") {
-            "In" | "NotIn" if values == 0 => {
-                let detail = "must be specified when `operator` is 'In' or 'NotIn'";
-                errors.push(FieldError::required(join(&path, "values"), detail));
-            }
-            "Exists" | "DoesNotExist" if values > 0 => {
-                let detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
-                errors.push(FieldError::forbidden(join(&path, "values"), detail));
-            }
-            "Gt" | "Lt" if values != 1 => {
-                let detail = "must be specified single value when `operator` is 'Lt' or 'Gt'";
-                errors.push(FieldError::required(join(&path, "values"), detail));
-            }
-            operator if !NODE_OPERATORS.contains(&operator) => {
-                errors.push(FieldError::invalid(
-                    join(&path, "operator"),
-                    operator,
-                    "not a valid selector operator",
-                ));
-            }
-            _ => {}
-        }
+        errors.extend(judge_at(&soft["preference"], &join(&path, "preference"), node_selector::term));
     }
 }
 

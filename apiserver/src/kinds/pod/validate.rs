@@ -2,10 +2,12 @@
 
 use serde_json::Value;
 
-use super::super::check::{self, Check, Errors, named, not_negative, one_of, range, required, value_named};
-use super::super::walk::{entries, flag, items, join, text};
+use super::super::check::{Errors, named, not_negative, one_of, range, ratchet, value_named};
+use super::super::cursor::{Cursor, judge_at};
+use super::super::network::ADDRESS;
+use super::super::walk::{entries, items, join, text};
 use super::super::{lifecycle, names, selector};
-use super::{container, scheduling, sysctl, volume};
+use super::{container, mount, resources, scheduling, security, sysctl, volume};
 use crate::error::FieldError;
 
 const RESTART_POLICIES: &[&str] = &["Always", "Never", "OnFailure"];
@@ -13,8 +15,8 @@ const DNS_POLICIES: &[&str] = &["ClusterFirst", "ClusterFirstWithHostNet", "Defa
 
 /// `spec` is at `path` (`spec`, `spec.template.spec`, …).
 pub(super) fn spec(spec: &Value, path: &str, errors: &mut Errors) {
-    let volumes = volume::all(items(spec, "/volumes"), &join(path, "volumes"), errors);
-    container::all(spec, path, &volumes, errors);
+    errors.extend(judge_at(spec, path, |spec| volume::all(spec.at("volumes"))));
+    container::all(spec, path, errors);
     one_of(spec, path, "restartPolicy", RESTART_POLICIES, errors);
     one_of(spec, path, "dnsPolicy", DNS_POLICIES, errors);
     dns_config(spec, path, errors);
@@ -30,9 +32,43 @@ pub(super) fn spec(spec: &Value, path: &str, errors: &mut Errors) {
     scheduling::validate(spec, path, errors);
     sysctl::validate(spec, path, errors);
     host_aliases(spec, path, errors);
-    if flag(spec, "/hostPID") && flag(spec, "/shareProcessNamespace") {
-        let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
-        errors.push(FieldError::invalid(join(path, "shareProcessNamespace"), true, detail));
+    errors.extend(judge_at(spec, path, |spec| {
+        container::distinct_host_ports(spec.at("containers"));
+        mount::validate(spec);
+        resources::validate(spec);
+        security::validate(spec);
+        resolver(spec.at("dnsConfig"));
+        spec.at("readinessGates").items().for_each(|gate| gate.at("conditionType").name(names::qualified));
+        spec.at("preemptionPolicy").optional_one_of(&["PreemptLowerPriority", "Never"]);
+    }));
+}
+
+/// Returns what is wrong with the spec of a changed pod, and was not wrong before.
+pub(super) fn changed_spec(new: &Value, old: &Value) -> Errors {
+    let (mut errors, mut stored) = (Vec::new(), Vec::new());
+    spec(&new["spec"], "spec", &mut errors);
+    spec(&old["spec"], "spec", &mut stored);
+    ratchet(&mut errors, &stored);
+    errors
+}
+
+/// The bounds are those of `resolv.conf`.
+fn resolver(config: Cursor) {
+    let (servers, searches) = (config.at("nameservers"), config.at("searches"));
+    if servers.len() > 3 {
+        servers.invalid("must not have more than 3 nameservers");
+    }
+    for server in servers.items().filter(|server| server.text().parse::<std::net::IpAddr>().is_err()) {
+        server.invalid(ADDRESS);
+    }
+    if searches.len() > 32 {
+        searches.invalid("must not have more than 32 search paths");
+    }
+    if searches.items().map(|domain| domain.len() + 1).sum::<usize>() > 2048 + 1 {
+        searches.invalid("must not have more than 2048 characters (including spaces) in the search list");
+    }
+    for option in config.at("options").items().filter(|option| option.at("name").is_empty()) {
+        option.missing("must not be empty");
     }
 }
 
@@ -126,19 +162,4 @@ pub(in super::super) fn unselected(owner: &Value) -> FieldError {
 /// A pod template object that stands alone.
 pub(in super::super) fn lone_template(template: &Value, path: &str, errors: &mut Errors) {
     spec(template.get("spec").unwrap_or(&Value::Null), &join(path, "spec"), errors);
-}
-
-/// Names of objects in the same namespace that a pod refers to.
-pub(super) fn references(place: &Value, checks: &[Check], path: &str, errors: &mut Errors) {
-    let mut found = Vec::new();
-    check::run(place, checks, &mut found);
-    for mut error in found {
-        error.field = join(path, &error.field);
-        errors.push(error);
-    }
-}
-
-/// `Required value` at `path.field` unless it is set.
-pub(super) fn must_have(place: &Value, path: &str, field: &str, errors: &mut Errors) {
-    required(place, path, field, errors);
 }

@@ -1,130 +1,84 @@
-//! Validation of volumes: one source each, and what each source needs.
+//! Validation of the volumes of a pod. The sources that PersistentVolumes have too are in [`source`].
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use super::container::PULL_POLICIES;
+use super::projection;
+use crate::kinds::cursor::Cursor;
+use crate::kinds::storage::source::{self, Owner};
+use crate::kinds::storage::{claim, csi};
+use crate::kinds::{lifecycle, names};
 
-use super::super::check::{Check, Errors, one_of, value_named};
-use super::super::names;
-use super::super::walk::{items, join, text};
-use super::container::relative;
-use super::validate::{must_have, references};
-use crate::error::FieldError;
+/// Of several sources the first in this order counts, and the others are refused.
+const SOURCES: &str = "emptyDir hostPath gitRepo gcePersistentDisk awsElasticBlockStore secret nfs iscsi glusterfs \
+    flocker persistentVolumeClaim rbd cinder cephfs quobyte downwardAPI fc flexVolume configMap azureFile \
+    vsphereVolume photonPersistentDisk portworxVolume azureDisk storageos projected scaleIO csi ephemeral image";
 
-const HOST_PATH_TYPES: &[&str] =
-    &["", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket"];
-
-/// Returns the volume names, for the mounts.
-pub(super) fn all<'v>(volumes: &'v [Value], path: &str, errors: &mut Errors) -> BTreeSet<&'v str> {
-    let mut seen = BTreeSet::new();
-    for (index, volume) in volumes.iter().enumerate() {
-        let path = format!("{path}[{index}]");
-        let name = text(volume, "/name");
-        if name.is_empty() {
-            errors.push(FieldError::required(join(&path, "name"), ""));
-        } else {
-            value_named(name, &join(&path, "name"), names::dns_label, errors);
-            if !seen.insert(name) {
-                errors.push(FieldError::duplicate(join(&path, "name"), name));
-            }
+pub(super) fn all(volumes: Cursor) {
+    for volume in volumes.items() {
+        if let Some(kind) = source::only_one(volume, SOURCES) {
+            details(volume, kind);
         }
-        source(volume, &path, errors);
+        source::iscsi_interface(volume.at("iscsi"), volume.text_of("name"), volume.at("name"));
+        volume.at("name").required_name(names::dns_label);
     }
-    seen
+    volumes.unique("name");
 }
 
-fn source(volume: &Value, path: &str, errors: &mut Errors) {
-    let mut sources = 0;
-    for (kind, source) in volume.as_object().into_iter().flatten().filter(|(key, _)| *key != "name") {
-        sources += 1;
-        let path = join(path, kind);
-        if sources > 1 {
-            errors.push(FieldError::forbidden(path, "may not specify more than 1 volume type"));
-        } else {
-            details(kind, source, &path, errors);
+/// Checks what a template may leave open: images, and the names of the claims that are made for the pod.
+pub(super) fn of_pod(pod: Cursor) {
+    let volumes = pod.at("spec.volumes");
+    let mut made = BTreeSet::new();
+    for volume in volumes.items().filter(|volume| volume.has("ephemeral")) {
+        let claim = format!("{}-{}", pod.at("metadata.name").text(), volume.text_of("name"));
+        for why in names::dns_subdomain(&claim) {
+            volume.at("name").invalid(format!("PVC name {claim:?}: {why}"));
         }
+        made.insert(claim);
     }
-    if sources == 0 {
-        errors.push(FieldError::required(path, "must specify a volume type"));
+    for volume in volumes.items() {
+        volume.at("image").if_set(|image| image.require_all(&["reference"]));
+        let claim = volume.at("persistentVolumeClaim.claimName");
+        if made.contains(claim.text()) {
+            claim.invalid("must not reference a PVC that gets created for an ephemeral volume");
+        }
     }
 }
 
-fn details(kind: &str, source: &Value, path: &str, errors: &mut Errors) {
+fn details(volume: Cursor, kind: &str) {
+    let source = volume.at(kind);
     match kind {
-        "hostPath" => {
-            must_have(source, path, "path", errors);
-            one_of(source, path, "type", HOST_PATH_TYPES, errors);
-        }
-        "configMap" => {
-            must_have(source, path, "name", errors);
-            mode_and_items(source, path, errors);
-        }
-        "secret" => {
-            must_have(source, path, "secretName", errors);
-            mode_and_items(source, path, errors);
-        }
-        "persistentVolumeClaim" => must_have(source, path, "claimName", errors),
-        "nfs" => {
-            must_have(source, path, "server", errors);
-            must_have(source, path, "path", errors);
-        }
-        "csi" => must_have(source, path, "driver", errors),
-        "projected" => projected(source, path, errors),
-        "downwardAPI" => mode(source, path, errors),
-        _ => {}
-    }
-}
-
-fn mode(source: &Value, path: &str, errors: &mut Errors) {
-    let checks = &[Check::Range("", "defaultMode", 0, 0o777)];
-    let mut found = Vec::new();
-    super::super::check::run(source, checks, &mut found);
-    errors.extend(found.into_iter().map(|mut error| {
-        error.field = join(path, "defaultMode");
-        error.detail = "must be a number between 0 and 0777 (octal), both inclusive".to_owned();
-        error
-    }));
-}
-
-fn mode_and_items(source: &Value, path: &str, errors: &mut Errors) {
-    mode(source, path, errors);
-    key_paths(source, path, errors);
-}
-
-fn key_paths(source: &Value, path: &str, errors: &mut Errors) {
-    references(
-        source,
-        &[Check::Required("items[]", "key"), Check::Required("items[]", "path")],
-        path,
-        errors,
-    );
-    for (index, item) in items(source, "/items").iter().enumerate() {
-        relative(item, &format!("{path}.items[{index}]"), "path", errors);
-    }
-}
-
-fn projected(source: &Value, path: &str, errors: &mut Errors) {
-    mode(source, path, errors);
-    for (index, part) in items(source, "/sources").iter().enumerate() {
-        let path = format!("{path}.sources[{index}]");
-        for kind in ["configMap", "secret"] {
-            if let Some(part) = part.get(kind) {
-                must_have(part, &join(&path, kind), "name", errors);
-                key_paths(part, &join(&path, kind), errors);
+        "emptyDir" => {
+            let limit = source.at("sizeLimit");
+            if limit.quantity().is_some_and(|size| size.is_negative()) {
+                limit.forbidden("SizeLimit field must be a valid resource quantity");
             }
         }
-        if let Some(token) = part.get("serviceAccountToken") {
-            token_source(token, &join(&path, "serviceAccountToken"), errors);
+        "gitRepo" => {
+            source.at("repository").required();
+            source.at("directory").name(names::descending_path);
         }
-    }
-}
-
-fn token_source(token: &Value, path: &str, errors: &mut Errors) {
-    must_have(token, path, "path", errors);
-    if let Some(seconds) = token.get("expirationSeconds").and_then(Value::as_i64)
-        && seconds < 600
-    {
-        let detail = "may not specify a duration less than 10 minutes";
-        errors.push(FieldError::invalid(join(path, "expirationSeconds"), seconds, detail));
+        "secret" => projection::keys(source, "secretName"),
+        "configMap" => projection::keys(source, "name"),
+        "downwardAPI" => projection::downward_api(source),
+        "projected" => projection::projected(source),
+        "persistentVolumeClaim" => source.require_all(&["claimName"]),
+        "image" => source.at("pullPolicy").optional_one_of(PULL_POLICIES),
+        "csi" => {
+            csi::driver_name(source.at("driver"));
+            if let Some(secret) = source.get("nodePublishSecretRef")
+                && secret.at("name").required()
+            {
+                source.holding(secret.value).at("name").name(names::dns_subdomain);
+            }
+        }
+        "ephemeral" => {
+            let template = source.at("volumeClaimTemplate");
+            if template.required() {
+                lifecycle::template_metadata(template.at("metadata"));
+                claim::spec(template.at("spec"));
+            }
+        }
+        _ => source::validate(volume, kind, Owner::Pod),
     }
 }

@@ -1,0 +1,161 @@
+//! Validation of when a Job is done: its counts, its indexes, and its policies for failure and success.
+
+use super::cursor::Cursor;
+use super::names;
+use crate::error::{FieldError, FieldErrorKind};
+
+const COUNTS: &[&str] = &[
+    "parallelism",
+    "completions",
+    "activeDeadlineSeconds",
+    "backoffLimit",
+    "ttlSecondsAfterFinished",
+    "backoffLimitPerIndex",
+    "maxFailedIndexes",
+];
+/// Stock's bounds, which keep the lists of indexes in the status small.
+const INDEXES: i64 = 100_000;
+const INDEXES_OF_LARGE_JOBS: i64 = 10_000;
+const INDEX_LIST_BYTES: usize = 64 * 1024;
+const RULES: usize = 20;
+const EXIT_CODES: usize = 255;
+
+/// Takes the spec of a Job, or that in the template of a CronJob.
+pub(super) fn validate(spec: Cursor) {
+    COUNTS.iter().for_each(|field| spec.at(field).not_negative());
+    if spec.has("maxFailedIndexes") && !spec.has("backoffLimitPerIndex") {
+        spec.at("backoffLimitPerIndex").missing("when maxFailedIndexes is specified");
+    }
+    spec.at("completionMode").optional_one_of(&["NonIndexed", "Indexed"]);
+    if spec.text_of("completionMode") == "Indexed" {
+        indexed(spec);
+    } else {
+        for field in ["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"] {
+            spec.at(field).if_set(|field| field.invalid("requires indexed completion mode"));
+        }
+    }
+    let (replacement, restart) = (spec.at("podReplacementPolicy"), spec.at("template.spec.restartPolicy"));
+    if !spec.has("podFailurePolicy") {
+        return replacement.optional_one_of(&["Failed", "TerminatingOrFailed"]);
+    }
+    spec.at("podFailurePolicy.rules").list(RULES, |rule| failure_rule(rule, spec));
+    replacement.optional_one_of(&["Failed"]);
+    if restart.text() == "OnFailure" {
+        restart.invalid("only \"Never\" is supported when podFailurePolicy is specified");
+    }
+}
+
+fn indexed(spec: Cursor) {
+    let [completions, parallelism, failed] =
+        ["completions", "parallelism", "maxFailedIndexes"].map(|field| spec.at(field));
+    if !completions.is_set() {
+        return completions.missing("when completion mode is Indexed");
+    }
+    parallelism.at_most(INDEXES, "when completion mode is Indexed");
+    if failed.is_set() && failed.int() > completions.int() {
+        failed.invalid("must be less than or equal to completions");
+    }
+    failed.at_most(INDEXES, "");
+    if completions.int() > INDEXES && spec.has("backoffLimitPerIndex") {
+        if !failed.is_set() {
+            failed.missing(&format!("must be specified when completions is above {INDEXES}"));
+        }
+        let reason = format!("when completions are above {INDEXES} and used with backoff limit per index");
+        parallelism.at_most(INDEXES_OF_LARGE_JOBS, &reason);
+        failed.at_most(INDEXES_OF_LARGE_JOBS, &reason);
+    }
+    if spec.has("successPolicy") {
+        let rules = spec.at("successPolicy.rules");
+        rules.required_because("at least one rules must be specified when the successPolicy is specified");
+        rules.list(RULES, |rule| success_rule(rule, completions.int()));
+    }
+}
+
+fn failure_rule(rule: Cursor, spec: Cursor) {
+    let (action, conditions) = (rule.at("action"), rule.at("onPodConditions"));
+    choice(action, &["Count", "FailIndex", "FailJob", "Ignore"]);
+    if action.text() == "FailIndex" && !spec.has("backoffLimitPerIndex") {
+        action.invalid("requires the backoffLimitPerIndex to be set");
+    }
+    rule.at("onExitCodes").if_set(|codes| exit_codes(codes, spec.at("template.spec")));
+    conditions.list(RULES, |condition| {
+        condition.at("type").name(names::qualified);
+        if !condition.at("status").is_empty() {
+            condition.at("status").one_of(&["False", "True", "Unknown"]);
+        }
+    });
+    let detail = match (rule.has("onExitCodes"), !conditions.is_empty()) {
+        (true, true) => "specifying both OnExitCodes and OnPodConditions is not supported",
+        (false, false) => "specifying one of OnExitCodes and OnPodConditions is required",
+        (true, false) | (false, true) => return,
+    };
+    rule.report(FieldError {
+        kind: FieldErrorKind::InvalidWhole,
+        field: rule.path(),
+        bad_value: None,
+        detail: detail.to_owned(),
+    });
+}
+
+fn choice(field: Cursor, allowed: &[&str]) {
+    if field.required_because(&format!("valid values: [\"{}\"]", allowed.join("\" \""))) {
+        field.one_of(allowed);
+    }
+}
+
+fn exit_codes(codes: Cursor, pod: Cursor) {
+    let [operator, name, values] = ["operator", "containerName", "values"].map(|field| codes.at(field));
+    choice(operator, &["In", "NotIn"]);
+    let is_in = |list| pod.at(list).items().any(|container| container.text_of("name") == name.text());
+    if name.is_set() && !is_in("containers") && !is_in("initContainers") {
+        name.invalid("must be one of the container or initContainer names in the pod template");
+    }
+    if values.is_empty() {
+        values.invalid("at least one value is required");
+    }
+    values.set(EXIT_CODES, "", |code| {
+        if code.int() == 0 && operator.text() == "In" {
+            code.invalid("must not be 0 for the In operator");
+        }
+    });
+    if !values.items().map(|code| code.int()).is_sorted() {
+        values.invalid("must be ordered");
+    }
+}
+
+fn success_rule(rule: Cursor, completions: i64) {
+    let (indexes, count) = (rule.at("succeededIndexes"), rule.at("succeededCount"));
+    if !indexes.is_set() && !count.is_set() {
+        rule.missing("at least one of succeededCount or succeededIndexes must be specified");
+    }
+    count.not_negative();
+    count.at_most(completions, "(the number of specified completions)");
+    if indexes.is_set() && indexes.at_most_bytes(INDEX_LIST_BYTES) {
+        match count_indexes(indexes.text(), completions) {
+            Ok(total) => {
+                count.at_most(total, "(the number of indexes in the specified succeededIndexes field)")
+            }
+            Err(why) => indexes.invalid(format!("error parsing succeededIndexes: {why}")),
+        }
+    }
+}
+
+/// Counts the indexes of a list such as `1,3-5`, whose numbers must rise.
+fn count_indexes(list: &str, completions: i64) -> Result<i64, String> {
+    let (mut total, mut previous) = (0, -1);
+    for interval in list.split(',').filter(|_| !list.is_empty()) {
+        for (position, word) in interval.splitn(2, '-').enumerate() {
+            let index: i64 =
+                word.parse().map_err(|_| format!("cannot convert string to integer for index: {word:?}"))?;
+            if index >= completions {
+                return Err(format!("too large index: {word:?}"));
+            }
+            if index <= previous {
+                return Err(format!("non-increasing order, previous: {previous}, current: {index}"));
+            }
+            total += if position == 0 { 1 } else { index - previous };
+            previous = index;
+        }
+    }
+    Ok(total)
+}

@@ -1,0 +1,72 @@
+//! Validation of the downward API: the fields and resources of a pod that variables and files may show.
+
+use crate::kinds::cursor::Cursor;
+use crate::kinds::names;
+
+pub(super) const ENV_FIELDS: &[&str] = &[
+    "metadata.name",
+    "metadata.namespace",
+    "metadata.uid",
+    "spec.nodeName",
+    "spec.serviceAccountName",
+    "status.hostIP",
+    "status.hostIPs",
+    "status.podIP",
+    "status.podIPs",
+];
+pub(super) const FILE_FIELDS: &[&str] =
+    &["metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid"];
+/// Stock knows these, and shows them nowhere.
+const OTHER_FIELDS: &[&str] = &["spec.restartPolicy", "spec.schedulerName", "status.phase"];
+const RESOURCES: &[&str] = &[
+    "limits.cpu",
+    "limits.ephemeral-storage",
+    "limits.memory",
+    "requests.cpu",
+    "requests.ephemeral-storage",
+    "requests.memory",
+];
+const BYTE_DIVISORS: &str = "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei";
+
+pub(super) fn field(reference: Cursor, allowed: &[&str]) {
+    let path = reference.at("fieldPath");
+    if !path.required() {
+        return;
+    }
+    let unknown = |why: &str, what: &str| path.invalid(format!("error converting fieldPath: {why}: {what}"));
+    let (version, name) = (reference.text_of("apiVersion"), path.text());
+    if version != "v1" {
+        return unknown("unsupported pod version", version);
+    }
+    match name.strip_suffix("']").and_then(|rest| rest.split_once("['")) {
+        Some(("metadata.labels", key)) => reference.name_as(key, names::qualified),
+        Some(("metadata.annotations", key)) => reference.name_as(&key.to_lowercase(), names::qualified),
+        Some(_) => unknown("field label does not support subscript", name),
+        None if name == "spec.host" => path.holding(&"spec.nodeName".into()).one_of(allowed),
+        None if [ENV_FIELDS, FILE_FIELDS, OTHER_FIELDS].iter().any(|known| known.contains(&name)) => {
+            path.one_of(allowed)
+        }
+        None => unknown("field label not supported", name),
+    }
+}
+
+pub(super) fn resource(reference: Cursor) {
+    let (resource, divisor) = (reference.at("resource"), reference.at("divisor"));
+    if !resource.required() {
+        return;
+    }
+    let (divisors, word) = match resource.text().split_once('.') {
+        Some(("limits" | "requests", "cpu")) => ("1m and 1", "cpu"),
+        Some(("limits" | "requests", "memory")) => (BYTE_DIVISORS, "memory"),
+        Some(("limits" | "requests", "ephemeral-storage")) => (BYTE_DIVISORS, "local ephemeral storage"),
+        Some(("limits" | "requests", name)) if name.starts_with("hugepages-") => (BYTE_DIVISORS, "hugepages"),
+        _ => return resource.one_of(RESOURCES),
+    };
+    let given = divisor.quantity().filter(|given| !given.is_zero()).map(|given| given.to_string());
+    if given.is_some_and(|given| !divisors.split([',', ' ']).any(|known| known == given)) {
+        divisor.invalid_as(
+            resource.text(),
+            format!("only divisor's values {divisors} are supported with the {word} resource"),
+        );
+    }
+}

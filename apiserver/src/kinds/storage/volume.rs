@@ -1,0 +1,157 @@
+//! PersistentVolumes, and the spec of one that a VolumeAttachment may hold.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::source::{self, Owner};
+use super::{claim, csi};
+use crate::error::FieldError;
+use crate::kinds::amounts::to_thousandths;
+use crate::kinds::cursor::{Cursor, judge};
+use crate::kinds::default_rules::{Constant::*, Rule, fill};
+use crate::kinds::walk::{each_mut, remove, set, text};
+use crate::kinds::{Hooks, names, node_selector};
+
+/// Of several sources the first in this order counts, and the others are refused.
+const SOURCES: &str = "hostPath gcePersistentDisk awsElasticBlockStore glusterfs flocker nfs rbd quobyte cephfs iscsi \
+    cinder fc flexVolume azureFile vsphereVolume photonPersistentDisk portworxVolume azureDisk scaleIO local \
+    storageos csi";
+const CSI_SECRETS: &[&str] = &[
+    "controllerPublishSecretRef",
+    "controllerExpandSecretRef",
+    "nodePublishSecretRef",
+    "nodeExpandSecretRef",
+];
+/// The node affinity is immutable, but for these labels, which have got new names.
+const RENAMED_LABELS: &[(&str, &str)] = &[
+    ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"),
+    ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"),
+    ("beta.kubernetes.io/os", "kubernetes.io/os"),
+    ("beta.kubernetes.io/arch", "kubernetes.io/arch"),
+    ("beta.kubernetes.io/instance-type", "node.kubernetes.io/instance-type"),
+];
+const DEFAULTS: &[Rule] = &[
+    Rule("spec", "persistentVolumeReclaimPolicy", Text("Retain")),
+    Rule("spec", "volumeMode", Text("Filesystem")),
+];
+
+pub(in crate::kinds) const HOOKS: Hooks = Hooks {
+    default: |volume| {
+        to_thousandths(volume, &["spec.capacity"]);
+        fill(volume, DEFAULTS);
+        each_mut(volume, "spec", &mut |spec| fill(spec, source::DEFAULTS));
+    },
+    prepare_create: |volume| set(volume, "status", json!({"phase": "Pending"})),
+    validate: |volume| judge(volume, validate),
+    validate_update: |new, old| judge(new, |new| update(new, &old["spec"])),
+    ..Hooks::NONE
+};
+
+fn validate(volume: Cursor) {
+    let spec = volume.at("spec");
+    modes_and_source(spec);
+    let portal = spec.at("iscsi.targetportal").holding(spec.at("iscsi.targetPortal").value);
+    source::iscsi_interface(spec.at("iscsi"), volume.at("metadata.name").text(), portal);
+    capacity(spec.at("capacity"));
+    let reclaim = spec.at("persistentVolumeReclaimPolicy");
+    reclaim.optional_one_of(&["Delete", "Recycle", "Retain"]);
+    if reclaim.text() == "Recycle" && Path::new(spec.at("hostPath.path").text()) == Path::new("/") {
+        reclaim.forbidden("may not be 'recycle' for a hostPath mount of '/'");
+    }
+    let nodes = spec.at("nodeAffinity.required");
+    if spec.has("nodeAffinity") && !nodes.is_set() {
+        nodes.missing("must specify required node constraints");
+    }
+    nodes.if_set(node_selector::validate);
+    spec.at("storageClassName").optional_name(names::dns_subdomain);
+    spec.at("volumeMode").optional_one_of(&["Block", "Filesystem"]);
+    if let Some(class) = spec.get("volumeAttributesClassName") {
+        class.required_because("an empty string is disallowed");
+        class.optional_name(names::dns_subdomain);
+        spec.at("csi").required_because("has to be specified when using volumeAttributesClassName");
+    }
+}
+
+pub(super) fn inline_spec(spec: Cursor) {
+    let here = "in the context of inline volumes";
+    spec.forbid_all(
+        &["claimRef", "capacity", "nodeAffinity", "storageClassName"],
+        &format!("may not be specified {here}"),
+    );
+    spec.at("csi").required_because(&format!("has to be specified {here}"));
+    modes_and_source(spec);
+    if let Some(reclaim) =
+        spec.get("persistentVolumeReclaimPolicy").filter(|policy| policy.text() != "Retain")
+    {
+        reclaim.forbidden(&format!("may only be Retain {here}"));
+    }
+    if let Some(mode) = spec.get("volumeMode").filter(|mode| mode.text() != "Filesystem") {
+        mode.forbidden(&format!("may not specify volumeMode other than Filesystem {here}"));
+    }
+}
+
+fn modes_and_source(spec: Cursor) {
+    spec.at("accessModes").required();
+    claim::access_modes(spec.at("accessModes"));
+    match source::only_one(spec, SOURCES) {
+        Some("local") => {
+            spec.at("local.path").required_name(names::no_backsteps);
+            if !spec.has("nodeAffinity") {
+                spec.at("nodeAffinity").missing("Local volume requires node affinity");
+            }
+        }
+        Some("csi") => {
+            let source = spec.at("csi");
+            csi::driver_name(source.at("driver"));
+            source.at("volumeHandle").required();
+            for secret in CSI_SECRETS.iter().filter_map(|field| source.get(field)) {
+                secret.at("name").required_name(names::dns_subdomain);
+                secret.at("namespace").required_name(names::dns_label);
+            }
+        }
+        Some(kind) => source::validate(spec, kind, Owner::PersistentVolume),
+        None => {}
+    }
+}
+
+fn capacity(capacity: Cursor) {
+    capacity.required();
+    if !capacity.has("storage") || capacity.len() > 1 {
+        capacity.report(FieldError::not_supported(capacity.path(), capacity.value.clone(), &["storage"]));
+    }
+    capacity.entries().for_each(|(_, amount)| amount.positive_amount("must be greater than zero"));
+}
+
+fn update(volume: Cursor, before: &Value) {
+    let mut spec = volume.value["spec"].clone();
+    if before["csi"]["controllerExpandSecretRef"].is_null() {
+        each_mut(&mut spec, "csi", &mut |csi| drop(remove(csi, "controllerExpandSecretRef")));
+    }
+    if SOURCES.split(' ').any(|kind| spec[kind] != before[kind]) {
+        volume
+            .at("spec.persistentvolumesource")
+            .forbidden("spec.persistentvolumesource is immutable after creation");
+    }
+    volume.holding(&spec).at("volumeMode").unchanged(&before["volumeMode"]);
+    if let Some(affinity) = before.get("nodeAffinity") {
+        volume
+            .at("nodeAffinity")
+            .holding(&with_new_labels(&spec["nodeAffinity"]))
+            .unchanged(&with_new_labels(affinity));
+    }
+    let class = volume.at("spec.volumeAttributesClassName");
+    if !class.is_set() && before["volumeAttributesClassName"].is_string() {
+        class.forbidden("update from non-nil value to nil is forbidden");
+    }
+}
+
+fn with_new_labels(affinity: &Value) -> Value {
+    let mut affinity = affinity.clone();
+    each_mut(&mut affinity, "required.nodeSelectorTerms[].matchExpressions[]", &mut |expression| {
+        if let Some((_, new)) = RENAMED_LABELS.iter().find(|(old, _)| *old == text(expression, "/key")) {
+            set(expression, "key", *new);
+        }
+    });
+    affinity
+}
