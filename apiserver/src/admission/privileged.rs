@@ -3,6 +3,8 @@
 //! Stock counts this as validation, so the refusal is a 422. A container that is stored with privileges keeps them, so that
 //! its object can still be updated and finalized.
 
+use std::collections::HashSet;
+
 use serde_json::Value;
 
 use super::AdmissionContext;
@@ -22,7 +24,10 @@ pub(super) fn validate(ctx: &AdmissionContext<'_>, new: &Value, old: Option<&Val
         _ => return Ok(()),
     };
     let stored = old.map(|old| privileges(old, at)).unwrap_or_default();
-    let added = privileges(new, at).into_iter().filter(|privilege| !stored.contains(privilege));
+    let stored: HashSet<_> = stored.into_iter().map(|(name, error)| (name, error.field)).collect();
+    let added = privileges(new, at)
+        .into_iter()
+        .filter(|(name, error)| !stored.contains(&(*name, error.field.clone())));
     let mut errors: Vec<FieldError> = added.map(|(_, error)| error).collect();
     errors.dedup();
     if errors.is_empty() { Ok(()) } else { Err(ctx.invalid(errors)) }

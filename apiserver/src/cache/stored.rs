@@ -47,7 +47,9 @@ pub fn read(kind: &Kind, bytes: Bytes) -> Result<(Value, Bytes), DecodeError> {
     if is_ours && !kinds::pod::may_lack_defaults(&value) {
         return Ok((value, bytes));
     }
-    to_served_version(kind, &mut value)?;
+    if !is_ours {
+        to_served_version(kind, &mut value)?;
+    }
     // Fields that are newer than the object have their defaults, as when a stock server reads it.
     kind.default(&mut value);
     // Protobuf has no such limit, and our form must be readable again.

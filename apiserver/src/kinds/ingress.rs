@@ -32,7 +32,7 @@ fn validate_ingress(ingress: &Value) -> Errors {
     let default_backend = ingress.pointer("/spec/defaultBackend");
     if rules.is_empty() && default_backend.is_none() {
         let detail = "either `defaultBackend` or `rules` must be specified";
-        errors.push(FieldError::invalid("spec", json!([]), detail));
+        errors.push(FieldError::invalid("spec", Value::Null, detail));
     }
     if let Some(backend) = default_backend {
         validate_backend(backend, "spec.defaultBackend", &mut errors);
@@ -66,9 +66,7 @@ fn ingress_rule(rule: &Value, path: &str, errors: &mut Errors) {
 
 fn validate_backend(backend: &Value, path: &str, errors: &mut Errors) {
     match (backend.get("service"), backend.get("resource")) {
-        (None, None) => {
-            errors.push(FieldError::required(path, "must specify a backend: service or resource"))
-        }
+        (None, None) => errors.push(FieldError::invalid(path, "", "resource or service backend is required")),
         (Some(_), Some(_)) => {
             let detail = "cannot set both resource and service backends";
             errors.push(FieldError::invalid(path, "", detail));

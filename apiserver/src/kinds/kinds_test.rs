@@ -203,3 +203,12 @@ fn the_selectable_fields_are_the_stock_ones() {
     ];
     assert_eq!(found.collect::<Vec<_>>(), expect);
 }
+
+#[test]
+fn a_stored_template_gets_newer_defaults_of_volumes_when_it_is_read() {
+    let kind = lookup("apps", "v1", "deployments").expect("deployments");
+    let stored =
+        r#"{"metadata":{"name":"x"},"spec":{"template":{"spec":{"volumes":[{"image":{"reference":"r"}}]}}}}"#;
+    let read = crate::cache::CachedObject::decode(kind, stored.into(), 1).unwrap().value();
+    assert_eq!(read["spec"]["template"]["spec"]["volumes"][0]["image"]["pullPolicy"], "Always");
+}

@@ -7,6 +7,9 @@ use super::bounds::{LABEL_BYTES, PORT_NAME_BYTES, SUBDOMAIN_BYTES};
 const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', \
      and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is \
      '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
+const SEARCH_DOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', \
+     '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation \
+     is '_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*')";
 const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must \
      start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is \
      '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
@@ -174,6 +177,13 @@ pub fn port_name(value: &str) -> Vec<String> {
         found.push("must not begin or end with a hyphen".to_owned());
     }
     found
+}
+
+/// A domain in `resolv.conf`, whose labels may hold underscores.
+pub(super) fn search_domain(value: &str) -> Vec<String> {
+    let good =
+        value.split('.').all(|label| is_label(&label.strip_prefix('_').unwrap_or(label).replace('_', "-")));
+    complaints(value, SUBDOMAIN_BYTES, good, SEARCH_DOMAIN)
 }
 
 /// A path of the host, which may be absolute.

@@ -243,7 +243,7 @@ fn validate_network_policy(policy: &Value) -> Errors {
     for (index, kind) in items(policy, "/spec/policyTypes").iter().filter_map(Value::as_str).enumerate() {
         if !matches!(kind, "Ingress" | "Egress") {
             let path = format!("spec.policyTypes[{index}]");
-            errors.push(FieldError::not_supported(path, kind, &["Egress", "Ingress"]));
+            errors.push(FieldError::not_supported(path, kind, &["Ingress", "Egress"]));
         }
     }
     errors

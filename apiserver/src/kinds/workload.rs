@@ -10,7 +10,7 @@ use super::default_rules::{Constant::*, Rule, fill};
 use super::pod::{defaults, validate as pod};
 use super::storage::claim;
 use super::walk::{each_mut, entries, int, items, keep, remove, set, set_absent, text};
-use super::{Hooks, selector};
+use super::{Hooks, names, selector};
 use crate::error::FieldError;
 
 pub(super) const DEPLOYMENT: Hooks = Hooks {
@@ -283,6 +283,7 @@ fn validate_stateful_set(set: &Value) -> Errors {
     let spec = set.get("spec").unwrap_or(&Value::Null);
     one_of(spec, "spec", "podManagementPolicy", &["OrderedReady", "Parallel"], &mut errors);
     errors.extend(judge_at(spec, "spec", |spec| {
+        spec.at("serviceName").optional_name(names::dns_label);
         spec.at("ordinals.start").not_negative();
         for event in ["whenDeleted", "whenScaled"] {
             spec.at("persistentVolumeClaimRetentionPolicy").at(event).optional_one_of(&["Retain", "Delete"]);

@@ -48,7 +48,7 @@ spec:
 #! spec.containers[0].env[0].name: Invalid value: "A=B": a valid environment variable name must consist only of printable ASCII characters other than '='
 #! spec.containers[0].env[1].valueFrom: Invalid value: "": may not be specified when `value` is not empty
 #! spec.containers[0].env[1].valueFrom.fieldRef.fieldPath: Invalid value: "spec.nothing": error converting fieldPath: field label not supported: spec.nothing
-#! spec.containers[0].env[2].valueFrom: Invalid value: "": must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`
+#! spec.containers[0].env[2].valueFrom: Invalid value: "": must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`
 #! spec.containers[0].livenessProbe: Required value: must specify a handler type
 #! spec.containers[0].livenessProbe.periodSeconds: Invalid value: -1: must be greater than or equal to 0
 #! spec.containers[0].livenessProbe.successThreshold: Invalid value: 2: must be 1
@@ -59,9 +59,8 @@ spec:
 #! spec.containers[0].ports[1].protocol: Unsupported value: "ICMP": supported values: "SCTP", "TCP", "UDP"
 #! spec.containers[1].image: Required value
 #! spec.containers[1].name: Duplicate value: "web"
-#! spec.restartPolicy: Unsupported value: "Sometimes": supported values: "Always", "Never", "OnFailure"
-#! spec.dnsPolicy: Unsupported value: "Never": supported values: "ClusterFirst", "ClusterFirstWithHostNet", "Default", "None"
-#! spec.terminationGracePeriodSeconds: Invalid value: -1: must be greater than or equal to 0
+#! spec.restartPolicy: Unsupported value: "Sometimes": supported values: "Always", "OnFailure", "Never"
+#! spec.dnsPolicy: Unsupported value: "Never": supported values: "ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"
 #! spec.tolerations[0].operator: Invalid value: "Equal": operator must be Exists when `key` is empty, which means "match all values and all keys"
 #! spec.tolerations[1].operator: Invalid value: "b": value must be empty when `operator` is 'Exists'
 #! spec.containers[0].volumeMounts[0].name: Not found: "nothing"

@@ -6,7 +6,7 @@ use super::{TAINT_EFFECTS, claim_status, class, naming};
 use crate::kinds::check::all_immutable;
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::default_rules::{Constant::*, Rule, fill_zeros};
-use crate::kinds::walk::each_mut;
+use crate::kinds::walk::{child, each_mut, items, remove};
 use crate::kinds::{Hooks, lifecycle, names};
 
 pub(super) const REQUESTS: usize = 32;
@@ -23,7 +23,11 @@ pub(in crate::kinds) const HOOKS: Hooks = Hooks {
     ..Hooks::NONE
 };
 pub(in crate::kinds) const TEMPLATE: Hooks = Hooks {
-    default: |template| each_mut(template, "spec", &mut default),
+    default: |template| {
+        let claim = child(template, "spec");
+        child(claim, "metadata");
+        default(claim);
+    },
     validate: |template| {
         judge(template, |template| {
             lifecycle::template_metadata(template.at("spec.metadata"));
@@ -35,6 +39,11 @@ pub(in crate::kinds) const TEMPLATE: Hooks = Hooks {
 };
 
 pub(super) fn default(claim: &mut Value) {
+    // An empty spec has one form, so that a typed client that writes it back changes nothing.
+    let devices = child(child(claim, "spec"), "devices");
+    if items(devices, "/requests").is_empty() {
+        remove(devices, "requests");
+    }
     for requests in ["spec.devices.requests[].exactly", "spec.devices.requests[].firstAvailable[]"] {
         each_mut(claim, requests, &mut |request| {
             fill_zeros(request, &[Rule("", "allocationMode", Text("ExactCount")), TOLERATION]);

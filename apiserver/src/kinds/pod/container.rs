@@ -12,7 +12,7 @@ use super::downward;
 use crate::error::FieldError;
 
 pub(super) const PULL_POLICIES: &[&str] = &["Always", "IfNotPresent", "Never"];
-const MESSAGE_POLICIES: &[&str] = &["FallbackToLogsOnError", "File"];
+const MESSAGE_POLICIES: &[&str] = &["File", "FallbackToLogsOnError"];
 const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
 const SCHEMES: &[&str] = &["HTTP", "HTTPS"];
 const ENV_SOURCES: &[&str] =
@@ -150,8 +150,8 @@ fn environment(container: &Value, path: &str, errors: &mut Errors) {
 fn value_from(variable: &Value, source: &Value, path: &str, errors: &mut Errors) {
     let used: Vec<&&str> = ENV_SOURCES.iter().filter(|key| source.get(**key).is_some()).collect();
     if used.is_empty() {
-        let detail =
-            "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`";
+        let detail = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` \
+                      or `fileKeyRef`";
         return errors.push(FieldError::invalid(path, "", detail));
     }
     if !text(variable, "/value").is_empty() {

@@ -56,6 +56,9 @@ pub(super) fn pod(pod: &mut Value) {
     let Some(spec) = pod.get_mut("spec").filter(|spec| spec.is_object()) else { return };
     self::spec(spec);
     set_absent(spec, "enableServiceLinks", true);
+    if spec["terminationGracePeriodSeconds"].as_i64().is_some_and(|seconds| seconds < 0) {
+        set(spec, "terminationGracePeriodSeconds", 1);
+    }
     let host_network = flag(spec, "/hostNetwork");
     for list in &CONTAINER_LISTS[..2] {
         each_mut(spec, list, &mut |container| {

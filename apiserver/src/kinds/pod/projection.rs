@@ -51,7 +51,8 @@ pub(super) fn projected(volume: Cursor) {
             for path in part.at("items").items().map(|item| item.text_of("path")) {
                 if !path.is_empty() && !paths.insert(path.to_owned()) {
                     let shown = if kind == "downwardAPI" { path } else { part.text_of("name") };
-                    volume.invalid_as(shown, "conflicting duplicate paths");
+                    // The name is cut to its bound, since each error repeats it.
+                    volume.invalid_as(format!("{shown:.253}"), "conflicting duplicate paths");
                 }
             }
         }

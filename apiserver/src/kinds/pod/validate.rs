@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::super::check::{Errors, named, not_negative, one_of, range, ratchet, value_named};
+use super::super::check::{Errors, named, one_of, range, ratchet, value_named};
 use super::super::cursor::{Cursor, judge_at};
 use super::super::network::ADDRESS;
 use super::super::walk::{entries, items, join, text};
@@ -10,8 +10,8 @@ use super::super::{lifecycle, names, selector};
 use super::{container, mount, resources, scheduling, security, sysctl, volume};
 use crate::error::FieldError;
 
-const RESTART_POLICIES: &[&str] = &["Always", "Never", "OnFailure"];
-const DNS_POLICIES: &[&str] = &["ClusterFirst", "ClusterFirstWithHostNet", "Default", "None"];
+const RESTART_POLICIES: &[&str] = &["Always", "OnFailure", "Never"];
+const DNS_POLICIES: &[&str] = &["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
 
 /// `spec` is at `path` (`spec`, `spec.template.spec`, …).
 pub(super) fn spec(spec: &Value, path: &str, errors: &mut Errors) {
@@ -28,7 +28,6 @@ pub(super) fn spec(spec: &Value, path: &str, errors: &mut Errors) {
     named(spec, path, "priorityClassName", names::dns_subdomain, errors);
     named(spec, path, "runtimeClassName", names::dns_subdomain, errors);
     range(spec, path, "activeDeadlineSeconds", (1, i64::from(i32::MAX)), errors);
-    not_negative(spec, path, "terminationGracePeriodSeconds", errors);
     scheduling::validate(spec, path, errors);
     sysctl::validate(spec, path, errors);
     host_aliases(spec, path, errors);
@@ -66,6 +65,9 @@ fn resolver(config: Cursor) {
     }
     if searches.items().map(|domain| domain.len() + 1).sum::<usize>() > 2048 + 1 {
         searches.invalid("must not have more than 2048 characters (including spaces) in the search list");
+    }
+    for domain in searches.items().filter(|domain| domain.text() != ".") {
+        domain.name_as(domain.text().strip_suffix('.').unwrap_or(domain.text()), names::search_domain);
     }
     for option in config.at("options").items().filter(|option| option.at("name").is_empty()) {
         option.missing("must not be empty");

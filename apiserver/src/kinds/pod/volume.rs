@@ -30,7 +30,8 @@ pub(super) fn of_pod(pod: Cursor) {
     let volumes = pod.at("spec.volumes");
     let mut made = BTreeSet::new();
     for volume in volumes.items().filter(|volume| volume.has("ephemeral")) {
-        let claim = format!("{}-{}", pod.at("metadata.name").text(), volume.text_of("name"));
+        // The name of the pod is cut to its bound, since each error repeats it.
+        let claim = format!("{:.253}-{}", pod.at("metadata.name").text(), volume.text_of("name"));
         for why in names::dns_subdomain(&claim) {
             volume.at("name").invalid(format!("PVC name {claim:?}: {why}"));
         }

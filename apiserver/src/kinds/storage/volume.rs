@@ -34,6 +34,8 @@ const RENAMED_LABELS: &[(&str, &str)] = &[
 const DEFAULTS: &[Rule] = &[
     Rule("spec", "persistentVolumeReclaimPolicy", Text("Retain")),
     Rule("spec", "volumeMode", Text("Filesystem")),
+    // Typed clients write this zero back, which must not count as a change of the source.
+    Rule("spec.iscsi", "lun", Number(0)),
 ];
 
 pub(in crate::kinds) const HOOKS: Hooks = Hooks {
@@ -134,11 +136,12 @@ fn update(volume: Cursor, before: &Value) {
             .forbidden("spec.persistentvolumesource is immutable after creation");
     }
     volume.holding(&spec).at("volumeMode").unchanged(&before["volumeMode"]);
-    if let Some(affinity) = before.get("nodeAffinity") {
-        volume
-            .at("nodeAffinity")
-            .holding(&with_new_labels(&spec["nodeAffinity"]))
-            .unchanged(&with_new_labels(affinity));
+    let affinity = volume.at("nodeAffinity").holding(&spec["nodeAffinity"]);
+    if before
+        .get("nodeAffinity")
+        .is_some_and(|before| with_new_labels(before) != with_new_labels(affinity.value))
+    {
+        affinity.invalid("field is immutable, except for updating from beta label to GA");
     }
     let class = volume.at("spec.volumeAttributesClassName");
     if !class.is_set() && before["volumeAttributesClassName"].is_string() {
