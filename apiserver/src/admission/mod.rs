@@ -10,6 +10,7 @@
 mod claim_resize;
 mod config;
 mod default_class;
+mod devices;
 mod followed;
 mod limit_ranger;
 mod matching;
@@ -22,6 +23,7 @@ mod plugin;
 mod pod_security;
 mod policy;
 mod priority;
+mod privileged;
 mod quota;
 mod request;
 mod runtime_class;
@@ -41,6 +43,7 @@ pub use plugin::Plugin;
 pub use policy::{FollowedMutations, FollowedPolicies, complaints as policy_complaints};
 pub use quota::{Charge, Quotas, Write as QuotaWrite};
 pub use request::Write;
+pub use toleration_seconds::TolerationSeconds;
 pub use webhook::{Webhooks, complaints as webhook_complaints};
 
 use std::sync::Arc;
@@ -50,7 +53,7 @@ use serde_json::Value;
 
 use crate::audit::{AuditContext, Level};
 use crate::cache::{CachedObject, Reader};
-use crate::error::{ApiError, GroupResource};
+use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
 use crate::kinds::{self, Kind};
 use crate::request::User;
 use crate::warnings::Warnings;
@@ -92,6 +95,10 @@ impl AdmissionContext<'_> {
 
     fn forbidden(&self, why: &str) -> ApiError {
         ApiError::forbidden(&GroupResource::new(&self.kind.group, &self.kind.plural), self.name, why)
+    }
+
+    fn invalid(&self, errors: Vec<FieldError>) -> ApiError {
+        ApiError::invalid(&GroupKind::new(&self.kind.group, &self.kind.kind), self.name, errors)
     }
 
     /// Adds an annotation to the request's audit event, or a line to the log if no event is recorded.
@@ -174,6 +181,7 @@ pub async fn admit(
     if runs(Plugin::RuntimeClass) {
         runtime_class::admit(ctx, object).await?;
     }
+    devices::admit(ctx, object);
     signing_request::admit(ctx, object);
     if runs(Plugin::PodTopologyLabels) {
         topology_labels::admit(ctx, object);
@@ -188,6 +196,10 @@ pub async fn validate(
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
     let runs = |plugin| ctx.config.runs(plugin);
+    devices::validate(ctx, object, old).await?;
+    if ctx.config.refuses_privileged {
+        privileged::validate(ctx, object, old)?;
+    }
     if runs(Plugin::LimitRanger) {
         limit_ranger::validate(ctx, object, old)?;
     }

@@ -44,10 +44,12 @@ pub fn read(kind: &Kind, bytes: Bytes) -> Result<(Value, Bytes), DecodeError> {
     }
     let has_our_form = !is_protobuf && bytes.ends_with(b"}") && metadata_start(&bytes).is_some();
     let is_ours = has_our_form && is_version_of(kind, &value);
-    if is_ours {
+    if is_ours && !kinds::pod::may_lack_defaults(&value) {
         return Ok((value, bytes));
     }
-    to_served_version(kind, &mut value)?;
+    if !is_ours {
+        to_served_version(kind, &mut value)?;
+    }
     // Fields that are newer than the object have their defaults, as when a stock server reads it.
     kind.default(&mut value);
     // Protobuf has no such limit, and our form must be readable again.

@@ -28,7 +28,7 @@ fn documents(text: &str) -> Vec<Value> {
     parts.map(|part| serde_saphyr::from_str(part).expect("valid YAML")).collect()
 }
 
-fn kind_of(object: &Value) -> &'static Kind {
+pub(super) fn kind_of(object: &Value) -> &'static Kind {
     let api_version = object["apiVersion"].as_str().expect("an apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     lookup_kind(group, version, object["kind"].as_str().expect("a kind")).expect("a known kind")
@@ -202,4 +202,13 @@ fn the_selectable_fields_are_the_stock_ones() {
         "resourceslices spec.driver spec.nodeName",
     ];
     assert_eq!(found.collect::<Vec<_>>(), expect);
+}
+
+#[test]
+fn a_stored_template_gets_newer_defaults_of_volumes_when_it_is_read() {
+    let kind = lookup("apps", "v1", "deployments").expect("deployments");
+    let stored =
+        r#"{"metadata":{"name":"x"},"spec":{"template":{"spec":{"volumes":[{"image":{"reference":"r"}}]}}}}"#;
+    let read = crate::cache::CachedObject::decode(kind, stored.into(), 1).unwrap().value();
+    assert_eq!(read["spec"]["template"]["spec"]["volumes"][0]["image"]["pullPolicy"], "Always");
 }
