@@ -9,6 +9,7 @@ mod call;
 mod compactor;
 mod connect;
 mod error;
+mod gets;
 mod lease;
 mod members;
 mod presence;
@@ -23,7 +24,7 @@ mod members_test;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
@@ -51,6 +52,7 @@ use members::{Members, Pace};
 pub struct Store {
     members: Arc<Members>,
     leases: Arc<lease::Leases>,
+    gets: Arc<parking_lot::Mutex<gets::Gets>>,
     pub metrics: StoreMetrics,
     /// `/registry/`
     prefix: Arc<str>,
@@ -85,12 +87,18 @@ impl Store {
         let members = Arc::new(members);
         let prefix = format!("/{}/", prefix.trim_matches('/')).into();
         Store {
-            leases: Arc::new(lease::Leases::new(members.clone())),
+            leases: Arc::new(lease::Leases::new(members.clone(), limits::EVENT_TTL, limits::LEASE_REUSE)),
+            gets: Arc::default(),
             metrics: StoreMetrics::default(),
             members,
             prefix,
             at_rest: AtRest::default(),
         }
+    }
+
+    /// Events expire after `ttl`, or never if it is zero. Those written within `reuse` share a lease.
+    pub fn expiring(self, ttl: Duration, reuse: Duration) -> Store {
+        Store { leases: Arc::new(lease::Leases::new(self.members.clone(), ttl, reuse)), ..self }
     }
 
     /// From now on values are encrypted. Before the first is read or written.
@@ -119,10 +127,9 @@ impl Store {
 
     /// Linearizable read of one key.
     pub async fn get(&self, key: &str) -> Result<Option<Stored>, StoreError> {
-        let request = pb::RangeRequest { key: key.to_owned().into(), limit: 1, ..Default::default() };
-        let mut response = self.measured(Operation::Get, key.as_bytes(), self.range_call(request)).await?;
-        self.at_rest.open(&mut response.kvs).await?;
-        Ok(response.kvs.pop().map(stored))
+        let mut found = self.measured(Operation::Get, key.as_bytes(), self.gathered_get(key)).await?;
+        self.at_rest.open(&mut found).await?;
+        Ok(found.pop().map(stored))
     }
 
     /// Whether the value would be encrypted in another way today: then it must be written even if nothing changes.
@@ -130,9 +137,7 @@ impl Store {
         if self.at_rest.is_plain() {
             return Ok(false);
         }
-        let request = pb::RangeRequest { key: key.to_owned().into(), limit: 1, ..Default::default() };
-        let mut response = self.range_call(request).await?;
-        self.at_rest.open(&mut response.kvs).await
+        self.at_rest.open(&mut self.gathered_get(key).await?).await
     }
 
     /// The newest revision of the whole store, linearizable.
@@ -145,7 +150,11 @@ impl Store {
 
     /// For health checks: that it answers, and soon.
     pub async fn check_health(&self) -> Result<(), StoreError> {
-        let answer = tokio::time::timeout(limits::ETCD_HEALTH_TIMEOUT, self.current_revision());
+        self.check_health_within(limits::ETCD_HEALTH_TIMEOUT).await
+    }
+
+    pub async fn check_health_within(&self, timeout: Duration) -> Result<(), StoreError> {
+        let answer = tokio::time::timeout(timeout, self.current_revision());
         answer.await.map_err(|_| StoreError::Timeout)?.map(drop)
     }
 

@@ -12,4 +12,4 @@ spec:
 #! spec.rules[0].http.paths[0].path: Invalid value: "web": must be an absolute path
 #! spec.rules[0].http.paths[0].backend.service.port: Invalid value: {"name":"http","number":80}: cannot set both port name & port number
 #! spec.rules[0].http.paths[1].pathType: Required value: pathType must be specified
-#! spec.rules[0].http.paths[1].backend: Required value: must specify a backend: service or resource
+#! spec.rules[0].http.paths[1].backend: Invalid value: "": resource or service backend is required
