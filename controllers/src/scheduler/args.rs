@@ -14,7 +14,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::config::{self, ElectionEntry, File, NO_RATE, ONLY_JSON, Policy};
 use super::limits::WAIT_MAX;
-use crate::args::{ElectionArgs, HealthArgs, SCHEDULER_PORT, client_config};
+use crate::args::{ElectionArgs, HealthArgs, SCHEDULER_PORT, client_config, period};
 use crate::error::Error;
 use crate::health::HealthConfig;
 use crate::run::LeaderElection;
@@ -100,11 +100,11 @@ impl SchedulerArgs {
         if !file.client_connection.kubeconfig.is_empty() {
             self.kubeconfig = Some(file.client_connection.kubeconfig.into());
         }
-        self.apply_election(file.leader_election);
+        self.apply_election(file.leader_election).map_err(|error| format!("leaderElection: {error}"))?;
         Ok(policy)
     }
 
-    fn apply_election(&mut self, file: ElectionEntry) {
+    fn apply_election(&mut self, file: ElectionEntry) -> Result<(), String> {
         let Self { given, election, leader_elect_resource_name: name, .. } = self;
         let said = |text: String| (!text.is_empty()).then_some(text);
         given.fill("leader-elect", &mut election.leader_elect, file.leader_elect);
@@ -114,6 +114,21 @@ impl SchedulerArgs {
             &mut election.leader_elect_resource_namespace,
             said(file.resource_namespace),
         );
+        let timing = &mut election.timing.0;
+        for (flag, value, text) in [
+            ("leader-elect-lease-duration", &mut timing.lease_duration, file.lease_duration),
+            ("leader-elect-renew-deadline", &mut timing.renew_deadline, file.renew_deadline),
+            ("leader-elect-retry-period", &mut timing.retry_period, file.retry_period),
+        ] {
+            // Go writes a duration that is not set as 0s.
+            if !matches!(text.as_str(), "" | "0s") {
+                given.fill(flag, value, Some(period(&text).map_err(|error| format!("{text}: {error}"))?));
+            }
+        }
+        config::ensure(
+            timing.lease_duration > timing.renew_deadline && timing.renew_deadline > timing.retry_period,
+            "leaseDuration must be longer than renewDeadline, and that longer than retryPeriod",
+        )
     }
 }
 
@@ -180,8 +195,7 @@ mod tests {
     #[test]
     fn a_flag_that_is_given_wins_over_the_file_even_with_its_default_value() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let fields =
-            "clientConnection: {kubeconfig: k}\nleaderElection: {leaderElect: false, resourceName: second}";
+        let fields = "clientConnection: {kubeconfig: k}\nleaderElection: {leaderElect: false, resourceName: second, retryPeriod: 3s}";
         std::fs::write(
             &file,
             format!("apiVersion: {}\nkind: KubeSchedulerConfiguration\n{fields}", config::API_VERSION),
@@ -192,8 +206,15 @@ mod tests {
                 .unwrap();
         args.apply_file().unwrap();
         assert!(args.election.leader_elect);
+        assert_eq!(args.election.timing.0.retry_period, Duration::from_secs(3));
         assert_eq!(args.leader_elect_resource_name, "second");
         assert_eq!(args.kubeconfig, Some("k".into()));
+    }
+
+    #[test]
+    fn the_command_line_of_kubeadm_is_taken() {
+        let flags = "--authentication-kubeconfig=k --authorization-kubeconfig=k --bind-address=127.0.0.1 --kubeconfig=k --leader-elect=true";
+        assert_eq!(parse(flags).unwrap().health.security.authorization_kubeconfig, "k");
     }
 
     #[test]

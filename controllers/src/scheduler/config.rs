@@ -54,6 +54,9 @@ pub struct ElectionEntry {
     pub leader_elect: Option<bool>,
     pub resource_name: String,
     pub resource_namespace: String,
+    pub lease_duration: String,
+    pub renew_deadline: String,
+    pub retry_period: String,
     resource_lock: Option<String>,
 }
 
