@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use jiff::Timestamp;
 use rustls::pki_types::CertificateDer;
@@ -254,4 +255,41 @@ fn impersonation_needs_the_right_for_every_part() {
         refused.to_string(),
         r#"users "root" is forbidden: User "jane" cannot impersonate resource "users" in API group "" at the cluster scope"#
     );
+}
+
+#[test]
+fn a_token_of_a_secret_counts_while_the_secret_holds_it() {
+    let (world, stranger) = (world(), world());
+    let sign = |signer: &World, uid: &str| {
+        let key = TokenKeys::from_pem(&signer.pki.token_key().private_pem, &[]).expect("keys").signing;
+        let claims = json!({
+            "iss": "kubernetes/serviceaccount", "sub": "system:serviceaccount:a:bot",
+            "kubernetes.io/serviceaccount/namespace": "a", "kubernetes.io/serviceaccount/secret.name": "s",
+            "kubernetes.io/serviceaccount/service-account.name": "bot",
+            "kubernetes.io/serviceaccount/service-account.uid": uid,
+        });
+        jsonwebtoken::encode(&jsonwebtoken::Header::new(key.algorithm), &claims, &key.key).expect("a token")
+    };
+    let (good, foreign, former) =
+        (sign(&world, "uid-sa"), sign(&stranger, "uid-sa"), sign(&world, "uid-old"));
+    assert_eq!(with_token(&world, &good), None, "without its Secret");
+    let invalid = json!({ "labels": { "kubernetes.io/legacy-token-invalid-since": "2026-01-01" } });
+    let rows = [
+        ("held", &good, &good, json!({}), true),
+        ("replaced", &good, &former, json!({}), false),
+        ("of another key", &foreign, &foreign, json!({}), false),
+        ("of a former account", &former, &former, json!({}), false),
+        ("being deleted", &good, &good, json!({ "deletionTimestamp": "2026-01-01T00:00:00Z" }), false),
+        ("marked invalid", &good, &good, invalid, false),
+    ];
+    for (case, shown, held, mut metadata, counts) in rows {
+        (metadata["namespace"], metadata["name"]) = (json!("a"), json!("s"));
+        let data = json!({ "token": BASE64_STANDARD.encode(held) });
+        world.reader.put(
+            "secrets",
+            &json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data }),
+        );
+        let name = with_token(&world, shown).map(|user| user.name);
+        assert_eq!(name.as_deref(), counts.then_some("system:serviceaccount:a:bot"), "{case}");
+    }
 }

@@ -19,6 +19,7 @@ mod keys;
 mod oidc_flags;
 mod request_header;
 mod review;
+mod secret_token;
 mod token;
 mod token_file;
 mod token_request;
@@ -158,6 +159,11 @@ impl Authenticator {
             return Ok(identity);
         }
         if let Some(identity) = inner.tokens.authenticate_for(token, audiences) {
+            return Ok(identity);
+        }
+        if let Some(user) = secret_token::user_of(&inner.tokens, token)
+            && let Some(identity) = self.for_this_server(user, audiences)
+        {
             return Ok(identity);
         }
         if inner.bootstrap_tokens
