@@ -94,7 +94,7 @@ fn nodeagent(line: &mut Line, machine: &MachinePlan) {
     line.flag("cluster-cidr", POD_RANGE);
     line.files(Part::Nodeagent);
     // The machines share one disk, which their pods hardly use, whatever else is on it.
-    line.flag("eviction-hard", "memory.available<100Mi,nodefs.available<1%");
+    line.flag("eviction-hard", "memory.available<100Mi,nodefs.available<1Gi");
     line.flag("resolv-conf", format!("{DATA}/resolv.conf"));
 }
 

@@ -5,5 +5,6 @@ pub mod cluster;
 pub mod machine;
 pub mod report;
 pub mod sample;
+pub mod scheduler;
 pub mod spread;
 pub mod store;
