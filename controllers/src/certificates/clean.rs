@@ -3,7 +3,7 @@
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 
-use super::{Csr, condition, is_open};
+use super::{condition, is_open};
 use crate::action::Action;
 use crate::object::{created_at, is_deleting, plus_seconds, time_until};
 use crate::world::World;
