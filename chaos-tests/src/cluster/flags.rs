@@ -12,8 +12,8 @@ pub const CLUSTER_DOMAIN: &str = "cluster.local";
 /// The first address of the service range: the `kubernetes` Service.
 pub const FIRST_SERVICE: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 1);
 pub const CLUSTER_DNS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
-const SERVICE_RANGE: &str = "10.96.0.0/16";
-const POD_RANGE: &str = "10.244.0.0/16";
+pub const SERVICE_RANGE: &str = "10.96.0.0/16";
+pub const POD_RANGE: &str = "10.244.0.0/16";
 const API_PORT: u16 = 6443;
 const STORE_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;

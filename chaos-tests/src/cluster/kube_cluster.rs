@@ -117,6 +117,12 @@ impl KubeCluster {
         self.prepare(plan)?;
         let host = self.network.host(&plan.name, plan.number)?;
         host.route_everything_out()?;
+        // An API server calls webhooks and aggregated servers in pods, but no node agent runs beside it.
+        let workers = self.setup.topology.addresses_of(Role::Nodeagent);
+        if let Some(worker) = workers.first().filter(|_| plan.roles.contains(&Role::Apiserver)) {
+            host.route_through(flags::SERVICE_RANGE, *worker)?;
+            host.route_through(flags::POD_RANGE, *worker)?;
+        }
         let data = self.data_of(plan);
         let forgetful = self.setup.disk.forgetful().filter(|_| plan.roles.contains(&Role::Store));
         let mount = |metadata| StoreDisk::mount(&host, &data.join(STORE_DISK), metadata);

@@ -91,6 +91,10 @@ impl Host {
         ip(&format!("-n {} route add default dev eth0", self.name)).map(drop)
     }
 
+    pub fn route_through(&self, range: &str, gateway: Ipv4Addr) -> Result<()> {
+        ip(&format!("-n {} route add {range} via {gateway}", self.name)).map(drop)
+    }
+
     /// The address of its network card.
     pub fn hardware_address(&self) -> Result<String> {
         let shown = ip(&format!("-n {} -o link show eth0", self.name))?;
