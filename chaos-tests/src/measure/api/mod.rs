@@ -38,19 +38,20 @@ pub struct Options {
 #[derive(Debug, Clone, Copy)]
 enum Work {
     Requests(Operation, usize),
-    Watchers { watchers: usize, changes: usize },
+    Watchers { writers: usize },
 }
 
-const LINES: [(&str, Work, [&str; 2]); 7] = [
+const LINES: [(&str, Work, [&str; 2]); 8] = [
     ("create a ConfigMap of 1 KB, 1 client", Work::Requests(Operation::Create, 1), ["≥ 2", ""]),
     ("create a ConfigMap of 1 KB, 64 clients", Work::Requests(Operation::Create, 64), ["≥ 4", ""]),
     ("get, 64 clients", Work::Requests(Operation::Get, 64), ["≥ 5", ""]),
     ("merge patch, 64 clients", Work::Requests(Operation::Patch, 64), ["≥ 4", ""]),
     ("list of 5,000 × 1 KB, 8 clients", Work::Requests(Operation::List, 8), ["≥ 10", ""]),
     ("page of 500 of them, 8 clients", Work::Requests(Operation::Page, 8), ["≥ 10", ""]),
+    ("deliveries, 200 watchers × 500 changes of 1 client", Work::Watchers { writers: 1 }, ["≥ 5", "≤ 0.2"]),
     (
-        "deliveries, 200 watchers × 500 changes",
-        Work::Watchers { watchers: 200, changes: 500 },
+        "deliveries, 200 watchers × 500 changes of 20 clients",
+        Work::Watchers { writers: 20 },
         ["≥ 5", "≤ 0.2"],
     ),
 ];
@@ -95,6 +96,7 @@ pub fn run(options: &Options) -> Result<()> {
         ours.resident_mib(),
         theirs.resident_mib(),
     );
+    report.figure("of the server alone, MiB", "", ours.server_resident_mib(), theirs.server_resident_mib());
     match &options.write_to {
         Some(path) => report.write(path),
         None => Ok(()),
@@ -118,7 +120,7 @@ fn measure(side: &Side, work: Work, round: Duration, runtime: &Runtime) -> Resul
     let mut sample = runtime.block_on(async {
         match work {
             Work::Requests(operation, clients) => load::run(&side.access, operation, clients, round).await,
-            Work::Watchers { watchers, changes } => watchers::run(&side.access, watchers, changes).await,
+            Work::Watchers { writers } => watchers::run(&side.access, writers).await,
         }
     })?;
     sample.cpu_us = (side.cpu_seconds() - before) * 1e6 / sample.operations.max(1) as f64;

@@ -93,20 +93,18 @@ impl Side {
         store.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         let store = Process::start(&mut store, &dir.join("store.log"))?;
 
-        let (ca, tokens) = (dir.join("ca.pem"), dir.join("tokens.pem"));
-        std::fs::write(&ca, pki.ca_pem()).context("write the CA")?;
-        std::fs::write(&tokens, &pki.token_key().private_pem).context("write the key of tokens")?;
         let serving = pki.serving_files();
         let mut server = program.server()?;
         server.args(["--etcd-servers", &endpoint, "--bind-address", "127.0.0.1"]);
         server.args(["--secure-port", &port.to_string(), "--service-cluster-ip-range", SERVICES]);
         server.args(["--service-account-issuer", "https://kubernetes.default.svc.cluster.local"]);
         server.args(["--authorization-mode", "Node,RBAC"]);
+        server.args(["--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none"]);
         server.arg("--cert-dir").arg(dir.join("pki"));
-        server.arg("--client-ca-file").arg(&ca);
+        server.arg("--client-ca-file").arg(dir.join("pki/ca.crt"));
         server.arg("--tls-cert-file").arg(serving.certificate).arg("--tls-private-key-file").arg(serving.key);
-        server.arg("--service-account-key-file").arg(&tokens);
-        server.arg("--service-account-signing-key-file").arg(&tokens);
+        server.arg("--service-account-key-file").arg(dir.join("pki/sa.pub"));
+        server.arg("--service-account-signing-key-file").arg(dir.join("pki/sa.key"));
         let server = Process::start(&mut server, &dir.join("server.log"))?;
 
         let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
@@ -134,5 +132,9 @@ impl Side {
 
     pub fn resident_mib(&self) -> Spread {
         std::iter::once(self.pids().into_iter().map(machine::resident_mib).sum()).collect()
+    }
+
+    pub fn server_resident_mib(&self) -> Spread {
+        std::iter::once(machine::resident_mib(self.server.pid())).collect()
     }
 }

@@ -10,30 +10,42 @@ use crate::measure::sample::Sample;
 
 /// In the value that tells when a change was made.
 const MARK: char = '@';
+const WATCHERS: usize = 200;
+const CHANGES: usize = 500;
 
-/// `changes` are made one after the other, each heard by all `watchers`. A latency is that of one delivery.
-pub async fn run(access: &Access, watchers: usize, changes: usize) -> Result<Sample> {
-    let mut writer = Connection::open(access).await?;
-    let map = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"seen"},"data":{}}"#;
-    writer.ask("POST", &maps("watched"), "application/json", map).await?;
-    let listed = writer.ask("GET", &format!("{}?limit=1", maps("watched")), "", "").await?;
+/// Each of `writers` changes an object of its own, and all watchers hear of it. A latency is that of one delivery.
+pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
+    let mut writing = Vec::new();
+    for number in 0..writers {
+        let mut writer = Connection::open(access).await?;
+        let map = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"m{number}"}}}}"#);
+        // An earlier round may have made it.
+        writer.ask("POST", &maps("watched"), "application/json", &map).await?;
+        writing.push(writer);
+    }
+    let listed = writing[0].ask("GET", &format!("{}?limit=1", maps("watched")), "", "").await?;
     let listed: serde_json::Value = serde_json::from_slice(&listed.body).context("read the list")?;
     let revision = listed["metadata"]["resourceVersion"].as_str().context("a list without its version")?;
     let path = format!("{}?watch=1&resourceVersion={revision}", maps("watched"));
     let started = Instant::now();
+    let each = CHANGES / writers;
     let mut hearing = Vec::new();
-    for _ in 0..watchers {
+    for _ in 0..WATCHERS {
         let mut connection = Connection::open(access).await?;
         connection.watch(&path).await?;
-        hearing.push(tokio::spawn(hear(connection, changes, started)));
+        hearing.push(tokio::spawn(hear(connection, each * writers, started)));
     }
     let begun = Instant::now();
-    for _ in 0..changes {
-        let patch = format!(r#"{{"data":{{"at":"{MARK}{}"}}}}"#, started.elapsed().as_nanos());
-        let path = format!("{}/seen", maps("watched"));
-        let answer = writer.ask("PATCH", &path, "application/merge-patch+json", &patch).await?;
-        ensure!(answer.code == 200, "a change was answered {}", answer.code);
-    }
+    let write = async |(number, mut writer): (usize, Connection)| {
+        let path = format!("{}/m{number}", maps("watched"));
+        for _ in 0..each {
+            let patch = format!(r#"{{"data":{{"at":"{MARK}{}"}}}}"#, started.elapsed().as_nanos());
+            let answer = writer.ask("PATCH", &path, "application/merge-patch+json", &patch).await?;
+            ensure!(answer.code == 200, "a change was answered {}", answer.code);
+        }
+        Ok(())
+    };
+    futures::future::try_join_all(writing.into_iter().enumerate().map(write)).await?;
     let mut latencies = Vec::new();
     for watcher in hearing {
         latencies.append(&mut watcher.await.context("a watcher panicked")??);
