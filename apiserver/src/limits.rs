@@ -65,8 +65,8 @@ pub const WINDOW_MIN_EVENTS: usize = 256;
 /// Events copied out of a window per lock: bounds how long the reflector can be held up.
 pub const WINDOW_BATCH: usize = 256;
 /// A watcher that has just read events lets the next ones gather, this long for each watcher of the resource. A wake-up with a
-/// write to a socket takes some 5 µs, so all watchers of a busy resource together take about a fifth of a core…
-pub const WATCH_PAUSE_EACH: Duration = Duration::from_micros(25);
+/// write to a socket takes some 15 µs, so all watchers of a busy resource together take under a third of a core…
+pub const WATCH_PAUSE_EACH: Duration = Duration::from_micros(50);
 /// … unless the pause would be shorter than a timer can be, or so long that users notice.
 pub const WATCH_PAUSE_MIN: Duration = Duration::from_millis(1);
 pub const WATCH_PAUSE_MAX: Duration = Duration::from_millis(50);

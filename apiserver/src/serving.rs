@@ -22,8 +22,8 @@ tokio::task_local! {
 }
 
 /// Serves a request: from here on the functions below are about it. Outside of one they do nothing.
-pub async fn request<F: Future>(serve: F) -> F::Output {
-    SERVING.scope(Serving::default(), serve).await
+pub fn request<F: Future>(serve: F) -> impl Future<Output = F::Output> {
+    SERVING.scope(Serving::default(), serve)
 }
 
 /// Takes time out of the request's own.

@@ -78,9 +78,6 @@ pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Wait after a connection could not be accepted.
 pub const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
-/// Bindings on their way to the apiserver.
-pub const BINDINGS_IN_FLIGHT: usize = 64;
-
 /// Shortest pause before a key is looked at again because its plan asked for it. A plan that always asks for no pause
 /// would keep a processor busy.
 pub const LOOK_AGAIN_MIN: Duration = Duration::from_millis(10);

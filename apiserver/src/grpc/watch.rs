@@ -30,7 +30,7 @@ use crate::http::negotiate::META_V1;
 use crate::http::render;
 use crate::limits;
 use crate::metrics::{Manner, Sent, Subject};
-use crate::pipeline::{SharedApi, Target, versions};
+use crate::pipeline::{SharedApi, Target};
 use crate::request::User;
 use crate::verbs::select::Selection;
 use crate::verbs::watch::{Given, Start, Watcher, watch as open};
@@ -243,7 +243,7 @@ impl Subscription {
                 self.tell_compacted().await;
                 return Err(());
             };
-            if let Err(error) = versions::events_shown(&self.api.cache, &self.target.kind, &mut given).await {
+            if let Err(error) = watcher.convert(&self.api.cache, &self.target.kind, &mut given).await {
                 end(&self.out, self.watch_id, &error).await;
                 return Err(());
             }

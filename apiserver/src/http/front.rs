@@ -107,7 +107,7 @@ impl Front {
             render::error(Encoding::of_plain(accept), &error)
         });
         if let Some(audit) = audit.into_inner() {
-            answer = audited::answered(audit, &info, answer).await;
+            answer = Box::pin(audited::answered(audit, &info, answer)).await;
         }
         if is_indented {
             answer = indent::answer(answer);
@@ -135,7 +135,7 @@ impl Front {
         let user = match self.admit(&registry, &request, &peer, info, audit).await {
             Ok(user) => user,
             Err(error) => {
-                body::drain(request.into_body()).await;
+                Box::pin(body::drain(request.into_body())).await;
                 return Err(error);
             }
         };
@@ -145,7 +145,7 @@ impl Front {
         }
         if is_grpc(&request) {
             // Its clients find errors in other places than those of REST.
-            let answered = self.grpc(request, user).await;
+            let answered = Box::pin(self.grpc(request, user)).await;
             let refusal =
                 |error| grpc::to_status(&error).into_http::<()>().map(|()| body::full(Bytes::new()));
             return Ok(answered.unwrap_or_else(refusal));
@@ -158,7 +158,7 @@ impl Front {
         if backend.is_none() && resource::is_connect(&info.subresource) {
             authn::forget_token(request.headers_mut());
             let kind = resource::kind_of(&registry, info)?.clone();
-            return proxy::connect(&self.api, kind, request, info, &query, user).await;
+            return Box::pin(proxy::connect(&self.api, kind, request, info, &query, user)).await;
         }
         if let Some(found) = self.api.flow.class_of(&user, info) {
             let _ = class.set(found);
@@ -168,14 +168,14 @@ impl Front {
             let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             // Its place is free when the answer begins.
             return match self.api.flow.enter_class(class, &asked).await {
-                Ok(_place) => aggregation::forward(&self.api, backend, request, info, &user).await,
+                Ok(_place) => Box::pin(aggregation::forward(&self.api, backend, request, info, &user)).await,
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
         if !info.is_resource_request {
             let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             return match self.api.flow.enter_class(class, &asked).await {
-                Ok(_place) => self.plain(&registry, request, info, &query).await,
+                Ok(_place) => Box::pin(self.plain(&registry, request, info, &query)).await,
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
@@ -237,17 +237,17 @@ impl Front {
         let caller = match found {
             Ok(caller) => caller,
             Err(error) => {
-                audited::unauthenticated(&self.api.auditor, info, request, peer).await;
+                Box::pin(audited::unauthenticated(&self.api.auditor, info, request, peer)).await;
                 return Err(error);
             }
         };
         if self.api.auditor.is_on() {
-            audited::begin(&self.api.auditor, &caller, info, request, audit).await?;
+            Box::pin(audited::begin(&self.api.auditor, &caller, info, request, audit)).await?;
         }
         if !authn::is_impersonation(request.headers()) {
             return Ok(caller);
         }
-        let user = authn::impersonate(&self.api.authorizer, caller, request.headers()).await?;
+        let user = Box::pin(authn::impersonate(&self.api.authorizer, caller, request.headers())).await?;
         if let Some(audit) = audit.get() {
             audit.impersonates(&user);
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt};
 use http::HeaderMap;
 use tokio_util::sync::CancellationToken;
 
@@ -112,18 +113,23 @@ pub async fn serve(api: &Api, kind: Arc<Kind>, request: &Request) -> Result<Answ
     Ok(answer)
 }
 
-async fn dispatch(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
+/// Boxed, because a future is as large as its largest branch, and is copied by each layer around it.
+fn dispatch<'r>(
+    api: &'r Api,
+    target: &'r Target,
+    request: &'r Request,
+) -> BoxFuture<'r, Result<Answer, ApiError>> {
     match request.info.verb.as_str() {
-        "get" if target.subresource == "scale" => writing::get_scale(api, target, request).await,
-        "get" => reading::get(api, target, request).await,
-        "list" => reading::list(api, target, request).await,
-        "watch" => reading::watch(api, target, request).await,
-        "create" => writing::create(api, target, request).await,
-        "update" => writing::update(api, target, request).await,
-        "patch" => writing::patch(api, target, request).await,
-        "delete" => writing::delete(api, target, request).await,
-        "deletecollection" => writing::delete_collection(api, target, request).await,
-        _ => Err(ApiError::method_not_allowed()),
+        "get" if target.subresource == "scale" => writing::get_scale(api, target, request).boxed(),
+        "get" => reading::get(api, target, request).boxed(),
+        "list" => reading::list(api, target, request).boxed(),
+        "watch" => reading::watch(api, target, request).boxed(),
+        "create" => writing::create(api, target, request).boxed(),
+        "update" => writing::update(api, target, request).boxed(),
+        "patch" => writing::patch(api, target, request).boxed(),
+        "delete" => writing::delete(api, target, request).boxed(),
+        "deletecollection" => writing::delete_collection(api, target, request).boxed(),
+        _ => std::future::ready(Err(ApiError::method_not_allowed())).boxed(),
     }
 }
 

@@ -22,7 +22,7 @@ use crate::flowcontrol::Place;
 use crate::kinds::Kind;
 use crate::limits;
 use crate::metrics::Sent;
-use crate::pipeline::{Api, Target, versions};
+use crate::pipeline::{Api, Target};
 use crate::verbs::select::Selection;
 use crate::verbs::watch::{Given, Start, Watcher, watch};
 
@@ -219,7 +219,7 @@ impl Stream {
             if batch.is_empty() && !more {
                 break;
             }
-            versions::events_shown(&self.cache, &self.kind, &mut batch).await?;
+            self.watcher.convert(&self.cache, &self.kind, &mut batch).await?;
             self.given.extend(batch.drain(..));
         }
         self.has_more = false;

@@ -47,14 +47,14 @@ pub async fn create(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let writer = writer(request)?;
     match target.subresource.as_str() {
         "" => {}
-        "binding" => return bind(api, target, &writer, request, wanted).await,
-        "eviction" => return evict(api, target, &writer, request, wanted).await,
-        "token" => return token(api, target, &writer, request, wanted).await,
+        "binding" => return Box::pin(bind(api, target, &writer, request, wanted)).await,
+        "eviction" => return Box::pin(evict(api, target, &writer, request, wanted)).await,
+        "token" => return Box::pin(token(api, target, &writer, request, wanted)).await,
         _ => return Err(ApiError::method_not_allowed()),
     }
     let Decoded { object, warnings } = decoded(&target.kind, request)?;
     if target.kind.prefix().is_none() {
-        let (code, value) = reviews::answer(api, target, &writer, object).await?;
+        let (code, value) = Box::pin(reviews::answer(api, target, &writer, object)).await?;
         let code = StatusCode::from_u16(code).unwrap_or(StatusCode::CREATED);
         return render::value_answer(code, wanted, &value);
     }
@@ -109,12 +109,12 @@ pub async fn update(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let writer = writer(request)?;
     if target.subresource == "scale" {
         let wish = plain(&request.body, content_type(request), "Scale")?;
-        let value = scale::update(api, target, &writer, &wish).await?;
+        let value = Box::pin(scale::update(api, target, &writer, &wish)).await?;
         return render::value_answer(StatusCode::OK, wanted, &value);
     }
     let Decoded { object, warnings } = decoded(&target.kind, request)?;
     let (code, object) = if target.subresource == "finalize" {
-        (StatusCode::OK, finalize::finalize(api, target, &writer, &object).await?)
+        (StatusCode::OK, Box::pin(finalize::finalize(api, target, &writer, &object)).await?)
     } else {
         let written = update::update(api, target, &writer, object).await?;
         (if written.created { StatusCode::CREATED } else { StatusCode::OK }, written.object)
@@ -127,7 +127,7 @@ pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answ
     let mut writer = writer(request)?;
     let content_type = content_type(request);
     if content_type == "application/apply-patch+yaml" {
-        return apply_patch(api, target, &mut writer, request, wanted).await;
+        return Box::pin(apply_patch(api, target, &mut writer, request, wanted)).await;
     }
     if request.query.find("force").is_some() {
         let error = FieldError::forbidden("force", "may not be specified for non-apply patch");

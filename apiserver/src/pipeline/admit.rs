@@ -75,7 +75,7 @@ impl Api {
         {
             self.mutations.change(ctx, &self.authorizer, &registry, object, old, passes)?;
         }
-        if ctx.config.runs(Plugin::MutatingAdmissionWebhook) && !ctx.options.is_own() {
+        if ctx.config.runs(Plugin::MutatingAdmissionWebhook) && is_for_webhooks(ctx) {
             self.webhooks.change(ctx, &self.authorizer, &registry, object, old, passes).await?;
         }
         Ok(())
@@ -114,7 +114,7 @@ impl Api {
         if ctx.config.runs(Plugin::ValidatingAdmissionPolicy) {
             self.policies.judge(ctx, &self.authorizer, &registry, write)?;
         }
-        if ctx.config.runs(Plugin::ValidatingAdmissionWebhook) && !ctx.options.is_own() {
+        if ctx.config.runs(Plugin::ValidatingAdmissionWebhook) && is_for_webhooks(ctx) {
             self.webhooks.judge(ctx, &self.authorizer, &registry, write).await?;
         }
         Ok(())
@@ -127,6 +127,11 @@ impl Api {
         self.judge(ctx, Some(&body), None).await?;
         Ok(body)
     }
+}
+
+/// A broken webhook must neither keep the server from starting nor keep itself from being removed.
+fn is_for_webhooks(ctx: &AdmissionContext<'_>) -> bool {
+    !ctx.options.is_own() && ctx.kind.group != "admissionregistration.k8s.io"
 }
 
 fn identity(object: &Value) -> [Value; 2] {

@@ -19,7 +19,6 @@ use crate::cache::{CachedObject, Reader, encode};
 use crate::error::ApiError;
 use crate::kinds::{ConversionWebhook, Kind};
 use crate::limits;
-use crate::verbs::watch::Given;
 use review::Review;
 
 /// The object in the version of `kind`.
@@ -52,7 +51,7 @@ pub async fn all_shown(
         let (batch, later) = rest.split_at(batch_length(&objects, rest));
         rest = later;
         let values = batch.iter().map(|at| objects[*at].value()).collect();
-        for (at, value) in batch.iter().zip(converted(services, kind, values).await?) {
+        for (at, value) in batch.iter().zip(Box::pin(converted(services, kind, values)).await?) {
             let revision = objects[*at].revision;
             let object = CachedObject::with_value(kind, &value, encode::stored(&value), revision);
             objects[*at] = object.map(Arc::new).map_err(ApiError::internal)?;
@@ -71,25 +70,11 @@ fn batch_length(objects: &[Arc<CachedObject>], places: &[usize]) -> usize {
     places.iter().take_while(fits).count().max(1)
 }
 
-/// What a watch gives, in the version of `kind`.
-pub async fn events_shown(services: &dyn Reader, kind: &Kind, given: &mut [Given]) -> Result<(), ApiError> {
-    if !kind.is_converted() {
-        return Ok(());
-    }
-    let objects: Vec<(usize, Arc<CachedObject>)> =
-        given.iter().enumerate().filter_map(|(at, one)| Some((at, one.object()?))).collect();
-    let (places, objects): (Vec<usize>, Vec<Arc<CachedObject>>) = objects.into_iter().unzip();
-    for (at, object) in places.into_iter().zip(all_shown(services, kind, objects).await?) {
-        given[at] = Given::Converted(given[at].kind(), object);
-    }
-    Ok(())
-}
-
 /// An object of `kind` as it is stored.
 pub async fn stored(services: &dyn Reader, kind: &Kind, object: Value) -> Result<Value, ApiError> {
     let storage = kind.custom.as_ref().and_then(|custom| custom.storage.as_ref());
     let Some(storage) = storage else { return Ok(object) };
-    Ok(converted(services, storage, vec![object]).await?.remove(0))
+    Ok(Box::pin(converted(services, storage, vec![object])).await?.remove(0))
 }
 
 /// Values of other versions as objects of `kind`, in the same order.

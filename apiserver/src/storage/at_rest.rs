@@ -57,7 +57,7 @@ impl AtRest {
         let path = std::str::from_utf8(&kv.key).ok().and_then(|key| key.strip_prefix(prefix.as_str()));
         // Deletions and counts have no values.
         let Some(path) = path.filter(|_| !kv.value.is_empty()) else { return Ok(false) };
-        let opened = encryption.open(path, &kv.key, kv.value.clone()).await;
+        let opened = Box::pin(encryption.open(path, &kv.key, kv.value.clone())).await;
         let opened = opened.map_err(|error| StoreError::Other(error.to_string()))?;
         kv.value = opened.value;
         Ok(opened.is_stale)

@@ -58,7 +58,7 @@ impl Members {
         loop {
             let line = self.pick();
             let attempt = tokio::select! {
-                answer = call(line.channel.clone()) => Attempt::of(answer),
+                answer = Box::pin(call(line.channel.clone())) => Attempt::of(answer),
                 () = given_up(repeat, &line) => Attempt::Silent,
                 () = tokio::time::sleep_until(deadline) => return Err(StoreError::Timeout),
             };

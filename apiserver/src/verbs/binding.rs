@@ -61,6 +61,9 @@ fn bound(
         }
     }
     set_scheduled(&mut new);
+    if let Some(status) = new["status"].as_object_mut() {
+        status.remove("nominatedNodeName");
+    }
     Ok(new)
 }
 

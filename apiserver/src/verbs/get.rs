@@ -13,7 +13,7 @@ pub async fn get(
     resource_version: Option<u64>,
 ) -> Result<Arc<CachedObject>, ApiError> {
     if target.kind.is("", "componentstatuses") {
-        return super::component_status::get(api, target).await;
+        return Box::pin(super::component_status::get(api, target)).await;
     }
     let Some(at_least) = resource_version else {
         return versions::shown(&api.cache, &target.kind, api.read(target).await?).await;

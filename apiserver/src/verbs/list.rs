@@ -73,10 +73,15 @@ pub async fn list(
     options: &ListOptions,
 ) -> Result<Listed, ApiError> {
     if target.kind.is("", "componentstatuses") {
-        return super::component_status::list(api, target, selection).await;
+        return Box::pin(super::component_status::list(api, target, selection)).await;
     }
     let listed = stored(api, target, selection, options).await?;
-    Ok(Listed { items: versions::all_shown(&api.cache, &target.kind, listed.items).await?, ..listed })
+    let mut items = versions::all_shown(&api.cache, &target.kind, listed.items).await?;
+    if selection.needs_conversion() {
+        // The page gets shorter than its limit, which the API allows.
+        items.retain(|object| selection.matches_converted(object));
+    }
+    Ok(Listed { items, ..listed })
 }
 
 /// The objects as they are stored.
@@ -163,7 +168,7 @@ async fn at_revision(
             return page(&snapshot, revision, selection, options.limit, after);
         }
     }
-    match from_history(api, target, selection, options.limit, revision, after).await {
+    match Box::pin(from_history(api, target, selection, options.limit, revision, after)).await {
         Ok(listed) => Ok(listed),
         Err(HistoryError::Store(StoreError::Compacted)) if after.is_some() => Err(expired(&token.start)),
         Err(HistoryError::Store(error)) => Err(error.into_api(&target.group_resource(), "")),

@@ -14,6 +14,8 @@ pub struct Selection {
     pub namespace: String,
     pub labels: Selector,
     pub fields: FieldSelector,
+    /// Fields of a custom kind that can only be read once an object is in the version that was asked for.
+    converted_fields: FieldSelector,
 }
 
 impl Selection {
@@ -25,8 +27,12 @@ impl Selection {
             FieldSelector::parse(fields).map_err(|error| ApiError::bad_request(error.to_string()))?;
         check_fields(&target.kind, &parsed)?;
         parsed.rename(|label| target.kind.stored_field(label));
+        let needs_conversion = target.kind.is_converted()
+            && parsed.terms().iter().any(|term| !term.field.starts_with("metadata."));
+        let converted_fields =
+            if needs_conversion { std::mem::take(&mut parsed) } else { FieldSelector::default() };
         let fields = if target.name.is_empty() { parsed } else { narrowed(parsed, &target.name)? };
-        Ok(Selection { namespace: target.namespace.clone(), labels, fields })
+        Ok(Selection { namespace: target.namespace.clone(), labels, fields, converted_fields })
     }
 
     pub fn everything(namespace: &str) -> Selection {
@@ -34,6 +40,7 @@ impl Selection {
             namespace: namespace.to_owned(),
             labels: Selector::everything(),
             fields: FieldSelector::default(),
+            converted_fields: FieldSelector::default(),
         }
     }
 
@@ -44,7 +51,16 @@ impl Selection {
 
     /// Whether no selector narrows the namespace; only then can the remaining items be counted.
     pub fn takes_all(&self) -> bool {
-        self.labels.is_everything() && self.fields.is_everything()
+        self.labels.is_everything() && self.fields.is_everything() && !self.needs_conversion()
+    }
+
+    pub fn needs_conversion(&self) -> bool {
+        !self.converted_fields.is_everything()
+    }
+
+    /// The second half of the test, for an object that [`Selection::matches`] and has been converted.
+    pub fn matches_converted(&self, object: &CachedObject) -> bool {
+        self.converted_fields.matches_with(|field| object.field(field))
     }
 
     pub fn matches(&self, object: &CachedObject) -> bool {

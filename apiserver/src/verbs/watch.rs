@@ -20,8 +20,9 @@ use super::select::Selection;
 use crate::cache::{Cache, CachedObject, Event, EventKind, Position, ResourceCache, Snapshot};
 use crate::error::ApiError;
 use crate::flowcontrol::{Place, Watched};
+use crate::kinds::Kind;
 use crate::limits;
-use crate::pipeline::{Api, Target};
+use crate::pipeline::{Api, Target, versions};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Start {
@@ -59,12 +60,15 @@ impl Given {
         match self {
             Given::Initial(object) | Given::Converted(_, object) => Some(object.clone()),
             Given::InitialEnd(_) => None,
-            Given::Event(EventKind::Deleted, event) if event.kind != EventKind::Deleted => {
-                let before = event.previous.as_ref()?;
-                Some(Arc::new(before.deleted_at(event.revision())))
-            }
+            Given::Event(EventKind::Deleted, event) if event.kind != EventKind::Deleted => self.before(),
             Given::Event(_, event) => Some(event.object.clone()),
         }
+    }
+
+    /// The selected state that an event replaces, at the revision of the event.
+    fn before(&self) -> Option<Arc<CachedObject>> {
+        let Given::Event(EventKind::Modified | EventKind::Deleted, event) = self else { return None };
+        Some(Arc::new(event.previous.as_ref()?.deleted_at(event.revision())))
     }
 }
 
@@ -233,6 +237,28 @@ impl Watcher {
         out.extend(seen.map(|(kind, event)| Given::Event(kind, event.clone())));
         Ok(self.batch.len() == limits::WINDOW_BATCH)
     }
+
+    /// Brings what was taken into the version of `kind`, and selects by the fields that only this version has.
+    pub async fn convert(&self, cache: &Cache, kind: &Kind, given: &mut Vec<Given>) -> Result<(), ApiError> {
+        if !kind.is_converted() {
+            return Ok(());
+        }
+        let may_cross = |one: &Given| self.selection.needs_conversion() && one.kind() == EventKind::Modified;
+        let states = |one: &Given| [one.object(), may_cross(one).then(|| one.before()).flatten()];
+        let stored = given.iter().flat_map(states).flatten().collect();
+        let mut converted = versions::all_shown(cache, kind, stored).await?.into_iter();
+        let mut next = || converted.next().filter(|object| self.selection.matches_converted(object));
+        let seen = |one: Given| match one {
+            Given::InitialEnd(_) => Some(one),
+            _ if may_cross(&one) => {
+                let (after, before) = (next(), next());
+                Some(Given::Converted(crossing(before.is_some(), after.is_some())?, after.or(before)?))
+            }
+            _ => Some(Given::Converted(one.kind(), next()?)),
+        };
+        *given = std::mem::take(given).into_iter().filter_map(seen).collect();
+        Ok(())
+    }
 }
 
 impl Initial {
@@ -259,6 +285,11 @@ impl Initial {
 fn seen_as(selection: &Selection, event: &Event) -> Option<EventKind> {
     let before = event.previous.as_ref().is_some_and(|previous| selection.matches(previous));
     let after = event.kind != EventKind::Deleted && selection.matches(&event.object);
+    crossing(before, after)
+}
+
+/// The event for an object that was selected `before` a change, or is `after` it.
+fn crossing(before: bool, after: bool) -> Option<EventKind> {
     match (before, after) {
         (false, false) => None,
         (false, true) => Some(EventKind::Added),

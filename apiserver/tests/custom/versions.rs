@@ -90,6 +90,7 @@ async fn a_webhook_converts_between_versions() {
     let properties = &mut definition["spec"]["versions"][1]["schema"]["openAPIV3Schema"]["properties"]["spec"]
         ["properties"];
     properties["size"] = json!({ "type": "string", "enum": ["small", "large"] });
+    definition["spec"]["versions"][1]["selectableFields"] = json!([{ "jsonPath": ".spec.size" }]);
     definition["spec"]["conversion"] = json!({
         "strategy": "Webhook",
         "webhook": {
@@ -108,10 +109,20 @@ async fn a_webhook_converts_between_versions() {
     assert_eq!(sizes, ["large", "small"]);
     let mut events = admin.watch(&format!("{BETA}?watch=1&fieldSelector=metadata.name%3Dtwo")).await;
     assert_eq!(events.next().await.expect("its state")["object"]["spec"]["size"], "small");
+    let (small, large) = (
+        format!("{BETA}?fieldSelector=spec.size%3Dsmall"),
+        format!("{BETA}?fieldSelector=spec.size!%3Dsmall"),
+    );
+    assert_eq!(names(&admin.get(&small).await.ok()), ["two"]);
+    assert_eq!(names(&admin.get(&large).await.ok()), ["one"]);
+    let mut small = admin.watch(&format!("{small}&watch=1")).await;
+    let mut large = admin.watch(&format!("{large}&watch=1")).await;
     let grown =
         admin.patch(&format!("{BETA}/two"), MERGE, &json!({ "spec": { "size": "large" } })).await.ok();
     assert_eq!(grown["spec"]["size"], "large");
     assert_eq!(events.next().await.expect("a change")["object"]["spec"]["size"], "large");
+    assert_eq!([small.line().await, small.line().await], ["ADDED two", "DELETED two"]);
+    assert_eq!([large.line().await, large.line().await], ["ADDED one", "ADDED two"]);
 
     // Objects of the stored version do not need it.
     let refusing =

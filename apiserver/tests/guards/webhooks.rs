@@ -209,3 +209,22 @@ async fn a_wrong_configuration_is_told_all_that_is_wrong() {
         ]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broken_webhook_for_everything_can_be_removed() {
+    let Some(cluster) = Cluster::start().await else { return };
+    let admin = cluster.admin();
+    let hook = json!({
+        "name": "all.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "clientConfig": { "service": { "namespace": "default", "name": "gone" } },
+        "rules": [{ "apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*"] }],
+    });
+    for sort in ["mutating", "validating"] {
+        let all = format!("/apis/admissionregistration.k8s.io/v1/{sort}webhookconfigurations");
+        admin.post(&all, &json!({ "metadata": { "name": "all" }, "webhooks": [hook] })).await.ok();
+        // A list waits until the cache has the configuration.
+        admin.get(&all).await.ok();
+        assert_eq!(admin.post(crate::MAPS, &crate::config_map("one", json!({}))).await.code, 500);
+        admin.delete(&format!("{all}/all"), &json!({})).await.ok();
+    }
+}

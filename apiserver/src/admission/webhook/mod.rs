@@ -71,12 +71,12 @@ impl Webhooks {
         passes.webhooks.begin(passes.is_second, object.as_deref());
         for (at, hook) in hooks.iter().enumerate() {
             let write = Write { new: object.as_deref(), old };
-            let Some(shown) = asking.shown_to(hook, write).await? else { continue };
+            let Some(shown) = Box::pin(asking.shown_to(hook, write)).await? else { continue };
             if !passes.webhooks.is_due(passes.is_second, &hook.key()) {
                 continue;
             }
             let place = format!("round_{}_index_{at}", u8::from(passes.is_second));
-            let changed = match asking.changed(hook, &shown, &place).await {
+            let changed = match Box::pin(asking.changed(hook, &shown, &place)).await {
                 Ok(changed) => changed,
                 Err(failure) => {
                     asking.refusal(hook, failure, "mutation", &place).map_or(Ok(()), Err)?;
@@ -113,7 +113,7 @@ impl Webhooks {
         let asking = Asking::new(ctx, registry, Asked::new(ctx, authorizer), &self.metrics);
         let mut called = Vec::new();
         for hook in hooks.iter() {
-            if let Some(shown) = asking.shown_to(hook, write).await? {
+            if let Some(shown) = Box::pin(asking.shown_to(hook, write)).await? {
                 called.push((hook, shown));
             }
         }
