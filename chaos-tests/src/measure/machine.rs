@@ -28,6 +28,11 @@ pub fn resident_mib(pid: u32) -> f64 {
     status_mib(pid, "VmRSS:")
 }
 
+/// The part of it that no file backs.
+pub fn anonymous_mib(pid: u32) -> f64 {
+    status_mib(pid, "RssAnon:")
+}
+
 /// The most that it was since [`forget_peak`], or since the process began.
 pub fn peak_mib(pid: u32) -> f64 {
     status_mib(pid, "VmHWM:")

@@ -90,13 +90,10 @@ pub fn run(options: &Options) -> Result<()> {
         }
         report.row(Row { name, aim, p99_aim, ours: of_ours, theirs: of_theirs });
     }
-    report.figure(
-        "memory of server and store after this, MiB",
-        "≤ 0.2",
-        ours.resident_mib(),
-        theirs.resident_mib(),
-    );
-    report.figure("of the server alone, MiB", "", ours.server_resident_mib(), theirs.server_resident_mib());
+    let mut memory =
+        |name, aim, of: fn(u32) -> f64| report.figure(name, aim, ours.memory_mib(of), theirs.memory_mib(of));
+    memory("memory of server and store after this, MiB", "≤ 0.2", machine::resident_mib);
+    memory("the same without mapped files (programs, etcd's database), MiB", "", machine::anonymous_mib);
     match &options.write_to {
         Some(path) => report.write(path),
         None => Ok(()),

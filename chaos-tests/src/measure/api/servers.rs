@@ -130,11 +130,8 @@ impl Side {
         self.pids().into_iter().map(machine::cpu_seconds).sum()
     }
 
-    pub fn resident_mib(&self) -> Spread {
-        std::iter::once(self.pids().into_iter().map(machine::resident_mib).sum()).collect()
-    }
-
-    pub fn server_resident_mib(&self) -> Spread {
-        std::iter::once(machine::resident_mib(self.server.pid())).collect()
+    /// Of server and store together.
+    pub fn memory_mib(&self, of_process: fn(u32) -> f64) -> Spread {
+        std::iter::once(self.pids().into_iter().map(of_process).sum()).collect()
     }
 }
