@@ -22,7 +22,8 @@ pub fn plan<K: PodSet>(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Ac
     let claim = claim(&*set, &selector, &world.pods);
     let pods: Vec<_> = claim.owned.into_iter().filter(|pod| is_active(pod)).collect();
     let mut actions = claim.actions;
-    let failure = world.findings.create_failure(uid_of(set.metadata()));
+    let lacks_pods = (pods.len() as i32) < set.replicas();
+    let failure = world.findings.create_failure(uid_of(set.metadata())).filter(|_| lacks_pods);
     actions.extend(status::plan(&*set, &pods, failure, now));
     if !is_deleting(set.metadata()) {
         actions.extend(scale(world, &*set, &pods));
