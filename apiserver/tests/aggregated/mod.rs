@@ -11,7 +11,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::harness::{Client, Cluster};
+use crate::harness::{Client, Cluster, until};
 use extension::{Extension, PATH};
 
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
@@ -89,7 +89,10 @@ async fn requests_go_to_the_server_behind_and_come_back() {
     streams(&admin, &extension).await;
 
     drop(extension);
-    let gone = admin.get(&format!("{PATH}/flunders")).await;
+    let flunders = format!("{PATH}/flunders");
+    let gone =
+        until("it has ended", async || Some(admin.get(&flunders).await).filter(|answer| answer.code != 200))
+            .await;
     let text = String::from_utf8_lossy(&gone.body).into_owned();
     assert!(gone.code == 503 && text.starts_with("error trying to reach service: "), "{} {text}", gone.code);
     // A change of the Service has it looked at again.
@@ -104,8 +107,9 @@ async fn requests_go_to_the_server_behind_and_come_back() {
     );
     let stale = discovered(&admin, "Stale").await;
     assert_eq!(stale["resources"][0]["resource"], "flunders", "what it said last stays");
-    let gone = admin.get(&format!("{PATH}/flunders")).await;
-    assert_eq!((gone.code, gone.body.as_ref()), (503, &b"service unavailable\n"[..]));
+    let unasked =
+        async || Some(admin.get(&flunders).await).filter(|answer| answer.body == "service unavailable\n");
+    assert_eq!(until("it is no longer asked", unasked).await.code, 503);
     admin.delete(&format!("{API_SERVICES}/{name}"), &json!({})).await.ok();
     while admin.get("/apis/wardle.example.com").await.code != 404 {}
 }
@@ -123,7 +127,11 @@ async fn documents(admin: &Client) {
         (names.first().copied(), names.last().copied()),
         (Some(&json!("apiregistration.k8s.io")), Some(&json!("wardle.example.com")))
     );
-    assert_eq!(admin.get(PATH).await.ok()["resources"][0]["name"], "flunders");
+    // Schemas are fetched after the condition is written.
+    let described = async || admin.get("/openapi/v3").await.ok()["paths"].get(&PATH[1..]).map(drop);
+    until("its schemas are published", described).await;
+    let forwarded = async || Some(admin.get(PATH).await).filter(|answer| answer.code != 503);
+    assert_eq!(until("it is asked", forwarded).await.ok()["resources"][0]["name"], "flunders");
     let v2 = admin.get("/openapi/v2").await.ok();
     assert!(v2["paths"][format!("{PATH}/flunders")].is_object() && v2["paths"]["/healthz"].is_null());
     assert!(
