@@ -26,14 +26,12 @@ pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
     let listed = writing[0].ask("GET", &format!("{}?limit=1", maps("watched")), "", "").await?;
     let listed: serde_json::Value = serde_json::from_slice(&listed.body).context("read the list")?;
     let revision = listed["metadata"]["resourceVersion"].as_str().context("a list without its version")?;
-    let path = format!("{}?watch=1&resourceVersion={revision}", maps("watched"));
     let started = Instant::now();
     let each = CHANGES / writers;
     let mut hearing = Vec::new();
     for _ in 0..WATCHERS {
-        let mut connection = Connection::open(access).await?;
-        connection.watch(&path).await?;
-        hearing.push(tokio::spawn(hear(connection, each * writers, started)));
+        let connection = watch_after(access, revision).await?;
+        hearing.push(tokio::spawn(hear(access.clone(), connection, each * writers, started)));
     }
     let begun = Instant::now();
     let write = async |(number, mut writer): (usize, Connection)| {
@@ -53,16 +51,40 @@ pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
     Ok(Sample::of(latencies, begun.elapsed()))
 }
 
-async fn hear(mut connection: Connection, changes: usize, started: Instant) -> Result<Vec<Duration>> {
+async fn watch_after(access: &Access, revision: &str) -> Result<Connection> {
+    let mut connection = Connection::open(access).await?;
+    connection.watch(&format!("{}?watch=1&resourceVersion={revision}", maps("watched"))).await?;
+    Ok(connection)
+}
+
+async fn hear(
+    access: Access,
+    mut connection: Connection,
+    changes: usize,
+    started: Instant,
+) -> Result<Vec<Duration>> {
     let mut latencies = Vec::with_capacity(changes);
-    let mut rest = Vec::new();
+    let (mut rest, mut last) = (Vec::new(), String::new());
     while latencies.len() < changes {
-        rest.extend_from_slice(&connection.chunk().await?.context("a watch ended")?);
+        let Some(chunk) = connection.chunk().await? else {
+            // A stock server ends watchers that lag, and clients resume after their last event.
+            let event: serde_json::Value =
+                serde_json::from_str(&std::mem::take(&mut last)).context("a watch ended without an event")?;
+            let revision = event["object"]["metadata"]["resourceVersion"].as_str();
+            connection =
+                watch_after(&access, revision.with_context(|| format!("a watch ended: {event}"))?).await?;
+            rest.clear();
+            continue;
+        };
+        rest.extend_from_slice(&chunk);
         let now = started.elapsed();
         let whole = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         let lines = std::str::from_utf8(&rest[..whole]).context("events are no text")?;
         let sent = lines.split(MARK).skip(1).filter_map(|text| text.split('"').next()?.parse().ok());
         latencies.extend(sent.map(|nanos| now.saturating_sub(Duration::from_nanos(nanos))));
+        if let Some(line) = lines.lines().next_back() {
+            line.clone_into(&mut last);
+        }
         rest.drain(..whole);
     }
     Ok(latencies)
