@@ -45,9 +45,12 @@ struct Member {
 type Outcome = std::sync::mpsc::Receiver<Result<(), String>>;
 
 /// Below the ports that outgoing connections get: a member that calls another one which is down could else be given the
-/// very port that it calls, talk to itself, and keep the port taken.
+/// very port that it calls, talk to itself, and keep the port taken. No port is given twice: its member may be down, or not up yet.
 pub fn free_port() -> u16 {
-    let mut ports = std::iter::repeat_with(|| rand::random_range(10_000..32_000));
+    static GIVEN: std::sync::Mutex<std::collections::BTreeSet<u16>> =
+        std::sync::Mutex::new(std::collections::BTreeSet::new());
+    let drawn = std::iter::repeat_with(|| rand::random_range(10_000..32_000));
+    let mut ports = drawn.filter(|port| GIVEN.lock().unwrap().insert(*port));
     ports.find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
 }
 
