@@ -9,9 +9,10 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// Crate folder, and the crates of ours that it may depend on.
 const ARROWS: &[(&str, &[&str])] = &[
     ("proto", &[]),
+    ("cel", &["balsa-proto"]),
     ("store", &["balsa-proto"]),
-    ("apiserver", &["balsa-proto"]),
-    ("controllers", &["balsa-proto"]),
+    ("apiserver", &["balsa-proto", "balsa-cel"]),
+    ("controllers", &["balsa-proto", "balsa-cel"]),
     ("nodeagent", &["balsa-proto"]),
 ];
 
@@ -50,6 +51,7 @@ fn looks_like_a_path(word: &str) -> bool {
     let first = word.split('/').next().unwrap_or_default();
     let rooms = [
         "proto",
+        "cel",
         "store",
         "apiserver",
         "controllers",
@@ -77,7 +79,8 @@ fn every_source_file_says_what_it_is_for() {
 
 /// Every Rust file of ours.
 fn sources() -> Vec<PathBuf> {
-    let rooms = ["src", "tests", "proto", "store", "apiserver", "controllers", "nodeagent", "chaos-tests"];
+    let rooms =
+        ["src", "tests", "proto", "cel", "store", "apiserver", "controllers", "nodeagent", "chaos-tests"];
     let mut found = Vec::new();
     let mut open: Vec<PathBuf> = rooms.iter().map(|room| Path::new(ROOT).join(room)).collect();
     while let Some(folder) = open.pop() {

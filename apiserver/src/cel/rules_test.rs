@@ -8,8 +8,7 @@ use serde_json::Value as Json;
 
 use super::field_path::follow;
 use super::rules::{Rule, Rules, Subject, compile_message, compile_rule, environment};
-use super::shape::is_embedded;
-use super::{Cost, Shape, limits};
+use super::{Cost, Shape, is_embedded, limits};
 
 /// A line after `>>` has a schema, and objects to judge. What follows is what a stock server says: the most that each rule
 /// can cost or why it does not compile, the errors of the object, and what is left of the budget.

@@ -32,7 +32,6 @@ mod job_policy;
 mod lease;
 mod lifecycle;
 mod limit_range;
-pub mod names;
 mod namespace;
 mod network;
 mod node;
@@ -61,6 +60,7 @@ use smol_str::SmolStr;
 use crate::error::{ApiError, FieldError};
 use crate::table::Printer;
 
+pub use balsa_proto::meta::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub use index::Kinds;
 pub use lifecycle::validate_metadata;

@@ -3,6 +3,7 @@
 pub mod cron;
 pub mod field_selector;
 pub mod json;
+pub mod names;
 pub mod quantity;
 pub mod selector;
 

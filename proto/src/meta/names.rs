@@ -2,7 +2,12 @@
 //!
 //! The texts are the stock ones; kubectl prints them and tests match on them.
 
-use super::bounds::{LABEL_BYTES, PORT_NAME_BYTES, SUBDOMAIN_BYTES};
+/// A DNS label (RFC 1123), and so every name that becomes a host name.
+pub const LABEL_BYTES: usize = 63;
+/// A DNS name (RFC 1123), and so most object names.
+pub const SUBDOMAIN_BYTES: usize = 253;
+/// An IANA service name (RFC 6335).
+pub const PORT_NAME_BYTES: usize = 15;
 
 const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', \
      and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is \
@@ -180,35 +185,35 @@ pub fn port_name(value: &str) -> Vec<String> {
 }
 
 /// A domain in `resolv.conf`, whose labels may hold underscores.
-pub(super) fn search_domain(value: &str) -> Vec<String> {
+pub fn search_domain(value: &str) -> Vec<String> {
     let good =
         value.split('.').all(|label| is_label(&label.strip_prefix('_').unwrap_or(label).replace('_', "-")));
     complaints(value, SUBDOMAIN_BYTES, good, SEARCH_DOMAIN)
 }
 
 /// A path of the host, which may be absolute.
-pub(super) fn no_backsteps(path: &str) -> Vec<String> {
+pub fn no_backsteps(path: &str) -> Vec<String> {
     complain_if(path.split('/').any(|part| part == ".."), "must not contain '..'")
 }
 
 /// A path inside a volume must stay there.
-pub(super) fn descending_path(path: &str) -> Vec<String> {
+pub fn descending_path(path: &str) -> Vec<String> {
     [complain_if(path.starts_with('/'), "must be a relative path"), no_backsteps(path)].concat()
 }
 
 /// A file that the node writes into a volume, where names that begin with two dots are its own.
-pub(super) fn projected_path(path: &str) -> Vec<String> {
+pub fn projected_path(path: &str) -> Vec<String> {
     let is_reserved = path.starts_with("..") && !path.starts_with("../");
     [descending_path(path), complain_if(is_reserved, "must not start with '..'")].concat()
 }
 
-pub(super) fn c_identifier(value: &str) -> Vec<String> {
+pub fn c_identifier(value: &str) -> Vec<String> {
     let good = value.starts_with(|c: char| !c.is_ascii_digit())
         && value.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
     complain_if(!good, IDENTIFIER)
 }
 
-pub(super) fn complain_if(is_wrong: bool, text: &str) -> Vec<String> {
+pub fn complain_if(is_wrong: bool, text: &str) -> Vec<String> {
     if is_wrong { vec![text.to_owned()] } else { Vec::new() }
 }
 

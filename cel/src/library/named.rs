@@ -1,11 +1,11 @@
 //! Named formats: `format.dns1123Label().validate(self.name)` gives complaints, or nothing.
 
+use balsa_proto::meta::names;
 use base64::Engine;
 
 use super::super::error::no_such_overload;
 use super::super::value::Value;
 use super::{Native, Opaque, time, url};
-use crate::kinds::names;
 
 #[derive(Debug)]
 pub struct Format {
