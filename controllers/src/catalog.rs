@@ -1,6 +1,7 @@
 //! The controllers that kube-controller-manager 1.36 names: those that exist here, and what to do about the others.
 
 use crate::driver::Controller;
+use crate::world::Source::{self, *};
 use crate::{
     attach_detach, autoscaler, bootstrap_token, certificates, cluster_role_aggregation, cronjob, daemonset,
     deployment, disruption, endpoints, endpointslice, endpointslice_mirroring, ephemeral_volume, garbage,
@@ -12,6 +13,8 @@ use crate::{
 /// Stock's words for one controller. An empty one does not exist.
 pub struct Entry {
     pub controller: Controller,
+    /// The parts of the World that it looks at. Only those of running controllers are fed.
+    pub sources: &'static [Source],
     /// The older name that `--controllers` still takes.
     pub alias: &'static str,
     /// The service account in `kube-system`.
@@ -22,51 +25,94 @@ pub struct Entry {
     pub workers_flag: &'static str,
 }
 
-const fn entry(controller: Controller, [alias, account, queue, workers_flag]: [&'static str; 4]) -> Entry {
-    Entry { controller, alias, account, queue, workers_flag }
+const fn entry(
+    controller: Controller,
+    sources: &'static [Source],
+    [alias, account, queue, workers_flag]: [&'static str; 4],
+) -> Entry {
+    Entry { controller, sources, alias, account, queue, workers_flag }
 }
 
 #[rustfmt::skip]
 pub const PRESENT: &[Entry] = &[
-    entry(deployment::CONTROLLER, ["deployment", "deployment-controller", "deployment", "concurrent-deployment-syncs"]),
-    entry(replicaset::CONTROLLER, ["replicaset", "replicaset-controller", "replicaset", "concurrent-replicaset-syncs"]),
-    entry(replicaset::REPLICATION_CONTROLLER, ["replicationcontroller", "replication-controller", "replicationmanager", "concurrent-rc-syncs"]),
-    entry(daemonset::CONTROLLER, ["daemonset", "daemon-set-controller", "daemonset", "concurrent-daemonset-syncs"]),
-    entry(statefulset::CONTROLLER, ["statefulset", "statefulset-controller", "statefulset", "concurrent-statefulset-syncs"]),
-    entry(job::CONTROLLER, ["job", "job-controller", "job", "concurrent-job-syncs"]),
-    entry(cronjob::CONTROLLER, ["cronjob", "cronjob-controller", "cronjob", "concurrent-cron-job-syncs"]),
-    entry(ttl_after_finished::CONTROLLER, ["ttl-after-finished", "ttl-after-finished-controller", "ttl_jobs_to_delete", "concurrent-ttl-after-finished-syncs"]),
-    entry(autoscaler::CONTROLLER, ["horizontalpodautoscaling", "horizontal-pod-autoscaler", "horizontalpodautoscaler", "concurrent-horizontal-pod-autoscaler-syncs"]),
-    entry(endpointslice::CONTROLLER, ["endpointslice", "endpointslice-controller", "endpoint_slice", "concurrent-service-endpoint-syncs"]),
-    entry(endpointslice_mirroring::CONTROLLER, ["endpointslicemirroring", "endpointslicemirroring-controller", "endpoint_slice_mirroring", "mirroring-concurrent-service-endpoint-syncs"]),
-    entry(endpoints::CONTROLLER, ["endpoint", "endpoint-controller", "endpoint", "concurrent-endpoint-syncs"]),
-    entry(service_cidr::CONTROLLER, ["", "service-cidrs-controller", "ipaddresses", ""]),
-    entry(serviceaccount::CONTROLLER, ["serviceaccount", "service-account-controller", "serviceaccount", ""]),
-    entry(token_secret::CONTROLLER, ["serviceaccount-token", "", "serviceaccount_tokens_secret", "concurrent-serviceaccount-token-syncs"]),
-    entry(root_ca::CONTROLLER, ["root-ca-cert-publisher", "root-ca-cert-publisher", "root_ca_cert_publisher", ""]),
-    entry(certificates::APPROVER, ["csrapproving", "certificate-controller", "certificate", ""]),
-    entry(certificates::SIGNER, ["csrsigning", "certificate-controller", "certificate", ""]),
-    entry(certificates::CLEANER, ["csrcleaner", "certificate-controller", "certificate", ""]),
-    entry(bootstrap_token::SIGNER, ["bootstrapsigner", "bootstrap-signer", "bootstrap_signer_queue", ""]),
-    entry(bootstrap_token::CLEANER, ["tokencleaner", "token-cleaner", "token_cleaner", ""]),
-    entry(namespace::CONTROLLER, ["namespace", "namespace-controller", "namespace", "concurrent-namespace-syncs"]),
-    entry(garbage::CONTROLLER, ["garbagecollector", "generic-garbage-collector", "garbage_collector_attempt_to_delete", "concurrent-gc-syncs"]),
-    entry(node_lifecycle::CONTROLLER, ["nodelifecycle", "node-controller", "node_lifecycle_controller", ""]),
-    entry(taint_eviction::CONTROLLER, ["", "node-controller", "noexec_taint_pod", ""]),
-    entry(node_ipam::CONTROLLER, ["nodeipam", "node-controller", "cidrallocator_node", ""]),
-    entry(node_ttl::CONTROLLER, ["ttl", "ttl-controller", "ttlcontroller", ""]),
-    entry(pod_garbage::CONTROLLER, ["podgc", "pod-garbage-collector", "orphaned_pods_nodes", ""]),
-    entry(cluster_role_aggregation::CONTROLLER, ["clusterrole-aggregation", "clusterrole-aggregation-controller", "ClusterRoleAggregator", ""]),
-    entry(disruption::CONTROLLER, ["disruption", "disruption-controller", "disruption", ""]),
-    entry(resourcequota::CONTROLLER, ["resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"]),
-    entry(resourceclaim::CONTROLLER, ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
-    entry(volume_binder::CONTROLLER, ["persistentvolume-binder", "persistent-volume-binder", "claims", ""]),
-    entry(volume_expander::CONTROLLER, ["persistentvolume-expander", "expand-controller", "volume_expand", ""]),
-    entry(attach_detach::CONTROLLER, ["attachdetach", "attachdetach-controller", "pvcs", ""]),
-    entry(ephemeral_volume::CONTROLLER, ["ephemeral-volume", "ephemeral-volume-controller", "ephemeral_volume", "concurrent-ephemeralvolume-syncs"]),
-    entry(volume_protection::CLAIMS, ["pvc-protection", "pvc-protection-controller", "pvcprotection", ""]),
-    entry(volume_protection::VOLUMES, ["pv-protection", "pv-protection-controller", "pvprotection", ""]),
-    entry(volume_protection::ATTRIBUTES_CLASSES, ["", "volumeattributesclass-protection-controller", "vacprotection", ""]),
+    entry(deployment::CONTROLLER, &[Deployment, ReplicaSet, Pod],
+        ["deployment", "deployment-controller", "deployment", "concurrent-deployment-syncs"]),
+    entry(replicaset::CONTROLLER, &[ReplicaSet, Pod],
+        ["replicaset", "replicaset-controller", "replicaset", "concurrent-replicaset-syncs"]),
+    entry(replicaset::REPLICATION_CONTROLLER, &[ReplicationController, Pod],
+        ["replicationcontroller", "replication-controller", "replicationmanager", "concurrent-rc-syncs"]),
+    entry(daemonset::CONTROLLER, &[DaemonSet, ControllerRevision, Node, Pod],
+        ["daemonset", "daemon-set-controller", "daemonset", "concurrent-daemonset-syncs"]),
+    entry(statefulset::CONTROLLER, &[StatefulSet, ControllerRevision, PersistentVolumeClaim, Pod],
+        ["statefulset", "statefulset-controller", "statefulset", "concurrent-statefulset-syncs"]),
+    entry(job::CONTROLLER, &[Job, Pod],
+        ["job", "job-controller", "job", "concurrent-job-syncs"]),
+    entry(cronjob::CONTROLLER, &[CronJob, Job],
+        ["cronjob", "cronjob-controller", "cronjob", "concurrent-cron-job-syncs"]),
+    entry(ttl_after_finished::CONTROLLER, &[Job],
+        ["ttl-after-finished", "ttl-after-finished-controller", "ttl_jobs_to_delete", "concurrent-ttl-after-finished-syncs"]),
+    entry(autoscaler::CONTROLLER, &[HorizontalPodAutoscaler, Pod],
+        ["horizontalpodautoscaling", "horizontal-pod-autoscaler", "horizontalpodautoscaler", "concurrent-horizontal-pod-autoscaler-syncs"]),
+    entry(endpointslice::CONTROLLER, &[Service, EndpointSlice, Node, Pod],
+        ["endpointslice", "endpointslice-controller", "endpoint_slice", "concurrent-service-endpoint-syncs"]),
+    entry(endpointslice_mirroring::CONTROLLER, &[Service, Endpoints, EndpointSlice],
+        ["endpointslicemirroring", "endpointslicemirroring-controller", "endpoint_slice_mirroring", "mirroring-concurrent-service-endpoint-syncs"]),
+    entry(endpoints::CONTROLLER, &[Service, Endpoints, Pod],
+        ["endpoint", "endpoint-controller", "endpoint", "concurrent-endpoint-syncs"]),
+    entry(service_cidr::CONTROLLER, &[ServiceCIDR, Service],
+        ["", "service-cidrs-controller", "ipaddresses", ""]),
+    entry(serviceaccount::CONTROLLER, &[Namespace, ServiceAccount],
+        ["serviceaccount", "service-account-controller", "serviceaccount", ""]),
+    entry(token_secret::CONTROLLER, &[Secret, ServiceAccount],
+        ["serviceaccount-token", "", "serviceaccount_tokens_secret", "concurrent-serviceaccount-token-syncs"]),
+    entry(root_ca::CONTROLLER, &[Namespace, ConfigMap],
+        ["root-ca-cert-publisher", "root-ca-cert-publisher", "root_ca_cert_publisher", ""]),
+    entry(certificates::APPROVER, &[CertificateSigningRequest],
+        ["csrapproving", "certificate-controller", "certificate", ""]),
+    entry(certificates::SIGNER, &[CertificateSigningRequest],
+        ["csrsigning", "certificate-controller", "certificate", ""]),
+    entry(certificates::CLEANER, &[CertificateSigningRequest],
+        ["csrcleaner", "certificate-controller", "certificate", ""]),
+    entry(bootstrap_token::SIGNER, &[Secret, ConfigMap],
+        ["bootstrapsigner", "bootstrap-signer", "bootstrap_signer_queue", ""]),
+    entry(bootstrap_token::CLEANER, &[Secret],
+        ["tokencleaner", "token-cleaner", "token_cleaner", ""]),
+    entry(namespace::CONTROLLER, &[Namespace, Graph],
+        ["namespace", "namespace-controller", "namespace", "concurrent-namespace-syncs"]),
+    entry(garbage::CONTROLLER, &[Graph],
+        ["garbagecollector", "generic-garbage-collector", "garbage_collector_attempt_to_delete", "concurrent-gc-syncs"]),
+    entry(node_lifecycle::CONTROLLER, &[Node, Lease, Pod],
+        ["nodelifecycle", "node-controller", "node_lifecycle_controller", ""]),
+    entry(taint_eviction::CONTROLLER, &[Node, Pod],
+        ["", "node-controller", "noexec_taint_pod", ""]),
+    entry(node_ipam::CONTROLLER, &[Node],
+        ["nodeipam", "node-controller", "cidrallocator_node", ""]),
+    entry(node_ttl::CONTROLLER, &[Node],
+        ["ttl", "ttl-controller", "ttlcontroller", ""]),
+    entry(pod_garbage::CONTROLLER, &[Node, Pod],
+        ["podgc", "pod-garbage-collector", "orphaned_pods_nodes", ""]),
+    entry(cluster_role_aggregation::CONTROLLER, &[ClusterRole],
+        ["clusterrole-aggregation", "clusterrole-aggregation-controller", "ClusterRoleAggregator", ""]),
+    entry(disruption::CONTROLLER, &[PodDisruptionBudget, Deployment, ReplicaSet, StatefulSet, Pod],
+        ["disruption", "disruption-controller", "disruption", ""]),
+    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, Graph],
+        ["resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"]),
+    entry(resourceclaim::CONTROLLER, &[ResourceClaim, ResourceClaimTemplate, Pod],
+        ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
+    entry(volume_binder::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass],
+        ["persistentvolume-binder", "persistent-volume-binder", "claims", ""]),
+    entry(volume_expander::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim],
+        ["persistentvolume-expander", "expand-controller", "volume_expand", ""]),
+    entry(attach_detach::CONTROLLER, &[VolumeAttachment, CSIDriver, PersistentVolume, PersistentVolumeClaim, Node, Pod],
+        ["attachdetach", "attachdetach-controller", "pvcs", ""]),
+    entry(ephemeral_volume::CONTROLLER, &[PersistentVolumeClaim, Pod],
+        ["ephemeral-volume", "ephemeral-volume-controller", "ephemeral_volume", "concurrent-ephemeralvolume-syncs"]),
+    entry(volume_protection::CLAIMS, &[PersistentVolumeClaim, Pod],
+        ["pvc-protection", "pvc-protection-controller", "pvcprotection", ""]),
+    entry(volume_protection::VOLUMES, &[PersistentVolume],
+        ["pv-protection", "pv-protection-controller", "pvprotection", ""]),
+    entry(volume_protection::ATTRIBUTES_CLASSES, &[VolumeAttributesClass, PersistentVolume, PersistentVolumeClaim],
+        ["", "volumeattributesclass-protection-controller", "vacprotection", ""]),
 ];
 
 /// `*` does not include these.
@@ -97,6 +143,11 @@ const ABSENT: &[(&str, &str, &str)] = &[
 /// By name or alias.
 pub fn find(name: &str) -> Option<&'static Entry> {
     PRESENT.iter().find(|entry| entry.is_called(name))
+}
+
+/// A controller that the catalog does not know may look at everything.
+pub fn sources(name: &str) -> &'static [Source] {
+    find(name).map_or(Source::ALL, |entry| entry.sources)
 }
 
 /// Checks a value of `--controllers`, and names all its mistakes.

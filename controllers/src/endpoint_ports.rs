@@ -1,15 +1,18 @@
 //! What a service's ports mean for one pod. Shared by endpoint slices and endpoints.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
 use k8s_openapi::api::core::v1::{Container, Pod, Service, ServicePort};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::object::{key_of, label, namespace_of};
 use crate::pod::is_terminated;
 use crate::selector::includes;
-use crate::world::{Delta, World};
+use crate::world::table::labels;
+use crate::world::{Delta, SELECTS, World};
 
 /// A port that clients reach the pod by, after resolving names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,9 +75,9 @@ pub fn publishes_not_ready(service: &Service) -> bool {
 
 /// The pods that the service selects and that have an address, ordered by name.
 pub fn selected_pods(world: &World, service: &Service) -> Vec<Arc<Pod>> {
-    let selector = service.spec.as_ref().and_then(|spec| spec.selector.as_ref());
-    let pods = world.pods.in_namespace(namespace_of(&service.metadata));
-    let selected = pods.into_iter().filter(|pod| includes(selector, pod.metadata.labels.as_ref()));
+    let match_labels = service.spec.as_ref().and_then(|spec| spec.selector.clone());
+    let selector = LabelSelector { match_labels, match_expressions: None };
+    let selected = world.pods.selected(namespace_of(&service.metadata), &selector).into_iter();
     selected.filter(|pod| !is_terminated(pod) && !addresses(pod).is_empty()).collect()
 }
 
@@ -96,7 +99,8 @@ pub fn hostname(service: &Service, pod: &Pod) -> Option<String> {
 
 /// Services that select the pod as it was or is.
 pub fn services_of(world: &World, delta: &Delta<Pod>) -> Vec<ObjectKey> {
-    let services = world.services.in_namespace(namespace_of(&delta.latest().metadata));
+    let pairs: BTreeSet<String> = delta.states().flat_map(labels).collect();
+    let services: Vec<_> = pairs.iter().flat_map(|pair| world.services.by_index(SELECTS, pair)).collect();
     let selects = |service: &&Arc<Service>| {
         let selector = service.spec.as_ref().and_then(|spec| spec.selector.as_ref());
         is_selecting(service) && delta.states().any(|pod| includes(selector, pod.metadata.labels.as_ref()))

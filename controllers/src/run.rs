@@ -16,9 +16,9 @@ use crate::error::Error;
 use crate::health::{Health, HealthConfig};
 use crate::limits::{CHANGES_QUEUED, LEAD_AGAIN_WAIT};
 use crate::recorder::Recorder;
-use crate::world::World;
 use crate::world::feed::Feeds;
 use crate::world::graph_feeds::GraphFeeds;
+use crate::world::{Source, World};
 use crate::{catalog, metrics};
 
 /// All controllers.
@@ -101,13 +101,15 @@ pub(crate) async fn run_with(
     shutdown: CancellationToken,
 ) {
     let world = Arc::new(World::new(config.settings));
+    let sources: Vec<Source> =
+        config.controllers.iter().flat_map(|controller| catalog::sources(controller.name)).copied().collect();
     let driver = Arc::new(Driver::new(world.clone(), config.controllers));
     let (changes, inbox) = mpsc::channel(CHANGES_QUEUED);
     let dispatcher = tokio::spawn({
         let driver = driver.clone();
         async move { driver.dispatch(inbox).await }
     });
-    if feed(&client, &world, changes, &shutdown).await {
+    if feed(&client, &world, &sources, changes, &shutdown).await {
         let _ = ready.send(());
         let recorder = Recorder::start(client.clone(), "kube-controller-manager", shutdown.clone());
         let actor = Actor::new(client.clone(), world, recorder.clone());
@@ -121,19 +123,26 @@ pub(crate) async fn run_with(
     dispatcher.abort();
 }
 
-/// Starts all feeds and waits until they have shown what exists. False at shutdown.
-async fn feed(
+/// Starts the feeds of `sources`, and waits until they have shown what exists. False at shutdown.
+pub(crate) async fn feed(
     client: &Client,
     world: &Arc<World>,
+    sources: &[Source],
     changes: mpsc::Sender<crate::world::Change>,
     shutdown: &CancellationToken,
 ) -> bool {
     let graph = Feeds::new(client.clone(), world.clone(), changes.clone(), shutdown.clone());
-    let (synced, graph_synced) = oneshot::channel();
-    tokio::spawn(GraphFeeds::new(client.clone(), graph, shutdown.clone()).run(synced));
+    let graph = GraphFeeds::new(client.clone(), graph, shutdown.clone());
+    let served = if sources.contains(&Source::Graph) {
+        let (synced, graph_synced) = oneshot::channel();
+        tokio::spawn(graph.run(synced));
+        graph_synced.await.ok()
+    } else {
+        graph.discover().await.map(|discovery| discovery.types)
+    };
+    let Some(served) = served else { return false };
     let mut feeds = Feeds::new(client.clone(), world.clone(), changes, shutdown.clone());
-    let Ok(served) = graph_synced.await else { return false };
-    feeds.tables(&served);
+    feeds.tables_of(sources, &served);
     feeds.synced().await
 }
 

@@ -46,11 +46,14 @@ impl Feeds {
         K::scopes().into_iter().for_each(|scope| self.part::<K>(scope));
     }
 
-    /// The same, but a kind that the server has switched off is not waited for.
+    /// The same, but a kind that the server has switched off is not waited for. Its feed keeps asking only if the kind is stable.
     pub fn table_if_served<K: Tabled>(&mut self, served: &[ResourceType]) {
-        let awaited = self.unsynced.len();
-        self.table::<K>();
-        if !served.iter().any(|ty| ty.group == K::GROUP && ty.kind == K::KIND) {
+        if served.iter().any(|ty| ty.group == K::GROUP && ty.kind == K::KIND) {
+            return self.table::<K>();
+        }
+        if !K::VERSION.contains("alpha") && !K::VERSION.contains("beta") {
+            let awaited = self.unsynced.len();
+            self.table::<K>();
             self.unsynced.truncate(awaited);
         }
     }
@@ -59,9 +62,7 @@ impl Feeds {
         if scope.namespace.is_empty() && scope.field_selector.is_empty() {
             K::table(&self.world).mark_whole();
         }
-        // An update without managedFields leaves those on the server as they are.
-        let trim = |object: &mut K| object.metadata_mut().managed_fields = None;
-        let mut reflector = Reflector::new(self.client.clone(), scope).trim(trim);
+        let mut reflector = Reflector::new(self.client.clone(), scope).trim(K::trim);
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
@@ -201,6 +202,7 @@ impl GraphFeed {
 fn trim_for_graph(object: &mut PartialObject) {
     let meta = &mut object.metadata;
     (meta.managed_fields, meta.annotations, meta.labels) = (None, None, None);
+    meta.owner_references.iter_mut().for_each(Vec::shrink_to_fit);
 }
 
 fn defines_kinds(kind: &KindRef) -> bool {

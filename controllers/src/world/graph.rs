@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
-use parking_lot::RwLock;
+use parking_lot::{RwLock, RwLockReadGuard};
 
 use crate::action::{KindRef, Target};
 use crate::object::{has_finalizer, is_deleting, key_of, revision_of, uid_of};
@@ -88,13 +88,19 @@ impl Vertex {
 }
 
 impl Graph {
+    fn read(&self) -> RwLockReadGuard<'_, Vertices> {
+        #[cfg(test)]
+        super::source::note_read(super::Source::Graph.kind(), 1);
+        self.vertices.read()
+    }
+
     pub fn vertex(&self, uid: &str) -> Option<Arc<Vertex>> {
-        self.vertices.read().by_uid.get(uid).cloned()
+        self.read().by_uid.get(uid).cloned()
     }
 
     /// The objects that name `uid` as an owner, ordered by uid.
     pub fn dependents(&self, uid: &str) -> Vec<Arc<Vertex>> {
-        let vertices = self.vertices.read();
+        let vertices = self.read();
         let uids = vertices.dependents.get(uid);
         uids.into_iter().flatten().filter_map(|uid| vertices.by_uid.get(uid).cloned()).collect()
     }
@@ -137,11 +143,11 @@ impl Graph {
     /// How many objects of the resource the namespace has.
     pub fn count(&self, namespace: &str, group: &str, plural: &str) -> i64 {
         let resource = (namespace.to_owned(), group.to_owned(), plural.to_owned());
-        self.vertices.read().counts.get(&resource).copied().unwrap_or(0)
+        self.read().counts.get(&resource).copied().unwrap_or(0)
     }
 
     pub fn len(&self) -> usize {
-        self.vertices.read().by_uid.len()
+        self.read().by_uid.len()
     }
 
     pub fn is_empty(&self) -> bool {

@@ -67,7 +67,7 @@ impl GraphFeeds {
     }
 
     /// `None` at shutdown.
-    async fn discover(&self) -> Option<Discovery> {
+    pub async fn discover(&self) -> Option<Discovery> {
         loop {
             match self.shutdown.run_until_cancelled(self.client.discover_all()).await? {
                 Ok(discovery) => return Some(discovery),

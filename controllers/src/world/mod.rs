@@ -9,7 +9,10 @@ pub mod findings;
 pub mod graph;
 pub mod graph_feeds;
 pub mod memory;
+#[cfg(test)]
+pub mod source;
 pub mod table;
+mod trim;
 
 use std::sync::Arc;
 
@@ -35,6 +38,7 @@ use tokio::time::Instant;
 pub use findings::{Disruption, Findings, NamespaceContent, OwnerFinding, ScaleFinding};
 pub use graph::{Graph, GraphChange};
 pub use table::Table;
+use table::{LABEL, label_pair, labels};
 
 use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
 use crate::settings::Settings;
@@ -49,6 +53,8 @@ pub const CLAIM: &str = "claim";
 pub const COUNTED: &str = "counted";
 /// Index: `namespace/name` of the service that an endpoint slice belongs to.
 pub const SERVICE: &str = "service";
+/// Index: one [`label_pair`] that every pod behind the service has.
+pub const SELECTS: &str = "selects";
 /// Index: the volume that a claim or an attachment names; claims without one are under the empty string.
 pub const VOLUME: &str = "volume";
 /// Index: the uid of each pod that a resource claim is reserved for.
@@ -80,6 +86,10 @@ pub trait Tabled: Resource {
     /// The disjoint parts of the kind that planners need; all of it unless said otherwise.
     fn scopes() -> Vec<Scope> {
         vec![Scope::default()]
+    }
+    /// Removes the fields that no plan reads, before the object enters its table.
+    fn trim(&mut self) {
+        trim::any(self);
     }
 }
 
@@ -114,7 +124,7 @@ impl<K: Resource> Progress for Table<K> {
 /// One line per kind: variant of [`Change`], field of [`World`], type, indexes. A macro, since every line declares a
 /// field, a variant and an impl, which no function can.
 macro_rules! tables {
-    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(scopes $scope:expr)?;)*) => {
+    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(trim $trim:ident)? $(scopes $scope:expr)?;)*) => {
         pub struct World {
             pub settings: Settings,
             pub graph: Graph,
@@ -146,9 +156,43 @@ macro_rules! tables {
         }
 
         impl feed::Feeds {
-            /// Feeds every table: none is forgotten when a planner begins to look at it.
+            /// Feeds every table.
             pub fn tables(&mut self, served: &[ResourceType]) {
-                $(self.table_if_served::<$kind>(served);)*
+                self.tables_of(Source::ALL, served);
+            }
+
+            /// Feeds the tables among `sources`, each once.
+            pub fn tables_of(&mut self, sources: &[Source], served: &[ResourceType]) {
+                $(if sources.contains(&Source::$kind) {
+                    self.table_if_served::<$kind>(served);
+                })*
+            }
+        }
+
+        /// A part of the World that has a feed of its own.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Source {
+            Graph,
+            $($kind,)*
+        }
+
+        impl Source {
+            pub const ALL: &[Source] = &[Source::Graph, $(Source::$kind),*];
+
+            pub fn kind(self) -> &'static str {
+                match self {
+                    Source::Graph => "Graph",
+                    $(Source::$kind => <$kind as k8s_openapi::Resource>::KIND,)*
+                }
+            }
+        }
+
+        impl Change {
+            pub fn source(&self) -> Source {
+                match self {
+                    Change::Graph(_) => Source::Graph,
+                    $(Change::$kind(_) => Source::$kind,)*
+                }
             }
         }
 
@@ -177,6 +221,10 @@ macro_rules! tables {
                 Change::$kind(delta)
             }
 
+            $(fn trim(&mut self) {
+                trim::$trim(self);
+            })?
+
             $(fn scopes() -> Vec<Scope> {
                 $scope.into()
             })?
@@ -185,7 +233,7 @@ macro_rules! tables {
 }
 
 tables! {
-    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted];
+    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, LABEL: labels] trim pod;
     Node nodes [];
     Namespace namespaces [];
     Deployment deployments [];
@@ -196,7 +244,7 @@ tables! {
     ControllerRevision controller_revisions [OWNER: owner];
     Job jobs [OWNER: owner];
     CronJob cron_jobs [];
-    Service services [];
+    Service services [SELECTS: selects];
     Endpoints endpoints [];
     EndpointSlice endpoint_slices [SERVICE: service];
     ServiceAccount service_accounts [];
@@ -268,6 +316,11 @@ fn counted(pod: &Pod) -> Vec<String> {
         Some(owner) if owner.kind == "Job" => vec![format!("{namespace}/{}", owner.name)],
         Some(_) => Vec::new(),
     }
+}
+
+fn selects(service: &Service) -> Vec<String> {
+    let first = service.spec.as_ref().and_then(|spec| spec.selector.as_ref()?.first_key_value());
+    first.iter().map(|(name, value)| label_pair(namespace_of(&service.metadata), name, value)).collect()
 }
 
 fn service(slice: &EndpointSlice) -> Vec<String> {

@@ -11,11 +11,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use balsa_proto::client::{ObjectKey, Resource};
 use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::object::{key_of, revision_of};
+use crate::object::{key_of, namespace_of, revision_of};
+use crate::selector;
+
+/// Index: each label of the object, as [`label_pair`] writes it. [`Table::selected`] uses it where a table has it.
+pub const LABEL: &str = "label";
 
 /// Derives the values under which an object is found.
 pub type IndexFn<K> = fn(&K) -> Vec<String>;
@@ -36,8 +41,8 @@ struct Row<K> {
 }
 
 struct Rows<K> {
-    by_key: BTreeMap<ObjectKey, Row<K>>,
-    by_index: HashMap<(&'static str, String), BTreeSet<ObjectKey>>,
+    by_key: BTreeMap<Arc<ObjectKey>, Row<K>>,
+    by_index: HashMap<(&'static str, String), BTreeSet<Arc<ObjectKey>>>,
     seen_revision: u64,
     /// When the feed began anew, while it still tells what exists.
     listing_since: Option<Instant>,
@@ -76,39 +81,81 @@ impl<K: Resource> Table<K> {
     }
 
     pub fn find(&self, key: &ObjectKey) -> Option<Arc<K>> {
+        Self::note_read(1);
         self.rows.read().by_key.get(key).map(|row| row.object.clone())
     }
 
     /// When, by our clock, the object was last seen to change.
     pub fn changed_at(&self, namespace: &str, name: &str) -> Option<Timestamp> {
         let key = ObjectKey::new(namespace, name);
+        Self::note_read(1);
         self.rows.read().by_key.get(&key).map(|row| row.changed_at)
     }
 
     /// All objects, ordered by key.
     pub fn list(&self) -> Vec<Arc<K>> {
-        self.rows.read().by_key.values().map(|row| row.object.clone()).collect()
+        Self::objects(self.rows.read().by_key.values())
     }
 
     /// The objects of one namespace, ordered by name.
     pub fn in_namespace(&self, namespace: &str) -> Vec<Arc<K>> {
         let first = ObjectKey::new(namespace, "");
         let rows = self.rows.read();
-        let range = rows.by_key.range(first..).take_while(|(key, _)| key.namespace == namespace);
-        range.map(|(_, row)| row.object.clone()).collect()
+        let range =
+            rows.by_key.range::<ObjectKey, _>(first..).take_while(|(key, _)| key.namespace == namespace);
+        Self::objects(range.map(|(_, row)| row))
     }
 
     /// The objects that `index` puts under `value`, ordered by key.
     pub fn by_index(&self, index: &'static str, value: &str) -> Vec<Arc<K>> {
         let rows = self.rows.read();
         let keys = rows.by_index.get(&(index, value.to_owned()));
-        keys.into_iter()
-            .flatten()
-            .filter_map(|key| rows.by_key.get(key).map(|row| row.object.clone()))
-            .collect()
+        Self::objects(keys.into_iter().flatten().filter_map(|key| rows.by_key.get(key)))
+    }
+
+    /// The objects of one namespace that `selector` matches, ordered by name.
+    pub fn selected(&self, namespace: &str, selector: &LabelSelector) -> Vec<Arc<K>> {
+        let mut found =
+            self.with_rarest_label(namespace, selector).unwrap_or_else(|| self.in_namespace(namespace));
+        found.retain(|object| selector::matches(selector, object.metadata().labels.as_ref()));
+        found
+    }
+
+    /// The objects that meet the narrowest requirement of `selector`. `None` if no requirement names values, or without the index.
+    fn with_rarest_label(&self, namespace: &str, selector: &LabelSelector) -> Option<Vec<Arc<K>>> {
+        self.indexers.iter().find(|(index, _)| *index == LABEL)?;
+        let equal =
+            selector.match_labels.iter().flatten().map(|(name, value)| (name, std::slice::from_ref(value)));
+        let among = selector.match_expressions.iter().flatten().filter(|rule| rule.operator == "In");
+        let among = among.map(|rule| (&rule.key, rule.values.as_deref().unwrap_or_default()));
+        let rows = self.rows.read();
+        let sets = |(name, values): (&String, &[String])| -> Vec<_> {
+            values
+                .iter()
+                .filter_map(|value| rows.by_index.get(&(LABEL, label_pair(namespace, name, value))))
+                .collect()
+        };
+        let rarest = equal
+            .chain(among)
+            .map(sets)
+            .min_by_key(|sets| sets.iter().map(|set| set.len()).sum::<usize>())?;
+        let keys: BTreeSet<_> = rarest.into_iter().flatten().collect();
+        Some(Self::objects(keys.into_iter().filter_map(|key| rows.by_key.get(key))))
+    }
+
+    fn objects<'a>(rows: impl Iterator<Item = &'a Row<K>>) -> Vec<Arc<K>> {
+        let objects: Vec<_> = rows.map(|row| row.object.clone()).collect();
+        Self::note_read(objects.len());
+        objects
+    }
+
+    fn note_read(_rows: usize) {
+        #[cfg(test)]
+        super::source::note_read(K::KIND, _rows);
     }
 
     pub fn len(&self) -> usize {
+        Self::note_read(0);
         self.rows.read().by_key.len()
     }
 
@@ -162,6 +209,7 @@ impl<K: Resource> Table<K> {
         let revision = revision_of(object.metadata());
         let mut rows = self.rows.write();
         rows.saw(revision);
+        let key = rows.by_key.get_key_value(&key).map_or_else(|| Arc::new(key), |(shared, _)| shared.clone());
         // A relist repeats what is known: that is no change.
         let unchanged = rows.by_key.get(&key).filter(|row| revision_of(row.object.metadata()) == revision);
         let changed_at = unchanged.map_or(now, |row| row.changed_at);
@@ -206,4 +254,14 @@ impl<K: Resource> Table<K> {
             }
         }
     }
+}
+
+pub fn label_pair(namespace: &str, name: &str, value: &str) -> String {
+    [namespace, "/", name, "=", value].concat()
+}
+
+/// The values of an object in the index [`LABEL`].
+pub fn labels<K: Resource>(object: &K) -> Vec<String> {
+    let meta = object.metadata();
+    meta.labels.iter().flatten().map(|(name, value)| label_pair(namespace_of(meta), name, value)).collect()
 }
