@@ -8,3 +8,6 @@ pub mod sample;
 pub mod scheduler;
 pub mod spread;
 pub mod store;
+
+mod connection;
+mod servers;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::connection::{Access, Connection};
+use crate::measure::connection::{Access, Connection};
 use crate::measure::sample::Sample;
 
 /// What gets and patches go round.

@@ -2,9 +2,7 @@
 //!
 //! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
 
-mod connection;
 mod load;
-mod servers;
 mod watchers;
 
 use std::path::PathBuf;
@@ -14,12 +12,10 @@ use anyhow::{Context, Result};
 use tokio::runtime::Runtime;
 
 use self::load::Operation;
-use self::servers::{Program, Side};
 use super::machine;
 use super::report::{Report, Row};
 use super::sample::Sample;
-use crate::conformance::suite::Suite;
-use crate::lab::binary;
+use super::servers::{Program, Side, given_or_built};
 
 #[derive(Debug, Clone, Default)]
 pub struct Options {
@@ -98,18 +94,6 @@ pub fn run(options: &Options) -> Result<()> {
         Some(path) => report.write(path),
         None => Ok(()),
     }
-}
-
-fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Result<PathBuf> {
-    if let Some(path) = given {
-        return Ok(path.clone());
-    }
-    eprintln!("building {name} (some minutes the first time)");
-    let ours = binary("balsa")?.canonicalize().context("find the build folder")?;
-    let builds = ours.ancestors().nth(2).context("find the build folder")?;
-    Suite::build_one(&builds.join("conformance"), package, name).with_context(|| {
-        format!("build {name}: install Go (go.dev/dl), or name the programs with --stock and --etcd")
-    })
 }
 
 fn measure(side: &Side, work: Work, round: Duration, runtime: &Runtime) -> Result<Sample> {

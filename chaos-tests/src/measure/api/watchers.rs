@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::connection::{Access, Connection};
 use super::load::maps;
+use crate::measure::connection::{Access, Connection};
 use crate::measure::sample::Sample;
 
 /// In the value that tells when a change was made.

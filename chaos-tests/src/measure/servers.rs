@@ -9,6 +9,7 @@ use balsa_apiserver::pki::{Pki, PkiOptions};
 use tokio::runtime::Runtime;
 
 use super::connection::{Access, Connection};
+use crate::conformance::suite::Suite;
 use crate::lab::{Process, binary, eventually};
 use crate::measure::machine;
 use crate::measure::spread::Spread;
@@ -134,4 +135,17 @@ impl Side {
     pub fn memory_mib(&self, of_process: fn(u32) -> f64) -> Spread {
         std::iter::once(self.pids().into_iter().map(of_process).sum()).collect()
     }
+}
+
+/// A stock program: the given one, or one built from the module of the conformance suite.
+pub fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Result<PathBuf> {
+    if let Some(path) = given {
+        return Ok(path.clone());
+    }
+    eprintln!("building {name} (some minutes the first time)");
+    let ours = binary("balsa")?.canonicalize().context("find the build folder")?;
+    let builds = ours.ancestors().nth(2).context("find the build folder")?;
+    Suite::build_one(&builds.join("conformance"), package, name).with_context(|| {
+        format!("build {name}: install Go (go.dev/dl); `bench api` also takes programs by --stock and --etcd")
+    })
 }
