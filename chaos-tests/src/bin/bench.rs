@@ -4,7 +4,8 @@
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
 use anyhow::{Result, bail};
-use balsa_chaos_tests::measure::{api, cluster, machine, scheduler, store};
+use balsa_chaos_tests::measure::{api, cluster, controllers, machine, scheduler, store};
+use clap::Parser;
 
 /// Answers of some megabytes come and go; the system's allocator would ask the kernel for each of them.
 #[global_allocator]
@@ -20,6 +21,9 @@ bench store [--quick] [--only PART] [--stock PATH] [--tls]
 bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
                                    our API server and store beside a kube-apiserver and its etcd, which Go builds unless
                                    they are named; rewrites docs/benchmarks-api.md unless it is quick or in part
+bench controllers [--quick] [--only decisions|binding|rest]
+                                   scheduler and controllers on thousands of hollow nodes, beside stock programs that Go
+                                   builds; rewrites docs/benchmarks-controllers.md unless it is quick (a tenth) or in part
 bench scheduler                    decisions per second at 5,000 nodes, without a server
 bench cluster                      a one-node cluster: time to Ready, memory, apply to Running";
 
@@ -32,6 +36,7 @@ fn main() -> Result<()> {
         }
         Some("store") => store::run(&store_options(&words[1..])?),
         Some("api") => api::run(&api_options(&words[1..])?),
+        Some("controllers") => controllers::run(&controllers::Options::parse_from(&words)),
         Some("scheduler") if words.len() == 1 => scheduler::run(),
         Some("cluster") if words.len() == 1 => run_cluster(),
         Some(_) => bail!("these arguments are not understood; the usage is\n{USAGE}"),

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
+use balsa_chaos_tests::conformance::mixes;
 use balsa_chaos_tests::conformance::run::{Choice, run};
 use balsa_chaos_tests::conformance::table::table;
 use balsa_chaos_tests::scenario::run::watch_for_interruption;
@@ -20,6 +21,9 @@ struct Arguments {
     /// Only specs that did not pass when they last ran
     #[arg(long)]
     open: bool,
+    /// In place of the suite, run workloads on each mix of stock parts and ours, or on the named ones
+    #[arg(long, value_name = "MIX", num_args = 0.., value_delimiter = ',', value_parser = mixes::names(), conflicts_with_all = ["focus", "open"])]
+    mixes: Option<Vec<String>>,
     /// Folder for the suite, its images, logs and outcomes
     #[arg(long, default_value = "target/conformance")]
     folder: PathBuf,
@@ -41,6 +45,9 @@ fn conform(arguments: &Arguments) -> Result<bool> {
     let folder = &arguments.folder;
     std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     let folder = folder.canonicalize().with_context(|| format!("find {}", folder.display()))?;
+    if let Some(chosen) = &arguments.mixes {
+        return mixes::run(&folder, chosen);
+    }
     let choice = Choice { focus: arguments.focus.as_deref(), open: arguments.open };
     let specs = run(&folder, &choice)?;
     println!("{}", table(&specs));

@@ -3,6 +3,7 @@
 //! All that a fault changes lives in its machines, so dropping it, also while a panic unwinds, undoes every fault and ends
 //! every process. [`KubeCluster::leave`] is the way to let it go on instead.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -25,6 +26,9 @@ use crate::lab::cluster::make_busybox_image;
 use crate::lab::{Gateway, Host, Network, Target, binary, eventually};
 use crate::scenario::Disk;
 
+/// Our API server has this default; the stock one has none.
+const STOCK_ISSUER: &str = "--service-account-issuer=https://kubernetes.default.svc.cluster.local";
+
 /// How a cluster is to be, and where it keeps its files.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setup {
@@ -41,6 +45,9 @@ pub struct Setup {
     #[serde(default)]
     pub images: Vec<PathBuf>,
 }
+
+/// Stock programs that take the place of our API server, controllers or scheduler, with the same flags.
+pub type StockParts = BTreeMap<Role, PathBuf>;
 
 /// Where commands that use the cluster run.
 pub(super) enum Door {
@@ -65,6 +72,7 @@ pub struct KubeCluster {
     door: Door,
     network: Network,
     setup: Setup,
+    stock: StockParts,
     plans: Vec<MachinePlan>,
     units: Vec<Unit>,
     authorities: Authorities,
@@ -75,14 +83,25 @@ pub struct KubeCluster {
 impl KubeCluster {
     /// Makes machines and starts everything on them; nothing of it may serve yet.
     pub fn start(setup: Setup, network: Network) -> Result<Self> {
-        let clients = network.clients_host()?;
-        Self::start_behind(setup, network, Door::Clients(clients))
+        Self::start_mixed(setup, network, StockParts::new())
     }
 
-    pub(super) fn start_behind(setup: Setup, network: Network, door: Door) -> Result<Self> {
+    /// The same with some stock parts.
+    pub fn start_mixed(setup: Setup, network: Network, stock: StockParts) -> Result<Self> {
+        let clients = network.clients_host()?;
+        Self::start_behind(setup, network, Door::Clients(clients), stock)
+    }
+
+    pub(super) fn start_behind(
+        setup: Setup,
+        network: Network,
+        door: Door,
+        stock: StockParts,
+    ) -> Result<Self> {
         setup.topology.check()?;
         let units = units(&setup.topology.machines());
         let mut cluster = Self::take_over(setup, network, door, Running { units, ..Running::default() })?;
+        cluster.stock = stock;
         entrances::write(&cluster.setup, &cluster.authorities)?;
         for plan in cluster.plans.clone() {
             let machine = cluster.make_machine(&plan).with_context(|| format!("make {}", plan.name))?;
@@ -104,7 +123,19 @@ impl KubeCluster {
             Door::Uplink => Gateway::here()?,
         };
         let plans = setup.topology.machines();
-        Ok(Self { gateway, machines, door, network, setup, plans, units, authorities, store_client, struck })
+        Ok(Self {
+            gateway,
+            machines,
+            door,
+            network,
+            setup,
+            stock: StockParts::new(),
+            plans,
+            units,
+            authorities,
+            store_client,
+            struck,
+        })
     }
 
     /// Ends this handle and leaves the cluster running.
@@ -225,6 +256,11 @@ impl KubeCluster {
                 // A program of its own and not a command of another one; the flags are the same.
                 arguments.remove(0);
                 absolute(program)?
+            }
+            (role, _) if self.stock.contains_key(&role) => {
+                arguments.remove(0);
+                arguments.extend((role == Role::Apiserver).then(|| STOCK_ISSUER.to_owned()));
+                absolute(&self.stock[&role])?
             }
             _ => absolute(&binary("balsa")?)?,
         };

@@ -57,7 +57,7 @@ pub fn up(folder: &Path, topology: Topology, disk: Disk, ready_within: Duration)
     let network = Network::create_named(PREFIX)?;
     connect()?;
     let setup = Setup { topology, data, folder, disk, store: Target::Balsa, images: Vec::new() };
-    let mut cluster = KubeCluster::start_behind(setup, network, Door::Uplink)?;
+    let mut cluster = KubeCluster::start_behind(setup, network, Door::Uplink, Default::default())?;
     cluster.wait_ready(ready_within)?;
     save(&cluster)?;
     cluster.leave();

@@ -8,6 +8,7 @@
 //! Everything that is made lies below the build folder. Nothing is pulled from an image registry.
 
 pub mod images;
+pub mod mixes;
 pub mod outcomes;
 pub mod progress;
 pub mod root;

@@ -2,19 +2,20 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
 
 use super::images;
 use super::outcomes::Outcomes;
 use super::progress::Progress;
 use super::spec::{self, Spec};
 use super::suite::Suite;
-use crate::cluster::kube_cluster::{KubeCluster, Setup};
+use crate::cluster::kube_cluster::{KubeCluster, Setup, StockParts};
 use crate::cluster::{Kind, Topology};
 use crate::lab::{Network, Target, sweep};
 use crate::scenario::Disk;
@@ -52,15 +53,7 @@ pub fn run(folder: &Path, choice: &Choice) -> Result<Vec<Spec>> {
     eprintln!("making images");
     let archive = images::ensure(&suite)?;
     eprintln!("starting a cluster for {} specs of {}", specs.len(), suite.version());
-    sweep::sweep()?;
-    let data = tempfile::Builder::new()
-        .prefix(&format!("balsa-{}-n-", std::process::id()))
-        .tempdir()
-        .context("make a data directory")?;
-    let logs = folder.join("cluster");
-    std::fs::create_dir_all(&logs).with_context(|| format!("create {}", logs.display()))?;
-    let mut cluster = KubeCluster::start(setup(data.path(), &logs, &archive), Network::create()?)?;
-    cluster.wait_ready(START_MAX)?;
+    let (_data, mut cluster) = start_cluster(&folder.join("cluster"), vec![archive], StockParts::new())?;
     let (serial, shared) = specs.into_iter().partition(|spec| spec.is_serial);
     let phases = [
         Phase { name: "shared", processes: PROCESSES, specs: shared },
@@ -80,15 +73,29 @@ pub fn run(folder: &Path, choice: &Choice) -> Result<Vec<Spec>> {
     Ok(done)
 }
 
-fn setup(data: &Path, logs: &Path, archive: &Path) -> Setup {
-    Setup {
+/// Returns a ready cluster of one master and two workers, and the folder of its data, which must outlive it.
+pub(super) fn start_cluster(
+    logs: &Path,
+    images: Vec<PathBuf>,
+    stock: StockParts,
+) -> Result<(TempDir, KubeCluster)> {
+    sweep::sweep()?;
+    let data = tempfile::Builder::new()
+        .prefix(&format!("balsa-{}-n-", std::process::id()))
+        .tempdir()
+        .context("make a data directory")?;
+    std::fs::create_dir_all(logs).with_context(|| format!("create {}", logs.display()))?;
+    let setup = Setup {
         topology: Topology { kind: Kind::Stacked, members: 1, workers: WORKERS },
-        data: data.to_owned(),
+        data: data.path().to_owned(),
         folder: logs.to_owned(),
         disk: Disk::Plain,
         store: Target::Balsa,
-        images: vec![archive.to_owned()],
-    }
+        images,
+    };
+    let mut cluster = KubeCluster::start_mixed(setup, Network::create()?, stock)?;
+    cluster.wait_ready(START_MAX)?;
+    Ok((data, cluster))
 }
 
 impl Phase {

@@ -72,12 +72,26 @@ impl Connection {
     pub async fn ask(&mut self, method: &str, path: &str, content_type: &str, body: &str) -> Result<Answer> {
         let (code, length) = self.begin(method, path, content_type, body).await?;
         let mut answer = Answer { code, body: BytesMut::new(), length: 0 };
-        let mut take = |piece: BytesMut| {
+        let take = |piece: BytesMut| {
             if answer.length == 0 {
                 answer.body.extend_from_slice(&piece);
             }
             answer.length += piece.len();
         };
+        self.body(length, take).await?;
+        Ok(answer)
+    }
+
+    /// The whole body of an answer that must be a success.
+    pub async fn get(&mut self, path: &str) -> Result<BytesMut> {
+        let (code, length) = self.begin("GET", path, "", "").await?;
+        let mut body = BytesMut::new();
+        self.body(length, |piece| body.unsplit(piece)).await?;
+        ensure!(code == 200, "GET {path}: {}", String::from_utf8_lossy(&body));
+        Ok(body)
+    }
+
+    async fn body(&mut self, length: Length, mut take: impl FnMut(BytesMut)) -> Result<()> {
         match length {
             Length::Bytes(bytes) => {
                 while self.input.len() < bytes {
@@ -91,7 +105,7 @@ impl Connection {
                 }
             }
         }
-        Ok(answer)
+        Ok(())
     }
 
     /// Begins a watch, whose events come by [`Connection::chunk`].

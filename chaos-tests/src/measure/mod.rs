@@ -2,6 +2,7 @@
 
 pub mod api;
 pub mod cluster;
+pub mod controllers;
 pub mod machine;
 pub mod report;
 pub mod sample;

@@ -9,16 +9,18 @@ use super::spread::Spread;
 const ROUNDS: usize = 3;
 
 pub fn run() -> Result<()> {
-    println!("Machine: {}.\n", machine::describe());
-    println!(
-        "| decisions per second, 5,000 nodes, 50,000 pods | median (least to most) | aim |\n|---|---|---|"
-    );
+    println!("Machine: {}.\n\n{}", machine::describe(), table()?);
+    Ok(())
+}
+
+pub fn table() -> Result<String> {
+    let mut table = "| decisions per second without a server, 5,000 nodes, 50,000 pods | median (least to most) | aim |\n|---|---|---|\n".to_owned();
     for (name, with_spread_and_affinity, aim) in
-        [("plain pods", false, 5_000), ("with spread and affinity", true, 1_000)]
+        [("plain pods", false, "5,000"), ("with spread and affinity", true, "1,000")]
     {
         let load = Load { nodes: 5_000, placed_pods: 50_000, decisions: 5_000, with_spread_and_affinity };
         let rates: Option<Spread> = (0..ROUNDS).map(|_| decisions_per_second(load)).collect();
-        println!("| {name} | {} | ≥ {aim} |", rates.context("a pod found no node")?);
+        table += &format!("| {name} | {} | ≥ {aim} |\n", rates.context("a pod found no node")?);
     }
-    Ok(())
+    Ok(table)
 }

@@ -17,6 +17,7 @@ use crate::measure::spread::Spread;
 const PATIENCE: Duration = Duration::from_secs(60);
 const SERVICES: &str = "10.96.0.0/16";
 
+#[derive(Clone)]
 pub enum Program {
     Balsa,
     Stock { server: PathBuf, etcd: PathBuf },
@@ -68,6 +69,9 @@ impl Program {
 
 pub struct Side {
     pub access: Access,
+    pki: Pki,
+    port: u16,
+    dir: PathBuf,
     store: Process,
     server: Process,
 }
@@ -110,7 +114,7 @@ impl Side {
 
         let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
         let access = Access::new(port, pki.ca_pem(), &admin)?;
-        let side = Self { access, store, server };
+        let side = Self { access, pki, port, dir: dir.to_owned(), store, server };
         eventually("the API server is ready", PATIENCE, || {
             runtime.block_on(async {
                 let mut connection = Connection::open(&side.access).await?;
@@ -121,6 +125,21 @@ impl Side {
         })
         .with_context(|| side.server.log_tail(10))?;
         Ok(side)
+    }
+
+    /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
+    pub fn start_component(&self, name: &str, command: &mut Command) -> Result<Process> {
+        let (user, kubeconfig) = (format!("system:{name}"), self.dir.join(format!("{name}.kubeconfig")));
+        let credential = self.pki.issue_client(&user, &[]).context("issue a certificate")?;
+        self.pki.write_kubeconfig(
+            &kubeconfig,
+            &format!("https://127.0.0.1:{}", self.port),
+            &user,
+            &credential,
+        )?;
+        command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
+        command.args(["--kube-api-qps=100000", "--kube-api-burst=100000"]);
+        Process::start(command, &self.dir.join(format!("{name}.log")))
     }
 
     fn pids(&self) -> [u32; 2] {
