@@ -33,6 +33,11 @@ fn check(part: &str, gates: &[Gate]) -> Result<(), String> {
 
 /// Whether a text that [`parse`] has passed switches the gate on. The last word counts.
 pub fn is_on(gates: &str, name: &str) -> bool {
+    value(gates, name) == Some(true)
+}
+
+/// The last value that such a text gives the gate, if it names it.
+pub(super) fn value(gates: &str, name: &str) -> Option<bool> {
     let mut said = gates.split(',').filter_map(|part| part.trim().split_once('='));
-    said.rfind(|(gate, _)| *gate == name).is_some_and(|(_, value)| super::value::boolean(value) == Ok(true))
+    said.rfind(|(gate, _)| *gate == name).and_then(|(_, value)| super::value::boolean(value).ok())
 }

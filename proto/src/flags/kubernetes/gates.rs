@@ -4,6 +4,7 @@
 use std::sync::LazyLock;
 
 use super::super::gates::{self, Gate, gate};
+use super::features::{Features, SWITCHES};
 
 /// Stock takes no other value than true.
 const LOCKED_ON: &str = "\
@@ -39,35 +40,33 @@ const PRESENT: &str = "\
 
 /// Features that are not here.
 const ABSENT: &str = "\
-    APIServerIdentity AllowDNSOnlyNodeCSR AllowInsecureKubeletCertificateSigningRequests AllowParsingUserUIDFromCertAuth \
+    AllowDNSOnlyNodeCSR AllowInsecureKubeletCertificateSigningRequests AllowParsingUserUIDFromCertAuth \
     AllowUnsafeMalformedObjectDeletion CBORServingAndStorage CPUManagerPolicyAlphaOptions CPUManagerPolicyBetaOptions \
     CRDObservedGenerationTracking CRIListStreaming CSIVolumeHealth ChangeContainerStatusOnKubeletRestart \
-    CloudControllerManagerWatchBasedRoutesReconciliation CloudControllerManagerWebhook ClusterTrustBundle \
-    ClusterTrustBundleProjection ComponentFlagz ComponentStatusz ConstrainedImpersonation ContainerCheckpoint \
-    ContainerRestartRules ContainerStopSignals ControllerManagerReleaseLeaderElectionLockOnExit \
-    CoordinatedLeaderElection CrossNamespaceVolumeDataSource DRAConsumableCapacity DRADeviceBindingConditions \
-    DRADeviceTaintRules DRADeviceTaints DRAExtendedResource DRAListTypeAttributes DRANodeAllocatableResources \
-    DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization \
-    DRAResourcePoolStatus DRAWorkloadResourceClaims DeploymentReplicaSetTerminatingReplicas \
-    DisableCPUQuotaWithExclusiveCPUs EventedPLEG GangScheduling GenericWorkload GracefulNodeShutdown \
-    GracefulNodeShutdownBasedOnPodPriority HPAScaleToZero HostnameOverride \
-    ImageVolumeWithDigest InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingExclusiveCPUs \
+    CloudControllerManagerWatchBasedRoutesReconciliation CloudControllerManagerWebhook ClusterTrustBundleProjection \
+    ComponentFlagz ComponentStatusz ConstrainedImpersonation ContainerCheckpoint ContainerRestartRules \
+    ContainerStopSignals ControllerManagerReleaseLeaderElectionLockOnExit CoordinatedLeaderElection \
+    CrossNamespaceVolumeDataSource DRAConsumableCapacity DRADeviceBindingConditions DRAExtendedResource \
+    DRAListTypeAttributes DRANodeAllocatableResources DRAPartitionableDevices DRAPrioritizedList \
+    DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization DRAWorkloadResourceClaims \
+    DeploymentReplicaSetTerminatingReplicas DisableCPUQuotaWithExclusiveCPUs EventedPLEG GracefulNodeShutdown \
+    GracefulNodeShutdownBasedOnPodPriority HPAScaleToZero HostnameOverride ImageVolumeWithDigest \
+    InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingExclusiveCPUs \
     InPlacePodVerticalScalingExclusiveMemory InPlacePodVerticalScalingInitContainers KMSv1 KubeletCrashLoopBackOffMax \
     KubeletEnsureSecretPulledImages KubeletInUserNamespace KubeletSeparateDiskGC \
     KubeletServiceAccountTokenForCredentialProviders LocalStorageCapacityIsolationFSQuotaMonitoring LoggingAlphaOptions \
     ManifestBasedAdmissionControlConfig MatchLabelKeysInPodTopologySpread MatchLabelKeysInPodTopologySpreadSelectorMerge \
-    MaxUnavailableStatefulSet MemoryQoS MutablePVNodeAffinity NativeHistograms \
-    NodeDeclaredFeatures PersistentVolumeClaimUnusedSinceTime PodAndContainerStatsFromCRI PodCertificateRequest \
-    PodLevelResourceManagers PodLevelResources PodLogsQuerySplitStreams PodsAPI PortForwardWebsockets QOSReserved \
-    ReduceDefaultCrashLoopBackOffDecay ReloadKubeletClientCAFile ReloadKubeletServerCertificateFile \
-    RemoteRequestHeaderUID ResourceHealthStatus ResourceHealthStatusMessage RestartAllContainersOnContainerExits \
-    RotateKubeletServerCertificate RuntimeClassInImageCriAPI SELinuxMount ShardedListAndWatch StorageCapacityScoring \
-    StorageVersionAPI StorageVersionMigrator StrictIPCIDRValidation StructuredAuthenticationConfigurationEgressSelector \
-    StructuredAuthenticationConfigurationJWKSMetrics TaintTolerationComparisonOperators \
-    TokenRequestServiceAccountUIDValidation TopologyAwareWorkloadScheduling TopologyManagerPolicyAlphaOptions \
-    TopologyManagerPolicyBetaOptions TranslateStreamCloseWebsocketRequests UnknownVersionInteroperabilityProxy \
-    UserNamespacesHostNetworkSupport VolumeLimitScaling WindowsCPUAndMemoryAffinity WindowsGracefulNodeShutdown \
-    WindowsHostNetwork WorkloadAwarePreemption WorkloadWithJob";
+    MaxUnavailableStatefulSet MemoryQoS MutablePVNodeAffinity NativeHistograms NodeDeclaredFeatures \
+    PersistentVolumeClaimUnusedSinceTime PodAndContainerStatsFromCRI PodLevelResourceManagers PodLevelResources \
+    PodLogsQuerySplitStreams PodsAPI PortForwardWebsockets QOSReserved ReduceDefaultCrashLoopBackOffDecay \
+    ReloadKubeletClientCAFile ReloadKubeletServerCertificateFile RemoteRequestHeaderUID ResourceHealthStatus \
+    ResourceHealthStatusMessage RestartAllContainersOnContainerExits RotateKubeletServerCertificate \
+    RuntimeClassInImageCriAPI SELinuxMount ShardedListAndWatch StorageCapacityScoring StrictIPCIDRValidation \
+    StructuredAuthenticationConfigurationEgressSelector StructuredAuthenticationConfigurationJWKSMetrics \
+    TaintTolerationComparisonOperators TokenRequestServiceAccountUIDValidation TopologyAwareWorkloadScheduling \
+    TopologyManagerPolicyAlphaOptions TopologyManagerPolicyBetaOptions TranslateStreamCloseWebsocketRequests \
+    UnknownVersionInteroperabilityProxy UserNamespacesHostNetworkSupport VolumeLimitScaling WindowsCPUAndMemoryAffinity \
+    WindowsGracefulNodeShutdown WindowsHostNetwork WorkloadAwarePreemption WorkloadWithJob";
 
 /// How stock does something inside; nobody can tell from outside which value it has.
 const INSIDE: &str = "\
@@ -91,14 +90,17 @@ static GATES: LazyLock<Vec<Gate>> = LazyLock::new(|| {
     let gates = |(names, value, why): (&'static str, Option<bool>, &'static str)| {
         names.split_whitespace().map(move |name| gate(name, value, why))
     };
-    all.into_iter().flat_map(gates).collect()
+    let switches = SWITCHES.iter().map(|(_, name, _)| gate(name, None, ""));
+    all.into_iter().flat_map(gates).chain(switches).collect()
 });
 
 /// For clap. As in stock, gates may name their component, of which there is one: `kube:WatchList=true`.
 pub fn parse(text: &str) -> Result<String, String> {
     let bare = |part: &str| part.trim().trim_start_matches("kube:").to_owned();
     let text: Vec<String> = text.split(',').map(bare).collect();
-    gates::parse(&text.join(","), &GATES)
+    let text = gates::parse(&text.join(","), &GATES)?;
+    let unmet = Features::of(&text).unmet_dependencies();
+    if unmet.is_empty() { Ok(text) } else { Err(unmet.join("; ")) }
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! Flags that every program of Kubernetes has. Source: `k8s.io/component-base` v0.36.
 
+mod features;
 pub mod gates;
 pub mod serving;
 
+pub use features::{Feature, Features};
 pub use serving::ServingFlags;
 
 use super::refused::{Refusal, no};
