@@ -124,7 +124,7 @@ pub(crate) async fn run_with(
 }
 
 /// Starts the feeds of `sources`, and waits until they have shown what exists. False at shutdown.
-pub(crate) async fn feed(
+pub async fn feed(
     client: &Client,
     world: &Arc<World>,
     sources: &[Source],

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use balsa_proto::client::{Client, Event, MetadataReflector, PartialObject, Reflector, ResourceType, Scope};
-use jiff::Timestamp;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
@@ -112,7 +111,7 @@ async fn feed_table<K: Tabled>(
     while let Some(event) = events.recv().await {
         let delta = match event {
             Event::Applied { new, .. } => {
-                let old = K::table(&world).apply(new.clone(), Timestamp::now());
+                let old = K::table(&world).apply(new.clone(), (world.clock)());
                 Delta { old, new: Some(new) }
             }
             Event::Deleted(last) => {

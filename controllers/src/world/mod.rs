@@ -32,6 +32,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate};
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment, VolumeAttributesClass};
+use tokio::sync::futures::Notified;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -101,6 +102,7 @@ pub trait Progress: Send + Sync {
     /// Whether the object is gone, replaced or on its way out.
     fn is_leaving(&self, key: &ObjectKey, uid: &str) -> bool;
     fn changes(&self) -> watch::Receiver<u64>;
+    fn next_change(&self) -> Notified<'_>;
 }
 
 impl<K: Resource> Progress for Table<K> {
@@ -119,6 +121,10 @@ impl<K: Resource> Progress for Table<K> {
     fn changes(&self) -> watch::Receiver<u64> {
         Table::changes(self)
     }
+
+    fn next_change(&self) -> Notified<'_> {
+        Table::next_change(self)
+    }
 }
 
 /// One line per kind: variant of [`Change`], field of [`World`], type, indexes. A macro, since every line declares a
@@ -127,6 +133,8 @@ macro_rules! tables {
     ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(trim $trim:ident)? $(scopes $scope:expr)?;)*) => {
         pub struct World {
             pub settings: Settings,
+            /// The wall clock. The simulator replaces it.
+            pub clock: fn() -> jiff::Timestamp,
             pub graph: Graph,
             pub findings: Findings,
             pub memory: memory::Memory,
@@ -137,6 +145,7 @@ macro_rules! tables {
             pub fn new(settings: Settings) -> Self {
                 Self {
                     settings,
+                    clock: jiff::Timestamp::now,
                     graph: Graph::default(),
                     findings: Findings::default(),
                     memory: memory::Memory::default(),

@@ -13,7 +13,8 @@ use balsa_proto::client::{ObjectKey, Resource};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use parking_lot::RwLock;
-use tokio::sync::watch;
+use tokio::sync::futures::Notified;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use crate::object::{key_of, namespace_of, revision_of};
@@ -30,6 +31,7 @@ pub struct Table<K> {
     indexers: Vec<(&'static str, IndexFn<K>)>,
     /// Counts applied changes, so that a reader can wait for the next one.
     changes: watch::Sender<u64>,
+    changed: Notify,
     /// Whether a feed shows every object of the kind: then an own write will appear here, and can be waited for.
     whole: AtomicBool,
 }
@@ -72,6 +74,7 @@ impl<K: Resource> Table<K> {
             rows: RwLock::new(rows),
             indexers,
             changes: watch::Sender::new(0),
+            changed: Notify::new(),
             whole: AtomicBool::new(false),
         }
     }
@@ -111,6 +114,12 @@ impl<K: Resource> Table<K> {
         let rows = self.rows.read();
         let keys = rows.by_index.get(&(index, value.to_owned()));
         Self::objects(keys.into_iter().flatten().filter_map(|key| rows.by_key.get(key)))
+    }
+
+    /// How many objects `index` puts under `value`.
+    pub fn count(&self, index: &'static str, value: &str) -> usize {
+        Self::note_read(0);
+        self.rows.read().by_index.get(&(index, value.to_owned())).map_or(0, BTreeSet::len)
     }
 
     /// The objects of one namespace that `selector` matches, ordered by name.
@@ -187,7 +196,7 @@ impl<K: Resource> Table<K> {
             rows.listed_since = Some(began);
         }
         drop(rows);
-        self.changes.send_modify(|count| *count += 1);
+        self.announce_change();
     }
 
     pub fn mark_whole(&self) {
@@ -201,6 +210,16 @@ impl<K: Resource> Table<K> {
     /// Changes whenever the table does.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
+    }
+
+    /// Unlike [`Table::changes`], this wakes its waiters in a fixed order, so the simulator can replay a run.
+    pub fn next_change(&self) -> Notified<'_> {
+        self.changed.notified()
+    }
+
+    fn announce_change(&self) {
+        self.changes.send_modify(|count| *count += 1);
+        self.changed.notify_waiters();
     }
 
     /// Stores the newer state of an object; returns the older one.
@@ -224,7 +243,7 @@ impl<K: Resource> Table<K> {
             }
         }
         drop(rows);
-        self.changes.send_modify(|count| *count += 1);
+        self.announce_change();
         old
     }
 
@@ -238,7 +257,7 @@ impl<K: Resource> Table<K> {
             self.unindex(&mut rows, &key, old);
         }
         drop(rows);
-        self.changes.send_modify(|count| *count += 1);
+        self.announce_change();
         old
     }
 

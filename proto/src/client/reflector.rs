@@ -340,7 +340,11 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
     /// Deletes what an initial set did not name, then announces it.
     async fn finish_initial(&mut self, revision: u64) {
         let Some(seen) = self.seen.take() else { return };
-        for key in self.writer.keys().into_iter().filter(|key| !seen.contains(key)) {
+        let mut gone = self.writer.keys();
+        gone.retain(|key| !seen.contains(key));
+        // A fixed order lets the simulator replay a run.
+        gone.sort();
+        for key in gone {
             if let Some(object) = self.writer.remove(&key) {
                 self.publish(Event::Deleted(object)).await;
             }

@@ -116,6 +116,7 @@ impl Driver {
         }
         loop {
             tokio::select! {
+                biased;
                 command = self.commands.recv() => match command {
                     Some(command) => if !self.begin(&requests, command).await { return },
                     None => return,

@@ -125,6 +125,7 @@ impl<T: Clone + Eq + Hash> WorkQueue<T> {
             };
             match wait_until {
                 Some(due) => tokio::select! {
+                    biased;
                     () = notified => {}
                     () = tokio::time::sleep_until(due) => {}
                 },
