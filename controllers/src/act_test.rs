@@ -1,3 +1,4 @@
+//! A failed write stops only the writes that depend on it.
 //! Own writes are waited for, also when the store was restored from a snapshot: its revisions are lower then, and what was
 //! written since is gone.
 
@@ -132,4 +133,65 @@ async fn no_owner_counts_as_absent_when_a_restored_store_is_told() {
     bench.server.restore(before);
     assert!(matches!(bench.changes.recv().await, Some(Change::Graph(_))), "the child is told anew");
     assert_eq!(bench.world.findings.owner(&owner), None);
+}
+
+fn account(name: impl ToString) -> ServiceAccount {
+    let metadata = crate::object::meta_of(&ObjectKey::new("default", name.to_string()));
+    ServiceAccount { metadata, ..ServiceAccount::default() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_write_stops_the_next_step_but_not_its_own() {
+    let verbs: [fn(ServiceAccount) -> Action; 4] = [
+        Action::update,
+        Action::update_status,
+        |account| Action::patch(&account, json!({})),
+        |account| Action::delete_exactly(&account),
+    ];
+    for verb in verbs {
+        let bench = bench();
+        let stored = |name| bench.server.with(|cluster| cluster.create(json!(account(name))));
+        let mut accounts: Vec<ServiceAccount> =
+            (0..100).map(|name| serde_json::from_value(stored(name)).unwrap()).collect();
+        accounts[0].metadata.resource_version = Some("999".to_owned());
+        let plan = accounts.into_iter().map(verb).chain([Action::create(account("later"))]).collect();
+        assert!(bench.actor.act(plan).await.unwrap_err().is_expected());
+        assert_eq!(bench.server.with(|cluster| cluster.revision()), 100 + 99);
+        assert_eq!(bench.server.created("ServiceAccount"), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lanes_run_at_the_same_time_and_each_starts_its_creates_slowly() {
+    let bench = bench();
+    bench.server.with(|cluster| cluster.put(json!(account(3))));
+    let lanes = [0..20, 20..40].map(|names| names.map(account).map(Action::create).collect());
+    let gate = bench.server.close_gate().await;
+    let mut act = std::pin::pin!(bench.actor.act(vec![Action::apart(lanes)]));
+    assert!(futures::poll!(&mut act).is_pending());
+    assert_eq!(bench.server.waiting(), 2);
+    drop(gate);
+    act.await.unwrap_err();
+    assert_eq!(bench.server.created("ServiceAccount"), (1 + 2 + 3) + 20);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_that_orphans_stays_while_a_dependent_still_names_it() {
+    let bench = bench();
+    let plan = bench.server.with(|cluster| {
+        let uid = cluster.create(json!(account("owner")))["metadata"]["uid"].take();
+        let mut child = json!(account("child"));
+        child["metadata"]["ownerReferences"] =
+            json!([{ "apiVersion": "v1", "kind": "ServiceAccount", "name": "owner", "uid": uid }]);
+        cluster.put(child.clone());
+        let orphan = crate::action::Deletion { grace_seconds: None, propagation: Some("Orphan") };
+        cluster.delete("ServiceAccount", &ObjectKey::new("default", "owner"), &orphan);
+        let plan =
+            crate::garbage::plan(&cluster.world, &ObjectKey::new("", uid.as_str().unwrap()), cluster.now);
+        // This write makes the patch of the child conflict.
+        cluster.put(child);
+        plan
+    });
+    bench.actor.act(plan).await.unwrap_err();
+    assert_eq!(bench.server.with(|cluster| cluster.keys("ServiceAccount").len()), 2);
 }

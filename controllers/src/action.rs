@@ -3,6 +3,9 @@
 //! Every write names the state it was planned on: an update carries the object's resourceVersion, a patch and a delete the
 //! uid (and the resourceVersion where the plan depends on more than the identity). An action that comes too late
 //! therefore fails with a conflict and changes nothing; the key is planned again.
+//!
+//! Actions run in order, and a failure ends the plan. But consecutive writes with one verb to different objects of one kind run
+//! in parallel: if the last one depends on the others, put those into an [`Action::Apart`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -30,8 +33,10 @@ pub enum Action {
     Finalize { namespace: Box<Namespace> },
     /// JSON merge patch.
     Patch { target: Target, subresource: &'static str, patch: Value },
-    /// Deletes the object with this uid; consecutive deletes run side by side.
+    /// Deletes the object with this uid.
     Delete { target: Target, options: Deletion, announce: Option<Announce> },
+    /// Runs independent lists of actions in parallel. A failure ends its own lane, and the plan after all lanes have ended.
+    Apart(Vec<Vec<Action>>),
     /// Tells the users about an object.
     Note(Note),
     /// Replaces a subresource other than the status, such as `approval` or `scale`.
@@ -163,6 +168,10 @@ impl Action {
         Action::Delete { target: Target::exactly(object), options: Deletion::default(), announce: None }
     }
 
+    pub fn apart(lanes: impl IntoIterator<Item = Vec<Action>>) -> Self {
+        Action::Apart(lanes.into_iter().filter(|lane| !lane.is_empty()).collect())
+    }
+
     pub fn ask(question: impl Question + 'static) -> Self {
         Action::Ask(Box::new(question))
     }
@@ -173,6 +182,9 @@ impl Action {
 
     /// Whether the action changes anything: a fixpoint has none of these.
     pub fn writes(&self) -> bool {
+        if let Action::Apart(lanes) = self {
+            return lanes.iter().flatten().any(Action::writes);
+        }
         !matches!(self, Action::LookAgain { .. })
     }
 }
@@ -241,6 +253,7 @@ impl fmt::Display for Action {
                 write!(out, "note {} {}: {}", note.severity.as_str(), note.reason, note.message)
             }
             Action::Replace { target, subresource, .. } => write!(out, "update {target}/{subresource}"),
+            Action::Apart(lanes) => lanes.iter().flatten().try_for_each(|action| write!(out, "[{action}]")),
             Action::Ask(question) => write!(out, "{question}"),
             Action::Remember { uid, .. } => write!(out, "remember for {uid}"),
             Action::PlanAgain => write!(out, "plan again"),

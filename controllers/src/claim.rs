@@ -24,17 +24,19 @@ pub struct Claim<K> {
 }
 
 pub fn claim<O: Resource, K: Resource>(owner: &O, selector: &LabelSelector, table: &Table<K>) -> Claim<K> {
-    claim_if(owner, table, None, |object| matches(selector, object.metadata().labels.as_ref()))
+    claim_if(owner, selector, table, None, |_| true)
 }
 
 /// The same where more than the selector decides. What is adopted gets `finalizer`, what is released loses it.
 pub fn claim_if<O: Resource, K: Resource>(
     owner: &O,
+    selector: &LabelSelector,
     table: &Table<K>,
     finalizer: Option<&str>,
-    belongs: impl Fn(&K) -> bool,
+    fits: impl Fn(&K) -> bool,
 ) -> Claim<K> {
     let meta = owner.metadata();
+    let belongs = |object: &K| matches(selector, object.metadata().labels.as_ref()) && fits(object);
     let mut claim = Claim { owned: Vec::new(), actions: Vec::new() };
     for object in table.by_index(OWNER, &owned_by(namespace_of(meta), uid_of(meta))) {
         if belongs(&object) || is_deleting(meta) {
@@ -43,13 +45,13 @@ pub fn claim_if<O: Resource, K: Resource>(
             claim.actions.push(release(owner, &*object, finalizer));
         }
     }
-    if is_deleting(meta) {
+    if is_deleting(meta) || table.count(OWNER, &orphans_of(namespace_of(meta))) == 0 {
         return claim;
     }
     // The table may still show an owner that was deleted, and the garbage collector would delete what that adopts.
     let mut confirmation = Some(|| Action::ask(StillAlive(Target::of(owner))));
-    for object in table.by_index(OWNER, &orphans_of(namespace_of(meta))) {
-        if !is_deleting(object.metadata()) && belongs(&object) {
+    for object in table.selected(namespace_of(meta), selector) {
+        if controller_of(object.metadata()).is_none() && !is_deleting(object.metadata()) && fits(&object) {
             claim.actions.extend(confirmation.take().map(|ask| ask()));
             claim.actions.push(adopt(owner, &*object, finalizer));
             claim.owned.push(object);

@@ -145,23 +145,26 @@ impl Drop for KeyInHand<'_> {
 async fn worker(lane: Arc<Lane>, world: Arc<World>, actor: Actor, shutdown: CancellationToken) {
     loop {
         let key = tokio::select! {
-            key = lane.queue.next() => key,
+            biased;
             () = shutdown.cancelled() => return,
+            key = lane.queue.next() => key,
         };
         let Some(key) = key else { return };
         // At the level of errors, so that no filter takes the fields away from the lines that it lets through.
         let span = error_span!("reconcile", controller = lane.controller.name, %key);
         let mut in_hand = KeyInHand { queue: &lane.queue, key: key.clone(), rest: None };
         tokio::select! {
-            rest = reconcile(&lane, &world, &actor, &key).instrument(span) => in_hand.rest = rest,
+            // A process that has lost its lease sends no further request.
+            biased;
             () = shutdown.cancelled() => {}
+            rest = reconcile(&lane, &world, &actor, &key).instrument(span) => in_hand.rest = rest,
         }
     }
 }
 
 /// Plans and acts; returns how long the key rests, or nothing if the work was cut short by a panic.
 async fn reconcile(lane: &Lane, world: &World, actor: &Actor, key: &ObjectKey) -> Option<Duration> {
-    let work = async { actor.act((lane.controller.plan)(world, key, Timestamp::now())).await };
+    let work = async { actor.act((lane.controller.plan)(world, key, (world.clock)())).await };
     // Named again for log formats that leave out the fields of spans.
     let controller = lane.controller.name;
     let Ok(result) = AssertUnwindSafe(work).catch_unwind().await else {

@@ -87,5 +87,6 @@ mod testing;
 
 pub use args::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
 pub use error::Error;
+pub use recorder::Recorder;
 pub use run::run_controllers;
 pub use scheduler::run_scheduler;

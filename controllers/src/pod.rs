@@ -4,7 +4,9 @@
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
+use serde_json::json;
 
+use crate::action::{Action, Target};
 use crate::object::{api_time, is_deleting, plus_seconds};
 
 pub const DISRUPTION_TARGET: &str = "DisruptionTarget";
@@ -74,6 +76,13 @@ pub fn disrupted(pod: &Pod, reason: &str, message: &str, fails: bool, now: Times
         ..PodCondition::default()
     });
     pod
+}
+
+/// Writes the phase and the conditions of `pod`. Cached pods are trimmed, so an update would lose fields.
+pub fn patch_conditions(pod: &Pod) -> Action {
+    let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
+    let patch = json!({ "status": { "phase": phase(pod), "conditions": conditions } });
+    Action::Patch { target: Target::exactly(pod), subresource: "status", patch }
 }
 
 pub fn restarts(pod: &Pod) -> i32 {

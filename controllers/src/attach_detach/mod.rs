@@ -10,13 +10,15 @@ mod csi;
 mod plan;
 
 use balsa_proto::client::ObjectKey;
+use k8s_openapi::api::core::v1::Node;
 
 use crate::driver::Controller;
+use crate::node::is_ready;
 use crate::object::{key_of, name_of};
 use crate::pod::node_name;
 use crate::volume::reservation;
 use crate::volume_protection::claim::names_of_claims;
-use crate::world::{CLAIM, Change, VOLUME, World};
+use crate::world::{CLAIM, Change, Delta, VOLUME, World};
 
 /// With one worker, a plan sees every attachment that earlier plans made, so an exclusive volume gets only one.
 pub const CONTROLLER: Controller =
@@ -24,7 +26,7 @@ pub const CONTROLLER: Controller =
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let nodes = match change {
-        Change::Node(delta) => vec![name_of(&delta.latest().metadata).to_owned()],
+        Change::Node(delta) if !is_heartbeat(delta) => vec![name_of(&delta.latest().metadata).to_owned()],
         Change::Pod(delta) if !names_of_claims(delta.latest()).is_empty() => {
             delta.states().map(|pod| node_name(pod).to_owned()).collect()
         }
@@ -42,6 +44,16 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         _ => Vec::new(),
     };
     nodes.into_iter().filter(|node| !node.is_empty()).map(|node| ObjectKey::new("", node)).collect()
+}
+
+/// Whether the change leaves everything that a plan reads as it was.
+fn is_heartbeat(delta: &Delta<Node>) -> bool {
+    let (Some(old), Some(new)) = (&delta.old, &delta.new) else { return false };
+    let [before, after] = [old, new].map(|node| {
+        let volumes = node.status.as_ref().map(|status| (&status.volumes_in_use, &status.volumes_attached));
+        (&node.metadata.uid, &node.metadata.annotations, &node.spec, volumes, is_ready(node))
+    });
+    before == after
 }
 
 fn nodes_of_claim(world: &World, claim: &ObjectKey) -> Vec<String> {

@@ -50,8 +50,8 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let mut actions = spare_mounted(world, &node, &mut leaving, now);
     // This write fails if the kubelet has marked a volume as in use meanwhile, and then nothing is detached.
     actions.extend(report(world, &node, &ours, &leaving));
-    actions.extend(detach(&leaving));
-    actions.extend(wanted.values().filter_map(|(volume, pod)| attach(world, &key.name, volume, pod)));
+    let attaches = wanted.values().filter_map(|(volume, pod)| attach(world, &key.name, volume, pod));
+    actions.push(Action::apart(detach(&leaving).into_iter().chain(attaches).map(|action| vec![action])));
     actions
 }
 

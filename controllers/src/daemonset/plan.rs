@@ -88,7 +88,7 @@ fn posts(world: &World, set: &DaemonSet, pods: &[Arc<Pod>]) -> Vec<Post> {
 fn man(world: &World, set: &DaemonSet, posts: &[Post], hash: &str, now: Timestamp) -> Vec<Action> {
     let mut actions = Vec::new();
     let mut backoff = Backoff::recall(world, set);
-    let mut creates = Vec::new();
+    let (mut creates, mut deletes) = (Vec::new(), Vec::new());
     for post in posts {
         match post.fit {
             Fit::Runs if post.pods.is_empty() => creates.push(create(set, &post.node, hash)),
@@ -97,28 +97,32 @@ fn man(world: &World, set: &DaemonSet, posts: &[Post], hash: &str, now: Timestam
                 for pod in ended {
                     match backoff.wait(&post.node, now) {
                         Some(after) => actions.push(Action::LookAgain { after }),
-                        None => actions.extend(clear(set, pod, &post.node)),
+                        None => {
+                            actions.push(note_ended(set, pod, &post.node));
+                            deletes.push(delete_pod(set, pod));
+                        }
                     }
                 }
                 let surplus = surplus(set, &running, hash, now);
-                actions.extend(surplus.into_iter().map(|pod| delete_pod(set, pod)));
+                deletes.extend(surplus.into_iter().map(|pod| delete_pod(set, pod)));
             }
-            Fit::Refuses => actions.extend(post.staying().map(|pod| delete_pod(set, pod))),
+            Fit::Refuses => deletes.extend(post.staying().map(|pod| delete_pod(set, pod))),
         }
     }
     actions.extend(backoff.remember(set, now));
-    actions.extend(creates.into_iter().take(BURST_REPLICAS));
+    creates.truncate(BURST_REPLICAS);
+    actions.push(Action::apart([deletes, creates]));
     actions
 }
 
 /// Daemons never end: one that did makes way for another.
-fn clear(set: &DaemonSet, pod: &Pod, node: &str) -> [Action; 2] {
+fn note_ended(set: &DaemonSet, pod: &Pod, node: &str) -> Action {
     let (severity, reason, word, verb) = match phase(pod) {
         "Failed" => (Severity::Warning, "FailedDaemonPod", "failed", "kill"),
         _ => (Severity::Normal, "SucceededDaemonPod", "succeeded", "delete"),
     };
     let message = format!("Found {word} daemon pod {} on node {node}, will try to {verb} it", display(pod));
-    [Action::note(set, severity, reason, message), delete_pod(set, pod)]
+    Action::note(set, severity, reason, message)
 }
 
 /// All but the oldest. With surge an old and a new pod may be there together while the old one is ready and the new

@@ -1,13 +1,10 @@
 //! Plans one budget.
 
-use std::sync::Arc;
-
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
 
 use super::expected::{Unknown, expected};
-use super::{selects, spared, status};
+use super::{spared, status};
 use crate::action::Action;
 use crate::limits::SCALE_RETRY;
 use crate::world::World;
@@ -17,8 +14,8 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         return spared::plan(world, &pod, now);
     }
     let Some(budget) = world.disruption_budgets.find(key) else { return Vec::new() };
-    let mut pods: Vec<Arc<Pod>> = world.pods.in_namespace(&key.namespace);
-    pods.retain(|pod| selects(&budget, pod));
+    let selector = budget.spec.as_ref().and_then(|spec| spec.selector.as_ref());
+    let pods = selector.map(|selector| world.pods.selected(&key.namespace, selector)).unwrap_or_default();
     match expected(world, &budget, &pods, now) {
         Ok(expected) => status::counted(&budget, &pods, &expected, now),
         Err(Unknown::Unasked(look_ups)) => look_ups,

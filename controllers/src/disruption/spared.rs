@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Pod, PodCondition};
 
 use crate::action::Action;
 use crate::object::{api_time, is_deleting, name_of, namespace_of, plus_seconds, time_until};
-use crate::pod::{DISRUPTION_TARGET, condition, is_terminated};
+use crate::pod::{DISRUPTION_TARGET, condition, is_terminated, patch_conditions};
 use crate::world::World;
 
 /// Stock: stalePodDisruptionTimeout.
@@ -50,5 +50,5 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
             ..PodCondition::default()
         };
     }
-    vec![Action::update_status(pod)]
+    vec![patch_conditions(&pod)]
 }

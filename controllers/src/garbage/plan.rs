@@ -222,12 +222,9 @@ fn awaited_by(world: &World, vertex: &Vertex) -> BTreeSet<String> {
 
 fn orphan_dependents(world: &World, vertex: &Vertex) -> Vec<Action> {
     let dependents = world.graph.dependents(&vertex.uid);
-    if dependents.is_empty() {
-        return vec![remove_finalizer(vertex, ORPHAN_FINALIZER)];
-    }
-    let mut actions: Vec<_> = dependents.iter().map(|dependent| disown(dependent, &vertex.uid)).collect();
-    actions.push(remove_finalizer(vertex, ORPHAN_FINALIZER));
-    actions
+    // If the owner went while a dependent still names it, that dependent would be collected.
+    let disowned = Action::apart(dependents.iter().map(|dependent| vec![disown(dependent, &vertex.uid)]));
+    vec![disowned, remove_finalizer(vertex, ORPHAN_FINALIZER)]
 }
 
 fn disown(dependent: &Vertex, owner: &str) -> Action {

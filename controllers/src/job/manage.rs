@@ -78,10 +78,11 @@ fn misnumbered(view: &View<'_>, active: &[Arc<Pod>]) -> Vec<Arc<Pod>> {
 
 /// Pods that the job takes away itself have not failed: they are not counted.
 fn remove(view: &View<'_>, pods: &[Arc<Pod>]) -> Vec<Action> {
-    let tracked = pods.iter().filter(|pod| has_finalizer(&pod.metadata, TRACKING));
-    let mut actions: Vec<_> = tracked.map(|pod| untrack(pod)).collect();
-    actions.extend(pods.iter().map(|pod| delete_pod(view.job, pod)));
-    actions
+    let lane = |pod: &Arc<Pod>| {
+        let untracked = has_finalizer(&pod.metadata, TRACKING).then(|| untrack(pod));
+        untracked.into_iter().chain([delete_pod(view.job, pod)]).collect()
+    };
+    vec![Action::apart(pods.iter().map(lane))]
 }
 
 /// Takes the finalizer off.

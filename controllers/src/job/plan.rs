@@ -17,7 +17,6 @@ use crate::claim::claim_if;
 use crate::object::{api_time, has_finalizer, namespace_of, time_until, uid_of};
 use crate::pod::is_ready;
 use crate::replicaset::nonzero;
-use crate::selector::matches;
 use crate::template::delete_pod;
 use crate::world::{OWNER, World, owned_by};
 
@@ -39,8 +38,7 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         return actions;
     }
     let Some(selector) = &spec.selector else { return actions };
-    let selects = |pod: &Pod| matches(selector, pod.metadata.labels.as_ref());
-    let claim = claim_if(&*job, &world.pods, Some(TRACKING), selects);
+    let claim = claim_if(&*job, selector, &world.pods, Some(TRACKING), |_| true);
     if !claim.actions.is_empty() {
         // Counting begins with pods that are the job's own.
         actions.extend(claim.actions);
@@ -80,14 +78,16 @@ fn run(view: &View<'_>) -> Vec<Action> {
         actions.push(Action::update_status(Job { status: Some(status), ..view.job.clone() }));
     }
     actions.extend(notes);
-    actions.extend(may_go.iter().map(|pod| untrack(pod)));
+    let untracked: Vec<_> = may_go.iter().map(|pod| untrack(pod)).collect();
     if view.is_going() {
+        actions.extend(untracked);
         return actions;
     }
-    match verdict {
-        Some(_) => actions.extend(active.iter().map(|pod| delete_pod(view.job, pod))),
-        None => actions.extend(manage(view, &ended)),
-    }
+    let managed = match verdict {
+        Some(_) => active.iter().map(|pod| delete_pod(view.job, pod)).collect(),
+        None => manage(view, &ended),
+    };
+    actions.push(Action::apart([untracked, managed]));
     let after = deadline.and_then(|deadline| time_until(deadline, view.now));
     actions.extend(after.map(|after| Action::LookAgain { after }));
     actions

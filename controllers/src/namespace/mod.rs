@@ -13,7 +13,6 @@ mod plan;
 pub use plan::plan;
 
 use balsa_proto::client::ObjectKey;
-use jiff::Timestamp;
 
 use crate::driver::Controller;
 use crate::object::{is_deleting, key_of, uid_of};
@@ -35,7 +34,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
             if !is_deleting(&namespace.metadata) {
                 return Vec::new();
             }
-            world.findings.sign_namespace(uid_of(&namespace.metadata), Timestamp::now());
+            world.findings.sign_namespace(uid_of(&namespace.metadata), (world.clock)());
             vec![key]
         }
         _ => Vec::new(),

@@ -18,7 +18,7 @@ use k8s_openapi::api::core::v1::Node;
 use crate::driver::Controller;
 use crate::object::{key_of, name_of, uid_of};
 use crate::pod::{is_ready, node_name};
-use crate::world::{Change, Delta, World};
+use crate::world::{Change, Delta, UNREADY, World};
 
 pub const CONTROLLER: Controller = Controller { name: "node-lifecycle-controller", workers: 4, keys, plan };
 
@@ -47,7 +47,8 @@ fn judge_zones(world: &World, delta: &Delta<Node>) -> Vec<ObjectKey> {
     if delta.new.as_ref().is_none_or(|node| zones::is_ready(node)) {
         world.findings.forget_turn(uid_of(&delta.latest().metadata));
     }
-    let nodes = world.nodes.list();
+    // While all nodes are Ready no zone is disrupted, and a node that joins need not count the others.
+    let nodes = if world.nodes.count(UNREADY, "") == 0 { Vec::new() } else { world.nodes.list() };
     if !world.findings.set_disruption(zones::disruption(&nodes, &world.settings)) {
         return Vec::new();
     }

@@ -11,7 +11,7 @@ use super::zones::{self, Eviction};
 use super::{conditions, taints};
 use crate::action::{Action, Severity};
 use crate::object::{api_time, is_deleting, time_until};
-use crate::pod::is_ready;
+use crate::pod::{is_ready, patch_conditions};
 use crate::world::{NODE, World};
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
@@ -82,5 +82,5 @@ fn not_ready(pod: &Arc<Pod>, now: Timestamp) -> Action {
         condition.status = "False".to_owned();
         condition.last_transition_time = Some(api_time(now));
     }
-    Action::update_status(pod)
+    patch_conditions(&pod)
 }

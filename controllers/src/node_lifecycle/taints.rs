@@ -68,6 +68,11 @@ pub fn is_driven_off(node: &Node) -> bool {
     taints.into_iter().flatten().any(drives_off)
 }
 
+pub fn driven_off_at(node: &Node) -> Option<Timestamp> {
+    let taint = node.spec.as_ref()?.taints.as_ref()?.iter().find(|taint| drives_off(taint))?;
+    Some(taint.time_added.as_ref()?.0)
+}
+
 fn drives_off(taint: &Taint) -> bool {
     taint.effect == NO_EXECUTE && [NOT_READY, UNREACHABLE].contains(&taint.key.as_str())
 }

@@ -6,9 +6,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use jiff::Timestamp;
 
+use super::taints::driven_off_at;
+use super::zones::zone_of;
 use crate::action::Action;
 use crate::ask::{Answer, Outside, Question};
-use crate::world::World;
+use crate::world::{UNREADY, World};
 
 #[derive(Debug, PartialEq)]
 pub struct NextTurn {
@@ -20,7 +22,13 @@ pub struct NextTurn {
 #[async_trait]
 impl Question for NextTurn {
     async fn ask(self: Box<Self>, _: &dyn Outside, world: &World, now: Timestamp) -> Answer {
-        world.findings.give_turn(&self.zone, &self.uid, self.pause, now);
+        // A restart forgets the turns. The taints tell when the last one was used, so a crash loop does not raise the rate.
+        let lost = world.nodes.by_index(UNREADY, "");
+        let last =
+            lost.iter().filter_map(|node| driven_off_at(node).filter(|_| zone_of(node) == self.zone)).max();
+        let free =
+            last.map_or(now, |last| last.min(now).saturating_add(self.pause).unwrap_or(Timestamp::MAX));
+        world.findings.give_turn(&self.zone, &self.uid, self.pause, free.max(now));
         Ok(vec![Action::PlanAgain])
     }
 }

@@ -111,7 +111,7 @@ fn counts(node: &Node) -> bool {
 }
 
 /// Region and zone; empty for a node without either.
-fn zone_of(node: &Node) -> String {
+pub fn zone_of(node: &Node) -> String {
     let part = |name: &str| {
         let stable = label(&node.metadata, &format!("topology.kubernetes.io/{name}"));
         stable.or_else(|| label(&node.metadata, &format!("failure-domain.beta.kubernetes.io/{name}")))

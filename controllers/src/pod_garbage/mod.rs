@@ -1,7 +1,7 @@
 //! pod-garbage-collector: finished pods above the threshold, pods of nodes that are gone, terminating pods that never had one
 //! or whose node is out of service.
 //!
-//! One key for all pods; only pods that may be garbage wake it.
+//! Keys are nodes, with the empty name for pods without one. One more key stands for all finished pods.
 
 mod node_exists;
 mod plan;
@@ -12,31 +12,43 @@ use balsa_proto::client::ObjectKey;
 
 use crate::driver::Controller;
 use crate::node::is_out_of_service;
-use crate::object::{is_deleting, name_of};
+use crate::object::{is_deleting, key_of, name_of};
 use crate::pod::{is_terminated, node_name};
 use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "pod-garbage-collector-controller", workers: 1, keys, plan };
 
+/// The key of the finished pods. No node's key has a namespace.
+fn finished() -> ObjectKey {
+    ObjectKey::new("pods", "finished")
+}
+
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
-    let wakes = match change {
+    match change {
         Change::Node(delta) => {
+            let meta = &delta.latest().metadata;
             if delta.new.is_some() {
-                world.findings.forget_node(name_of(&delta.latest().metadata));
+                world.findings.forget_node(name_of(meta));
             }
-            delta.new.as_deref().is_none_or(is_out_of_service)
+            delta.new.as_deref().is_none_or(is_out_of_service).then(|| key_of(meta)).into_iter().collect()
         }
-        Change::Pod(delta) => delta.new.as_ref().is_some_and(|pod| {
+        Change::Pod(delta) => {
+            let Some(pod) = delta.new.as_ref().filter(|pod| !plan::is_force_deleted(pod)) else {
+                return Vec::new();
+            };
             let node = node_name(pod);
             let homeless = if node.is_empty() {
                 is_deleting(&pod.metadata)
             } else {
                 world.nodes.get("", node).is_none_or(|node| is_out_of_service(&node))
             };
-            homeless || is_terminated(pod)
-        }),
-        _ => false,
-    };
-    if wakes { vec![ObjectKey::new("", "pods")] } else { Vec::new() }
+            homeless
+                .then(|| ObjectKey::new("", node))
+                .into_iter()
+                .chain(is_terminated(pod).then(finished))
+                .collect()
+        }
+        _ => Vec::new(),
+    }
 }

@@ -39,6 +39,9 @@ fn scale<K: PodSet>(world: &World, set: &K, pods: &[Arc<Pod>]) -> Vec<Action> {
         return (0..missing).map(|_| create_pod(set, pod_from(set, &template))).collect();
     }
     let surplus = (pods.len() - wanted).min(BURST_REPLICAS);
+    if surplus == 0 {
+        return Vec::new();
+    }
     let doomed = rank::worst(pods, &related_pods(world, set, pods), surplus);
     doomed.iter().map(|pod| delete_pod(set, pod)).collect()
 }

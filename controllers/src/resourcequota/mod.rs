@@ -6,6 +6,7 @@
 //! In: quotas, pods, services and claims, and of everything else how many there are. Out: `status.hard` and `status.used`.
 //! Source: KEP-19 (scopes) and the Kubernetes documentation, "Resource Quotas".
 
+mod ledger;
 mod plan;
 
 pub use plan::plan;
@@ -27,8 +28,13 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
             let changed = delta.new.as_ref().filter(|quota| says_something_new(delta.old.as_deref(), quota));
             changed.map(|quota| key_of(&quota.metadata)).into_iter().collect()
         }
-        Change::Pod(delta) if delta.new.as_ref().is_none_or(|pod| lets_go(delta, pod)) => {
-            all_of(world, delta)
+        Change::Pod(delta) => {
+            ledger::follow(world, delta.latest());
+            if delta.new.as_ref().is_none_or(|pod| lets_go(delta, pod)) {
+                all_of(world, delta)
+            } else {
+                Vec::new()
+            }
         }
         Change::Service(delta) if delta.old.is_some() => all_of(world, delta),
         Change::PersistentVolumeClaim(delta) if delta.old.is_some() => all_of(world, delta),

@@ -9,12 +9,13 @@ use balsa_proto::meta::Quantity as Amount;
 use balsa_proto::meta::json::entries;
 use balsa_proto::quota::{Amounts, GroupResource, add, amount_of, amounts, measure};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Pod, ResourceQuota, ResourceQuotaStatus};
+use k8s_openapi::api::core::v1::{ResourceQuota, ResourceQuotaStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
+use super::ledger::{self, PODS};
 use crate::action::Action;
-use crate::object::{plus_seconds, time_until};
+use crate::object::time_until;
 use crate::world::World;
 
 /// The tables do not move as one: what was created at the moment of a count may be missing from it. So a status that was
@@ -28,14 +29,17 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(quota) = world.resource_quotas.find(key) else { return Vec::new() };
     let value = json(&*quota);
     let hard = amounts(&value, "/spec/hard");
-    let total = total(world, key, &value, now);
+    let limits_pods = hard.keys().any(|name| PODS.uses(name));
+    let (mut total, next_end) =
+        if limits_pods { ledger::usage(world, &quota, now) } else { Default::default() };
+    add(&mut total, &used_by_others(world, key, &value, now));
     let used: Amounts = hard.keys().map(|name| (name.clone(), amount_of(&total, name))).collect();
     let mut actions = Vec::new();
     if amounts(&value, "/status/hard") != hard || amounts(&value, "/status/used") != used {
         actions.push(Action::update_status(with_status(&quota, &used)));
         actions.push(Action::LookAgain { after: COUNT_AGAIN });
     }
-    actions.extend(next_end(world, key, now).map(|after| Action::LookAgain { after }));
+    actions.extend(next_end.and_then(|end| time_until(end, now)).map(|after| Action::LookAgain { after }));
     actions
 }
 
@@ -47,7 +51,8 @@ fn with_status(quota: &ResourceQuota, used: &Amounts) -> ResourceQuota {
     ResourceQuota { status: Some(status), ..quota.clone() }
 }
 
-fn total(world: &World, key: &ObjectKey, quota: &Value, now: Timestamp) -> Amounts {
+/// The usage of everything but pods.
+fn used_by_others(world: &World, key: &ObjectKey, quota: &Value, now: Timestamp) -> Amounts {
     let namespace = &key.namespace;
     let names: Vec<&String> = entries(quota, "/spec/hard").map(|(name, _)| name).collect();
     let mut total = Amounts::new();
@@ -61,8 +66,7 @@ fn total(world: &World, key: &ObjectKey, quota: &Value, now: Timestamp) -> Amoun
         }
     };
     let core = |plural| GroupResource { group: "", plural };
-    let [pods, services, claims] = MEASURED;
-    count(core(pods), &|| all(world.pods.in_namespace(namespace)));
+    let [_, services, claims] = MEASURED;
     count(core(services), &|| all(world.services.in_namespace(namespace)));
     count(core(claims), &|| all(world.volume_claims.in_namespace(namespace)));
     for name in names {
@@ -81,15 +85,6 @@ fn all<K: Resource>(objects: Vec<Arc<K>>) -> Vec<Value> {
     objects.iter().map(|object| json(&**object)).collect()
 }
 
-fn json<K: Resource>(object: &K) -> Value {
+pub fn json<K: Resource>(object: &K) -> Value {
     serde_json::to_value(object).expect("an object of the API is JSON")
-}
-
-/// When the next pod should be gone: from then on it does not count, whether its node says so or not.
-fn next_end(world: &World, key: &ObjectKey, now: Timestamp) -> Option<Duration> {
-    let end = |pod: &Arc<Pod>| {
-        let deleted = pod.metadata.deletion_timestamp.as_ref()?;
-        time_until(plus_seconds(deleted.0, pod.metadata.deletion_grace_period_seconds? + 1), now)
-    };
-    world.pods.in_namespace(&key.namespace).iter().filter_map(end).min()
 }

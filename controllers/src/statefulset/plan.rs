@@ -32,7 +32,7 @@ pub struct Revisions {
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(set) = world.stateful_sets.find(key) else { return Vec::new() };
     let Some(spec) = &set.spec else { return Vec::new() };
-    let claim = claim_if(&*set, &world.pods, None, |pod| belongs(&set, pod));
+    let claim = claim_if(&*set, &spec.selector, &world.pods, None, |pod| belongs(&set, pod));
     let mut actions = claim.actions;
     let mut history = History::of(world, &*set);
     actions.append(&mut history.adoptions);
@@ -58,8 +58,11 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let former = template_of(&current).unwrap_or_else(|| spec.template.clone());
     let mut step = Step { world, set: &set, revisions: &revisions, former, now, actions: Vec::new() };
     step.run(&claim.owned);
-    let is_still = !step.actions.iter().any(Action::writes);
-    actions.append(&mut step.actions);
+    let (creates, others) =
+        step.actions.into_iter().partition(|action| matches!(action, Action::Create { .. }));
+    let changes = Action::apart([others, creates]);
+    let is_still = !changes.writes();
+    actions.push(changes);
     if is_still {
         let of_pod = |name: &str| claim.owned.iter().any(|pod| label(&pod.metadata, HASH) == Some(name));
         let is_used = |name: &str| name == revisions.current || name == revisions.update || of_pod(name);
@@ -93,10 +96,10 @@ impl Step<'_> {
             pods.iter().filter_map(|pod| Some((ordinal_of(name, name_of(&pod.metadata))?, pod))).collect();
         let is_ordered = !self.is_parallel();
         let mut is_waiting = false;
-        for ordinal in wanted.clone().take(BURST_REPLICAS) {
+        for ordinal in wanted.clone() {
             if self.man(ordinal, by_ordinal.get(&ordinal).copied()) == Next::Wait {
                 is_waiting = true;
-                if is_ordered {
+                if is_ordered || self.actions.len() >= BURST_REPLICAS {
                     return;
                 }
             }

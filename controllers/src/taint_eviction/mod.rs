@@ -11,7 +11,7 @@ use crate::driver::Controller;
 use crate::object::{key_of, name_of};
 use crate::pod::node_name;
 use crate::taint::NO_EXECUTE;
-use crate::world::{Change, NODE, World};
+use crate::world::{Change, Delta, NODE, World};
 
 pub const CONTROLLER: Controller = Controller { name: "taint-eviction-controller", workers: 8, keys, plan };
 
@@ -26,12 +26,16 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
                 Vec::new()
             }
         }
-        Change::Node(delta) if delta.new.as_ref().is_some_and(|node| has_no_execute(node)) => {
+        Change::Node(delta) if delta.new.as_deref().is_some_and(has_no_execute) && changes_spec(delta) => {
             let pods = world.pods.by_index(NODE, name_of(&delta.latest().metadata));
             pods.iter().map(|pod| key_of(&pod.metadata)).collect()
         }
         _ => Vec::new(),
     }
+}
+
+fn changes_spec(delta: &Delta<Node>) -> bool {
+    delta.old.as_ref().is_none_or(|old| old.spec != delta.latest().spec)
 }
 
 fn has_no_execute(node: &Node) -> bool {

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{Pod, Taint, Toleration};
 
 use crate::action::{Action, Severity};
 use crate::object::{is_deleting, plus_seconds, time_until};
-use crate::pod::{disrupted, node_name};
+use crate::pod::{disrupted, node_name, patch_conditions};
 use crate::taint::{NO_EXECUTE, tolerates};
 use crate::world::World;
 
@@ -44,7 +44,7 @@ fn evict(pod: &Pod, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let message = format!("Marking for deletion Pod {key}");
     vec![
         Action::note(pod, Severity::Normal, "TaintManagerEviction", message),
-        Action::update_status(disrupted(pod, "DeletionByTaintManager", why, false, now)),
+        patch_conditions(&disrupted(pod, "DeletionByTaintManager", why, false, now)),
         Action::delete(pod),
     ]
 }

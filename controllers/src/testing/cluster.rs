@@ -35,6 +35,12 @@ pub struct Snapshot {
     revision: u64,
 }
 
+impl Snapshot {
+    pub fn all(&self) -> impl Iterator<Item = &Value> {
+        self.objects.values()
+    }
+}
+
 pub type Id = (String, ObjectKey);
 
 pub const CLUSTER_SCOPED: [&str; 5] =
@@ -72,6 +78,33 @@ impl Cluster {
 
     pub fn restore(&mut self, snapshot: Snapshot) {
         Snapshot { objects: self.objects, revision: self.revision } = snapshot;
+    }
+
+    /// How many writes [`Cluster::take_log`] would return.
+    pub fn logged(&self) -> usize {
+        self.log.len()
+    }
+
+    /// The cluster as a new process finds it, after `writes` were made on top of `base`.
+    pub fn restarted<'a>(&self, base: &Snapshot, writes: impl Iterator<Item = &'a (Value, bool)>) -> Self {
+        let mut objects = base.objects.clone();
+        for (object, removed) in writes {
+            if *removed {
+                objects.remove(&id_of(object))
+            } else {
+                objects.insert(id_of(object), object.clone())
+            };
+        }
+        let Self { now, revision, names, .. } = *self;
+        let mut cluster = Self {
+            now,
+            revision,
+            names,
+            answers: self.answers.clone(),
+            ..Self::new(self.world.settings.clone())
+        };
+        objects.values().for_each(|object| cluster.show(object, false));
+        Self { objects, log: Vec::new(), ..cluster }
     }
 
     pub fn revision(&self) -> u64 {
@@ -131,7 +164,7 @@ impl Cluster {
                 self.patch(&target.kind.kind, &target.key, &json!({ part: body[part] }));
             }
             Action::Remember { uid, value } => self.world.memory.keep(uid.clone(), value.clone()),
-            Action::Ask(_) => unreachable!("questions go to `ask`"),
+            Action::Ask(_) | Action::Apart(_) => unreachable!("the caller takes these apart"),
             Action::Note(note) => self.world.findings.remember_note(note),
             Action::LookAgain { .. } | Action::PlanAgain => {}
         }
@@ -240,7 +273,8 @@ impl Cluster {
     }
 
     pub fn show_in_table<K: Tabled>(&mut self, object: &Value, removed: bool) {
-        let typed: K = serde_json::from_value(object.clone()).expect("a valid object");
+        let mut typed: K = serde_json::from_value(object.clone()).expect("a valid object");
+        typed.trim();
         let typed = Arc::new(typed);
         let table = K::table(&self.world);
         let delta = if removed {

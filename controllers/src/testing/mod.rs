@@ -1,12 +1,15 @@
 //! An apiserver in memory and a script language, for tests of plans.
 //!
 //! `cluster.rs` applies actions to a World as an apiserver and its watches would; `settle.rs` runs controllers on it until none
-//! has anything to write; `server.rs` serves it to the real client, driver and scheduler; `script.rs` reads `testdata/*.txt`, whose header explains the commands.
+//! has anything to write; `crash.rs` restarts them between their writes;
+//! `server.rs` serves it to the real client, driver and scheduler; `script.rs` reads `testdata/*.txt`, whose header explains the commands.
 
 mod cluster;
+mod crash;
 mod merge;
 mod outside;
 pub mod pki;
+mod scan_test;
 mod script;
 mod server;
 mod settle;
@@ -17,18 +20,31 @@ pub use server::Server;
 
 use std::path::PathBuf;
 
-/// Runs every script of `testdata/`. `UPDATE_EXPECT=1` writes what came out into the scripts.
+/// Runs every script of `testdata/`. `UPDATE_EXPECT=1` writes what came out into the scripts, and `SCRIPT=job` runs only
+/// those with that word in their name.
 #[test]
 fn scripts() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata");
     let entries = std::fs::read_dir(&folder).expect("testdata is there");
     let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();
+    let only = std::env::var("SCRIPT").unwrap_or_default();
+    paths.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().contains(&only)));
     assert!(!paths.is_empty(), "no scripts in {}", folder.display());
+    let mut idle: Vec<_> = script::every_controller().iter().map(|controller| controller.name).collect();
+    let mut failed = Vec::new();
     for path in paths {
-        let text = std::fs::read_to_string(&path).expect("a readable script");
-        let ran = std::panic::catch_unwind(|| script::run_and_crash(&text));
-        let output = ran.unwrap_or_else(|_| panic!("{} failed; see above", path.display()));
-        expect_test::expect_file![&path].assert_eq(&output);
+        println!("{}", path.display());
+        let ran = std::panic::catch_unwind(|| {
+            let (output, writers) = script::run(&std::fs::read_to_string(&path).expect("a readable script"));
+            expect_test::expect_file![&path].assert_eq(&output);
+            writers
+        });
+        match ran {
+            Ok(writers) => idle.retain(|name| !writers.contains(name)),
+            Err(_) => failed.push(path),
+        }
     }
+    assert!(failed.is_empty(), "see above for {failed:#?}");
+    assert!(idle.is_empty() || !only.is_empty(), "{idle:?} write in no script: add one to testdata/");
 }

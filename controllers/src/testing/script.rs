@@ -18,9 +18,10 @@
 //! | `vanish KIND KEY` | the object is gone, and no watch has told |
 //! | `create-failed UID MESSAGE` | the last create for this owner was refused |
 //!
-//! A script with the header line `# Survives crashes.` runs a second time, with every plan cut off after its first write.
-//! `show` and `list` must print the same.
+//! Every `settle` also proves that the controllers come to rest, and survive a crash between any two writes (`crash.rs`).
+//! With the header line `# A restart forgets the rate limit.`, crashes are compared with a restart after the last write.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -28,8 +29,9 @@ use balsa_proto::client::ObjectKey;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
+use super::crash::settle_with_crashes;
 use super::pki::{TestCa, parse_flags};
-use super::settle::{Queues, pass, settle};
+use super::settle::{Queues, pass};
 use crate::action::Deletion;
 use crate::certificates::SigningFlags;
 use crate::driver::Controller;
@@ -48,20 +50,10 @@ struct Session {
     ca: TestCa,
 }
 
-/// Runs a script; returns it with the output that came out.
-pub fn run_and_crash(text: &str) -> String {
-    let output = run(text, Queues::default());
-    if text.contains("# Survives crashes.") {
-        let mut queues = Queues::default();
-        queues.crashes = true;
-        for (plain, crashed) in output.split("\n> ").zip(run(text, queues).split("\n> ")) {
-            assert!(plain.starts_with("settle") || plain == crashed, "{plain}\nbut with crashes\n{crashed}");
-        }
-    }
-    output
-}
-
-fn run(text: &str, queues: Queues) -> String {
+/// Runs a script. Returns it with the output that came out, and the controllers that wrote.
+pub fn run(text: &str) -> (String, BTreeSet<&'static str>) {
+    let mut queues = Queues::new(every_controller());
+    queues.restart_hurries = text.contains("# A restart forgets the rate limit.");
     let mut session =
         Session { cluster: Cluster::new(Settings::default()), queues, pods_run: 0, ca: TestCa::new("test") };
     let mut output = String::new();
@@ -81,7 +73,11 @@ fn run(text: &str, queues: Queues) -> String {
             writeln!(output, "{line}").expect("a string takes all");
         }
     }
-    output
+    (output, session.queues.writers)
+}
+
+pub fn every_controller() -> Vec<Controller> {
+    run::all()
 }
 
 impl Session {
@@ -89,7 +85,7 @@ impl Session {
         let (verb, rest) = command.split_once(' ').unwrap_or((command, ""));
         match verb {
             "apply" => self.apply(input),
-            "settle" => return settle(&mut self.cluster, &mut self.queues, &controllers(rest)),
+            "settle" => return settle_with_crashes(&mut self.cluster, &mut self.queues, &controllers(rest)),
             "patch" => {
                 let (target, patch) = rest.split_at(rest.find(" {").expect("a JSON object"));
                 let (kind, key) = kind_and_key(target);
@@ -196,7 +192,7 @@ impl Session {
 
 fn controllers(names: &str) -> Vec<Controller> {
     let find = |name: &str| {
-        let all = run::all();
+        let all = every_controller();
         let found =
             all.into_iter().find(|one| run::is_called(one, name) || one.name == format!("{name}-controller"));
         found.unwrap_or_else(|| panic!("no controller {name}"))

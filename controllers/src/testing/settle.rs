@@ -1,79 +1,133 @@
 //! Runs controllers on a cluster in memory until none has anything to write, and proves that they then write nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 
 use super::cluster::Cluster;
+use crate::act::step::Step;
 use crate::action::Action;
 use crate::driver::Controller;
-use crate::run;
+use crate::world::source::{as_declared, assert_declared};
 
-/// Plans of one settling; more means that controllers fight.
+/// Plans with actions in one settling; more means that controllers fight.
 const PLANS_AT_MOST: usize = 500;
 
 #[derive(Default)]
 pub struct Queues {
-    /// Every plan is cut off after its first write, and its key is planned again.
-    pub crashes: bool,
+    /// These controllers hear of every change, whether they run now or later.
+    listeners: Vec<Controller>,
     waiting: BTreeSet<Job>,
     later: BTreeMap<Job, Timestamp>,
     /// Every key that was ever named: what the proof of the fixpoint goes over.
     known: BTreeSet<Job>,
+    /// The controllers keep a rate limit in memory, so a new process may be ahead of the undisturbed one.
+    pub restart_hurries: bool,
+    /// The controllers that have written an object or an event.
+    pub writers: BTreeSet<&'static str>,
 }
 
 /// A controller's name and a key.
 type Job = (&'static str, ObjectKey);
 
-/// One line per action, in order.
-pub fn settle(cluster: &mut Cluster, queues: &mut Queues, controllers: &[Controller]) -> Vec<String> {
-    let mut lines = Vec::new();
-    for _ in 0..PLANS_AT_MOST {
-        dispatch(cluster, queues);
-        let Some(job) = take(queues, controllers) else {
-            prove_fixpoint(cluster, queues, controllers);
-            return lines;
-        };
-        let controller = find(controllers, job.0);
-        let actions = (controller.plan)(&cluster.world, &job.1, cluster.now);
-        lines.extend(
-            carry_out(cluster, queues, &job, actions).iter().map(|line| format!("{}: {line}", short(job.0))),
-        );
-    }
-    panic!(
-        "no fixpoint after {PLANS_AT_MOST} plans; the last actions:\n{}",
-        lines[lines.len() - 20..].join("\n")
-    );
+#[derive(Default)]
+pub struct Settled {
+    /// One line per action, in order.
+    pub lines: Vec<String>,
+    /// For each parallel step, where the writes of each lane are in the cluster's log.
+    pub parallel: Vec<Vec<Range<usize>>>,
 }
 
-fn carry_out(cluster: &mut Cluster, queues: &mut Queues, job: &Job, mut actions: Vec<Action>) -> Vec<String> {
-    let mut lines = Vec::new();
-    let revision = cluster.revision();
-    actions.reverse();
-    while let Some(action) = actions.pop() {
+impl Queues {
+    pub fn new(listeners: Vec<Controller>) -> Self {
+        Self { listeners, ..Self::default() }
+    }
+
+    pub fn next_timer(&self) -> Option<Timestamp> {
+        self.later.values().min().copied()
+    }
+}
+
+/// Runs [`drain`], and proves that no key would write afterwards.
+pub fn settle(cluster: &mut Cluster, queues: &mut Queues, controllers: &[Controller]) -> Settled {
+    let settled = drain(cluster, queues, controllers);
+    prove_fixpoint(cluster, queues, controllers);
+    settled
+}
+
+/// Works until the queues of `controllers` are empty.
+pub fn drain(cluster: &mut Cluster, queues: &mut Queues, controllers: &[Controller]) -> Settled {
+    let (mut settled, mut plans) = (Settled::default(), 0);
+    while plans < PLANS_AT_MOST {
+        dispatch(cluster, queues);
+        let Some(job) = take(queues, controllers) else { return settled };
+        let actions =
+            as_declared(job.0, || (find(controllers, job.0).plan)(&cluster.world, &job.1, cluster.now));
+        plans += usize::from(actions.iter().any(Action::writes));
+        Work { cluster, queues, settled: &mut settled, job }.run(actions);
+    }
+    let last = &settled.lines[settled.lines.len().saturating_sub(20)..];
+    panic!("no fixpoint after {PLANS_AT_MOST} plans; the last actions:\n{}", last.join("\n"));
+}
+
+/// Carries out one plan, in the actor's steps. Each method returns false after a failure.
+struct Work<'a> {
+    cluster: &'a mut Cluster,
+    queues: &'a mut Queues,
+    settled: &'a mut Settled,
+    job: Job,
+}
+
+impl Work<'_> {
+    fn run(&mut self, actions: Vec<Action>) -> bool {
+        let mut plan = VecDeque::from(actions);
+        std::iter::from_fn(|| Step::take(&mut plan)).all(|step| match step {
+            Step::One(action) => self.run_one(*action),
+            Step::SlowStart(creates) => self.run_parallel(creates.into_iter().map(|one| vec![one]).collect()),
+            Step::Parallel(lanes) => self.run_parallel(lanes),
+        })
+    }
+
+    fn run_parallel(&mut self, lanes: Vec<Vec<Action>>) -> bool {
+        let (mut writes, mut succeeded) = (Vec::new(), true);
+        for lane in lanes {
+            let first = self.cluster.logged();
+            succeeded &= self.run(lane);
+            writes.push(first..self.cluster.logged());
+        }
+        self.settled.parallel.push(writes);
+        succeeded
+    }
+
+    fn run_one(&mut self, action: Action) -> bool {
+        let job = self.job.clone();
         if !matches!(action, Action::PlanAgain | Action::Remember { .. }) {
-            lines.push(action.to_string());
+            self.settled.lines.push(format!("{}: {action}", short(job.0)));
         }
         match action {
-            Action::LookAgain { after } => _ = queues.later.insert(job.clone(), cluster.now + after),
-            Action::PlanAgain => _ = queues.waiting.insert(job.clone()),
-            Action::Ask(question) => match cluster.ask(question) {
-                Ok(answer) => actions.extend(answer.into_iter().rev()),
+            Action::LookAgain { after } => {
+                let due = self.cluster.now + after;
+                self.queues.later.entry(job).and_modify(|other| *other = due.min(*other)).or_insert(due);
+            }
+            Action::PlanAgain => _ = self.queues.waiting.insert(job),
+            Action::Ask(question) => match as_declared(job.0, || self.cluster.ask(question)) {
+                Ok(answer) => return self.run(answer),
                 Err(error) => {
-                    lines.push(format!("failed: {error}"));
-                    queues.known.remove(job);
-                    break;
+                    self.settled.lines.push(format!("{}: failed: {error}", short(job.0)));
+                    self.queues.known.remove(&job);
+                    return false;
                 }
             },
-            other => cluster.act(&other),
+            Action::Remember { .. } => self.cluster.act(&action),
+            write => {
+                self.queues.writers.insert(job.0);
+                self.cluster.act(&write);
+            }
         }
-        if queues.crashes && cluster.revision() != revision {
-            queues.waiting.insert(job.clone());
-            break;
-        }
+        true
     }
-    lines
 }
 
 /// Moves keys whose time has come into the queue.
@@ -98,11 +152,11 @@ fn take(queues: &mut Queues, controllers: &[Controller]) -> Option<Job> {
     queues.waiting.take(&job)
 }
 
-/// Every controller hears of every change, whether it runs now or later.
 fn dispatch(cluster: &mut Cluster, queues: &mut Queues) {
     for change in cluster.take_changes() {
-        for controller in run::all() {
-            for key in (controller.keys)(&cluster.world, &change) {
+        for controller in &queues.listeners {
+            for key in as_declared(controller.name, || (controller.keys)(&cluster.world, &change)) {
+                assert_declared(controller.name, change.source());
                 queues.known.insert((controller.name, key.clone()));
                 queues.waiting.insert((controller.name, key));
             }

@@ -52,6 +52,10 @@ pub const NODE: &str = "node";
 pub const CLAIM: &str = "claim";
 /// Index: `namespace/name` of the job that counts a pod when it ends; the name is empty for pods that nobody controls.
 pub const COUNTED: &str = "counted";
+/// Index: pods that have ended and are not being deleted are under the empty string.
+pub const ENDED: &str = "ended";
+/// Index: nodes that are not Ready are under the empty string.
+pub const UNREADY: &str = "unready";
 /// Index: `namespace/name` of the service that an endpoint slice belongs to.
 pub const SERVICE: &str = "service";
 /// Index: one [`label_pair`] that every pod behind the service has.
@@ -242,8 +246,8 @@ macro_rules! tables {
 }
 
 tables! {
-    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, LABEL: labels] trim pod;
-    Node nodes [];
+    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, ENDED: ended, LABEL: labels] trim pod;
+    Node nodes [UNREADY: unready];
     Namespace namespaces [];
     Deployment deployments [];
     ReplicaSet replica_sets [OWNER: owner];
@@ -313,6 +317,14 @@ fn claims(pod: &Pod) -> Vec<String> {
     let namespace = namespace_of(&pod.metadata);
     let names = crate::volume_protection::claim::names_of_claims(pod);
     names.into_iter().map(|name| ObjectKey::new(namespace, name).to_string()).collect()
+}
+
+fn ended(pod: &Pod) -> Vec<String> {
+    (crate::pod::is_terminated(pod) && !is_deleting(&pod.metadata)).then(String::new).into_iter().collect()
+}
+
+fn unready(node: &Node) -> Vec<String> {
+    (!crate::node::is_ready(node)).then(String::new).into_iter().collect()
 }
 
 fn counted(pod: &Pod) -> Vec<String> {
