@@ -9,6 +9,7 @@ use balsa_apiserver::pki::{Pki, PkiOptions};
 use tokio::runtime::Runtime;
 
 use super::connection::{Access, Connection};
+use crate::conformance::suite::Suite;
 use crate::lab::{Process, binary, eventually};
 use crate::measure::machine;
 use crate::measure::spread::Spread;
@@ -16,6 +17,7 @@ use crate::measure::spread::Spread;
 const PATIENCE: Duration = Duration::from_secs(60);
 const SERVICES: &str = "10.96.0.0/16";
 
+#[derive(Clone)]
 pub enum Program {
     Balsa,
     Stock { server: PathBuf, etcd: PathBuf },
@@ -67,6 +69,9 @@ impl Program {
 
 pub struct Side {
     pub access: Access,
+    pki: Pki,
+    port: u16,
+    dir: PathBuf,
     store: Process,
     server: Process,
 }
@@ -109,7 +114,7 @@ impl Side {
 
         let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
         let access = Access::new(port, pki.ca_pem(), &admin)?;
-        let side = Self { access, store, server };
+        let side = Self { access, pki, port, dir: dir.to_owned(), store, server };
         eventually("the API server is ready", PATIENCE, || {
             runtime.block_on(async {
                 let mut connection = Connection::open(&side.access).await?;
@@ -120,6 +125,21 @@ impl Side {
         })
         .with_context(|| side.server.log_tail(10))?;
         Ok(side)
+    }
+
+    /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
+    pub fn start_component(&self, name: &str, command: &mut Command) -> Result<Process> {
+        let (user, kubeconfig) = (format!("system:{name}"), self.dir.join(format!("{name}.kubeconfig")));
+        let credential = self.pki.issue_client(&user, &[]).context("issue a certificate")?;
+        self.pki.write_kubeconfig(
+            &kubeconfig,
+            &format!("https://127.0.0.1:{}", self.port),
+            &user,
+            &credential,
+        )?;
+        command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
+        command.args(["--kube-api-qps=100000", "--kube-api-burst=100000"]);
+        Process::start(command, &self.dir.join(format!("{name}.log")))
     }
 
     fn pids(&self) -> [u32; 2] {
@@ -134,4 +154,17 @@ impl Side {
     pub fn memory_mib(&self, of_process: fn(u32) -> f64) -> Spread {
         std::iter::once(self.pids().into_iter().map(of_process).sum()).collect()
     }
+}
+
+/// A stock program: the given one, or one built from the module of the conformance suite.
+pub fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Result<PathBuf> {
+    if let Some(path) = given {
+        return Ok(path.clone());
+    }
+    eprintln!("building {name} (some minutes the first time)");
+    let ours = binary("balsa")?.canonicalize().context("find the build folder")?;
+    let builds = ours.ancestors().nth(2).context("find the build folder")?;
+    Suite::build_one(&builds.join("conformance"), package, name).with_context(|| {
+        format!("build {name}: install Go (go.dev/dl); `bench api` also takes programs by --stock and --etcd")
+    })
 }
