@@ -44,6 +44,8 @@ fn event_source(controller: &'static str) -> &'static str {
         "node-lifecycle-controller" => "node-controller",
         "node-ipam-controller" => "cidrAllocator",
         "disruption-controller" => "controllermanager",
+        "service-lb-controller" => "service-controller",
+        "node-route-controller" => "route_controller",
         name => name,
     }
 }

@@ -188,6 +188,7 @@ impl ControllersArgs {
             token_key: self.token_key()?,
             provisions_volumes: self.enable_dynamic_provisioning,
             forces_detach: !self.disable_force_detach_on_timeout,
+            cloud: crate::cloud::Cloud::default(),
             signing: self.signing.settings()?,
             autoscaler: self.autoscaler.clone(),
         })

@@ -25,7 +25,7 @@ pub struct Entry {
     pub workers_flag: &'static str,
 }
 
-const fn entry(
+pub(crate) const fn entry(
     controller: Controller,
     sources: &'static [Source],
     [alias, account, queue, workers_flag]: [&'static str; 4],
@@ -140,9 +140,9 @@ const ABSENT: &[(&str, &str, &str)] = &[
     ("validatingadmissionpolicy-status-controller", "", BESIDE),
 ];
 
-/// By name or alias.
+/// By name or alias. The cloud controllers are found too.
 pub fn find(name: &str) -> Option<&'static Entry> {
-    PRESENT.iter().find(|entry| entry.is_called(name))
+    PRESENT.iter().chain(crate::cloud::ENTRIES).find(|entry| entry.is_called(name))
 }
 
 /// A controller that the catalog does not know may look at everything.
@@ -158,7 +158,7 @@ pub fn check(list: &str) -> Result<String, String> {
 
 fn mistake(word: &str) -> Option<String> {
     let name = word.strip_prefix('-').unwrap_or(word);
-    if matches!(name, "*" | "") || find(name).is_some() {
+    if matches!(name, "*" | "") || PRESENT.iter().any(|entry| entry.is_called(name)) {
         return None;
     }
     match ABSENT.iter().find(|(long, alias, _)| name == *long || name == *alias) {

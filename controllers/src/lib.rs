@@ -29,6 +29,7 @@ pub mod attach_detach;
 pub mod autoscaler;
 pub mod bootstrap_token;
 pub mod certificates;
+pub mod cloud;
 pub mod cluster_role_aggregation;
 pub mod cronjob;
 pub mod daemonset;

@@ -23,7 +23,7 @@ use crate::{catalog, metrics};
 
 /// All controllers.
 pub fn all() -> Vec<Controller> {
-    catalog::PRESENT.iter().map(|entry| entry.controller).collect()
+    catalog::PRESENT.iter().chain(crate::cloud::ENTRIES).map(|entry| entry.controller).collect()
 }
 
 /// Whether `name` is the controller's name or an older one.

@@ -7,6 +7,7 @@ use ipnet::IpNet;
 
 use crate::autoscaler::AutoscalerFlags;
 use crate::certificates::Signing;
+use crate::cloud::Cloud;
 use crate::token_secret::TokenKey;
 
 #[derive(Clone, Debug)]
@@ -42,6 +43,7 @@ pub struct Settings {
     pub provisions_volumes: bool,
     /// Whether a mounted volume is detached from a failed node after a time (`--disable-force-detach-on-timeout`).
     pub forces_detach: bool,
+    pub cloud: Cloud,
     pub signing: Signing,
     pub autoscaler: AutoscalerFlags,
 }
@@ -65,6 +67,7 @@ impl Default for Settings {
             token_key: None,
             provisions_volumes: true,
             forces_detach: true,
+            cloud: Cloud::default(),
             signing: Signing::default(),
             autoscaler: AutoscalerFlags::default(),
         }

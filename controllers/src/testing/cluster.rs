@@ -282,6 +282,9 @@ impl Cluster {
 
 pub fn plural_of(kind: &str) -> String {
     let kind = kind.to_lowercase();
+    if kind.ends_with("ss") {
+        return format!("{kind}es");
+    }
     if kind.ends_with('s') { kind } else { format!("{kind}s") }
 }
 

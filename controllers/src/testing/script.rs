@@ -177,6 +177,7 @@ impl Session {
                 settings.signing = parse_flags::<SigningFlags>(&line).unwrap().settings().unwrap();
                 settings.token_key = TokenKey::from_pem(&self.ca.issuer.key().serialize_pem()).map(Arc::new);
             }
+            "cloud" => settings.cloud = crate::cloud::Cloud::of_script(value),
             "root-ca" => settings.root_ca_pem = Some(value.to_owned()),
             "max-endpoints-per-slice" => settings.max_endpoints_per_slice = value.parse().expect("a number"),
             "node-monitor-grace-period" => {

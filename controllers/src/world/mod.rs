@@ -27,7 +27,7 @@ use k8s_openapi::api::core::v1::{
     ReplicationController, ResourceQuota, Secret, Service, ServiceAccount,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use k8s_openapi::api::networking::v1::ServiceCIDR;
+use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate};
@@ -41,6 +41,7 @@ pub use graph::{Graph, GraphChange};
 pub use table::Table;
 use table::{LABEL, label_pair, labels};
 
+use crate::cloud::claimant;
 use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
 use crate::settings::Settings;
 
@@ -52,7 +53,7 @@ pub const NODE: &str = "node";
 pub const CLAIM: &str = "claim";
 /// Index: `namespace/name` of the job that counts a pod when it ends; the name is empty for pods that nobody controls.
 pub const COUNTED: &str = "counted";
-/// Index: `namespace/name` of the service that an endpoint slice belongs to.
+/// Index: `namespace/name` of the service that an endpoint slice or a load balancer address belongs to.
 pub const SERVICE: &str = "service";
 /// Index: one [`label_pair`] that every pod behind the service has.
 pub const SELECTS: &str = "selects";
@@ -266,6 +267,7 @@ tables! {
     ResourceClaimTemplate resource_claim_templates [];
     HorizontalPodAutoscaler autoscalers [];
     ServiceCIDR service_cidrs [];
+    IPAddress ip_addresses [SERVICE: claimant];
     CertificateSigningRequest signing_requests [];
     VolumeAttributesClass attributes_classes [];
     ResourceQuota resource_quotas [];

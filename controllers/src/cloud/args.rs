@@ -1,0 +1,175 @@
+//! The command line of `balsa cloud-controllers`, with cloud-controller-manager's flag names.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use balsa_proto::flags::kubernetes::{LogFlags, gates};
+use balsa_proto::flags::{Refused, value};
+use clap::{ArgAction, Args, value_parser};
+use ipnet::Ipv4Net;
+
+use super::refused::CloudControllerManager;
+use super::{AddressRange, Cloud, ENTRIES, Local};
+use crate::args::{ControllersConfig, ElectionArgs, HealthArgs, client_config, period};
+use crate::catalog::Entry;
+use crate::driver::Controller;
+use crate::error::Error;
+use crate::settings::Settings;
+
+/// Where cloud-controller-manager answers health checks.
+pub const PORT: u16 = 10258;
+
+#[derive(Args, Clone, Debug)]
+pub struct CloudArgs {
+    #[command(flatten)]
+    _refused: Refused<CloudControllerManager>,
+    /// File that says how to reach the apiserver, and as whom
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+    /// URL of the apiserver, in place of the one in --kubeconfig
+    #[arg(long, default_value = "")]
+    pub master: String,
+    /// Unused addresses of the nodes' network for Services of type LoadBalancer: CIDRs or FIRST-LAST
+    #[arg(long, value_delimiter = ',', value_name = "RANGES")]
+    pub load_balancer_range: Vec<AddressRange>,
+    /// IPv4 network of all pods; routes are managed only if it is given
+    #[arg(long, value_name = "CIDR", value_parser = network)]
+    pub cluster_cidr: Option<Ipv4Net>,
+    /// IPv4 network that the nodes share; a node outside it gets no route
+    #[arg(long, value_name = "CIDR", value_parser = network, requires = "cluster_cidr")]
+    pub link_cidr: Option<Ipv4Net>,
+    /// Decide which pod ranges are routed, and set the nodes' condition NetworkUnavailable
+    #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = true, value_parser = value::boolean)]
+    pub configure_cloud_routes: bool,
+    /// Names to run: `*` is all, `name` that one, `-name` all but it
+    #[arg(long, value_delimiter = ',', value_parser = controller, default_value = "*", allow_hyphen_values = true)]
+    pub controllers: Vec<String>,
+    /// Nodes that are worked on side by side
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
+    pub concurrent_node_syncs: u16,
+    /// Services that are worked on side by side
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
+    pub concurrent_service_syncs: u16,
+    /// How often the provider is asked for a node's addresses
+    #[arg(long, default_value = "5m", value_parser = period)]
+    pub node_status_update_frequency: Duration,
+    /// How often the provider is asked about a node that is not Ready
+    #[arg(long, default_value = "5s", value_parser = period)]
+    pub node_monitor_period: Duration,
+    /// How often the provider is given the routes while they do not change
+    #[arg(long, default_value = "10s", value_parser = period)]
+    pub route_reconciliation_period: Duration,
+    /// Name of the cluster in the log and in the metric balsa_cluster_info
+    #[arg(long, default_value = "kubernetes")]
+    pub cluster_name: String,
+    /// Let each controller write as its own service account
+    #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
+          default_value_t = false, value_parser = value::boolean)]
+    pub use_service_account_credentials: bool,
+    #[command(flatten)]
+    pub health: HealthArgs,
+    #[command(flatten)]
+    pub election: ElectionArgs,
+    /// Name of the lease of the leader
+    #[arg(long, default_value = "cloud-controller-manager")]
+    pub leader_elect_resource_name: String,
+    #[command(flatten)]
+    pub log: LogFlags,
+    /// Gates of Kubernetes 1.36: NAME=true|false,…
+    #[arg(long, default_value = "", value_parser = gates::parse)]
+    pub feature_gates: String,
+}
+
+impl CloudArgs {
+    pub fn into_config(self) -> Result<ControllersConfig, Error> {
+        let settings = Settings { cloud: self.cloud()?, ..Settings::default() };
+        let mut client = client_config(self.kubeconfig.as_ref(), "cloud-controller-manager")?;
+        if !self.master.is_empty() {
+            client.server.clone_from(&self.master);
+        }
+        Ok(ControllersConfig {
+            settings,
+            client,
+            uses_service_accounts: self.use_service_account_credentials,
+            controllers: self.selected_controllers(),
+            health: self.health.config(PORT),
+            leader_election: self.election.config(&self.leader_elect_resource_name),
+            cluster_name: self.cluster_name,
+        })
+    }
+
+    pub(super) fn cloud(&self) -> Result<Cloud, Error> {
+        let ranges = self.load_balancer_range.clone();
+        if let Some(pods) = self.cluster_cidr.filter(|pods| ranges.iter().any(|range| range.overlaps(*pods)))
+        {
+            let problem =
+                format!("it overlaps --cluster-cidr {pods}; give unused addresses of the nodes' network");
+            return Err(Error::flag("load-balancer-range", problem));
+        }
+        Ok(Cloud {
+            provider: Arc::new(Local { ranges, link: self.link_cidr }),
+            routed_cidr: self.cluster_cidr.filter(|_| self.configure_cloud_routes),
+            address_period: self.node_status_update_frequency,
+            monitor_period: self.node_monitor_period,
+            route_period: self.route_reconciliation_period,
+        })
+    }
+
+    fn selected_controllers(&self) -> Vec<Controller> {
+        let list = self.controllers.join(",");
+        let with_workers = |entry: &Entry| match entry.workers_flag {
+            "concurrent-node-syncs" => {
+                Controller { workers: self.concurrent_node_syncs.into(), ..entry.controller }
+            }
+            "concurrent-service-syncs" => {
+                Controller { workers: self.concurrent_service_syncs.into(), ..entry.controller }
+            }
+            _ => entry.controller,
+        };
+        ENTRIES.iter().filter(|entry| entry.is_selected(&list)).map(with_workers).collect()
+    }
+}
+
+fn controller(word: &str) -> Result<String, String> {
+    let name = word.strip_prefix('-').unwrap_or(word);
+    if word == "*" || ENTRIES.iter().any(|entry| [entry.controller.name, entry.alias].contains(&name)) {
+        return Ok(word.to_owned());
+    }
+    let known: Vec<_> = ENTRIES.iter().map(|entry| entry.controller.name).collect();
+    Err(format!("\"{name}\" is not in the list of known controllers: {}", known.join(", ")))
+}
+
+fn network(text: &str) -> Result<Ipv4Net, &'static str> {
+    text.parse().map_err(|_| "the nodes route only IPv4: give one network, such as 10.244.0.0/16")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::pki::parse_flags;
+
+    #[test]
+    fn flags_select_controllers_and_workers() {
+        let line = "--cloud-provider=local --controllers=*,-route,-cloud-node-controller --concurrent-service-syncs=3";
+        let selected = parse_flags::<CloudArgs>(line).unwrap().selected_controllers();
+        let selected: Vec<_> = selected.iter().map(|one| (one.name, one.workers)).collect();
+        assert_eq!(selected, [("cloud-node-lifecycle-controller", 1), ("service-lb-controller", 3)]);
+    }
+
+    #[test]
+    fn mistakes_are_named() {
+        for (line, expected) in [
+            ("--cloud-provider=aws", "only local"),
+            ("--controllers=deployment", "service-lb-controller"),
+            ("--cluster-cidr=fd00::/48", "only IPv4"),
+            ("--node-monitor-period=0", "100ms"),
+            ("--cluster-cidr=10.244.0.0/16 --load-balancer-range=10.0.0.1,10.244.9.0/24", "overlaps"),
+        ] {
+            let cloud =
+                parse_flags::<CloudArgs>(line).and_then(|args| args.cloud().map_err(|why| why.to_string()));
+            assert!(cloud.as_ref().is_err_and(|error| error.contains(expected)), "{line}: {cloud:?}");
+        }
+    }
+}

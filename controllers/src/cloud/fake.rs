@@ -1,0 +1,63 @@
+//! The provider of scripts. It says what `answer cloud/instance/NODE`, `cloud/power/NODE` and `cloud/refusals` gave, and fails
+//! without an answer.
+
+use async_trait::async_trait;
+use balsa_proto::client::{Error, ObjectKey};
+use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, Service};
+use serde_json::from_value;
+
+use super::{Balancer, Cloud, CloudArgs, Instance, Power, Provider, Refusals, Route};
+use crate::action::Action;
+use crate::ask::Outside;
+use crate::object::name_of;
+use crate::testing::pki::parse_flags;
+use crate::world::{Change, World};
+
+#[derive(Debug)]
+struct Fake;
+
+impl Cloud {
+    /// `set cloud fake`, or `set cloud FLAGS` for the local provider.
+    pub fn of_script(value: &str) -> Self {
+        match value {
+            "fake" => Self { routed_cidr: "10.244.0.0/16".parse().ok(), ..Self::of(Fake) },
+            flags => parse_flags::<CloudArgs>(flags).unwrap().cloud().unwrap(),
+        }
+    }
+}
+
+#[async_trait]
+impl Provider for Fake {
+    async fn instance(&self, outside: &dyn Outside, node: &Node) -> Result<Instance, Error> {
+        Ok(from_value(outside.read(&["cloud/instance", name_of(&node.metadata)], &[]).await?).unwrap())
+    }
+
+    async fn power(&self, outside: &dyn Outside, node: &Node) -> Result<Power, Error> {
+        Ok(from_value(outside.read(&["cloud/power", name_of(&node.metadata)], &[]).await?).unwrap())
+    }
+
+    async fn set_routes(&self, outside: &dyn Outside, _: &[Route]) -> Result<Refusals, Error> {
+        Ok(from_value(outside.read(&["cloud/refusals"], &[]).await?).unwrap())
+    }
+
+    fn condition_type(&self) -> &'static str {
+        "FakeLoadBalancer"
+    }
+
+    fn accepts(&self, _: &Service) -> bool {
+        true
+    }
+
+    fn ensure_balancer(&self, _: &World, service: &Service) -> Balancer {
+        let hostname = Some(format!("{}.example.com", name_of(&service.metadata)));
+        Balancer::Ready(vec![LoadBalancerIngress { hostname, ..LoadBalancerIngress::default() }])
+    }
+
+    fn release_unused(&self, _: &World, _: &ObjectKey) -> Vec<Action> {
+        Vec::new()
+    }
+
+    fn affected_services(&self, _: &World, _: &Change) -> Vec<ObjectKey> {
+        Vec::new()
+    }
+}
