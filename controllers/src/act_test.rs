@@ -195,3 +195,20 @@ async fn an_owner_that_orphans_stays_while_a_dependent_still_names_it() {
     bench.actor.act(plan).await.unwrap_err();
     assert_eq!(bench.server.with(|cluster| cluster.keys("ServiceAccount").len()), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_that_was_replaced_while_its_watch_was_down_leaves_the_graph() {
+    let mut bench = bench();
+    bench.server.with(|cluster| cluster.put(json!(account("owner"))));
+    let types = Client::over(Arc::new(bench.server.clone()), "test").discover().await.unwrap();
+    bench.feeds.graph(types.iter().find(|ty| ty.kind == "ServiceAccount").unwrap(), CancellationToken::new());
+    bench.changes.recv().await;
+    bench.server.mute();
+    let replaced = bench.server.with(|cluster| {
+        cluster.vanish("ServiceAccount", ObjectKey::new("default", "owner"));
+        cluster.put(json!(account("owner")));
+        cluster.snapshot()
+    });
+    bench.server.restore(replaced);
+    assert!(matches!(bench.changes.recv().await, Some(Change::Graph(change)) if change.removed));
+}

@@ -76,6 +76,7 @@ mod revision;
 mod selector;
 mod taint;
 mod template;
+mod unchanged;
 mod volume;
 mod writable;
 

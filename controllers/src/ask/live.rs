@@ -2,8 +2,9 @@
 
 use async_trait::async_trait;
 use balsa_proto::client::{
-    Client, DeleteOptions, Discovery, Error, ListOptions, PartialObject, ResourceType, SubresourceRef,
+    Client, DeleteOptions, Discovery, Error, ListOptions, Listed, PartialObject, ResourceType, SubresourceRef,
 };
+use balsa_proto::meta::Selector;
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
@@ -36,6 +37,16 @@ impl Outside for Client {
 
     async fn pods(&self, namespace: &str) -> Result<Vec<Pod>, Error> {
         Ok(self.list(namespace, &ListOptions::default()).await?.items)
+    }
+
+    async fn labelled(
+        &self,
+        ty: &ResourceType,
+        namespace: &str,
+        selector: &Selector,
+    ) -> Result<Listed<PartialObject>, Error> {
+        let options = ListOptions { label_selector: selector.to_string(), ..ListOptions::default() };
+        self.list_metadata(ty, namespace, &options).await
     }
 
     async fn remove(

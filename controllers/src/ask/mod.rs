@@ -11,7 +11,10 @@ mod owner;
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::{DeleteOptions, Discovery, Error, PartialObject, ResourceType, SubresourceRef};
+use balsa_proto::client::{
+    DeleteOptions, Discovery, Error, Listed, PartialObject, ResourceType, SubresourceRef,
+};
+use balsa_proto::meta::Selector;
 use jiff::Timestamp;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
@@ -40,6 +43,12 @@ pub trait Outside: Sync {
     async fn object(&self, address: &SubresourceRef) -> Result<Value, Error>;
     async fn objects(&self, ty: &ResourceType, namespace: &str) -> Result<Vec<PartialObject>, Error>;
     async fn pods(&self, namespace: &str) -> Result<Vec<Pod>, Error>;
+    async fn labelled(
+        &self,
+        ty: &ResourceType,
+        namespace: &str,
+        selector: &Selector,
+    ) -> Result<Listed<PartialObject>, Error>;
     async fn remove(
         &self,
         ty: &ResourceType,

@@ -13,11 +13,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use super::due::due;
 use super::history;
 use super::status::{SCHEDULED_AT, follow, has_active, running};
-use crate::action::{Action, Announce, Severity};
+use crate::action::{Action, Announce, Severity, Target};
+use crate::ask::IfGone;
 use crate::object::{
     controller_reference, created_at, is_deleting, name_of, namespace_of, plus_seconds, reference_to,
     time_until, uid_of,
 };
+use crate::unchanged::IfUnchanged;
 use crate::world::{OWNER, World, owned_by};
 
 /// Beyond the next moment, so that it has surely come (stock: the same).
@@ -30,7 +32,8 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     jobs.sort_by_cached_key(|job| job.metadata.name.clone());
     let (mut status, notes) = follow(&cron_job, &jobs);
     let spec = &cron_job.spec;
-    let mut step = Step { world, cron_job: &cron_job, spec, jobs: &jobs, now, actions: Vec::new() };
+    let mut step =
+        Step { world, cron_job: &cron_job, spec, jobs: &jobs, now, actions: Vec::new(), new_job: None };
     if !is_deleting(meta) && spec.suspend != Some(true) {
         step.schedule(&mut status);
     }
@@ -41,7 +44,16 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     }
     actions.extend(notes);
     actions.extend(history::prune(&cron_job, &jobs));
-    actions
+    let Some(name) = step.new_job else { return actions };
+    // Another leader may have made this job, and pruned it since. It changed the status before it pruned, so one of these
+    // two questions, in this order, finds out.
+    let then = vec![Action::ask(IfUnchanged { target: Target::exactly(&*cron_job), then: actions })];
+    let job = ObjectKey::new(&key.namespace, name);
+    if world.jobs.find(&job).is_some() {
+        // The job is another owner's. The refused create tells the user.
+        return then;
+    }
+    vec![Action::ask(IfGone { target: Target::named::<Job>(job, ""), then })]
 }
 
 struct Step<'a> {
@@ -51,6 +63,8 @@ struct Step<'a> {
     jobs: &'a [Arc<Job>],
     now: Timestamp,
     actions: Vec<Action>,
+    /// The name of the job that `actions` create.
+    new_job: Option<String>,
 }
 
 impl Step<'_> {
@@ -110,6 +124,7 @@ impl Step<'_> {
                 let replaced = running(status, self.jobs).filter(|job| !is_deleting(&job.metadata));
                 self.actions.extend(replaced.map(|job| history::delete(self.cron_job, job)));
             }
+            self.new_job = Some(name.clone());
             self.actions.push(self.create(name, moment, zone));
         }
         status.last_schedule_time = Some(Time(moment));

@@ -6,16 +6,17 @@ use std::sync::Arc;
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DaemonSet;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Node, Pod};
 
 use super::backoff::Backoff;
 use super::nodes::{Fit, Judge, node_of, pod_for};
 use super::{rollout, status};
-use crate::action::{Action, Severity};
+use crate::action::{Action, Severity, Target};
+use crate::ask::IfGone;
 use crate::claim::claim;
 use crate::limits::BURST_REPLICAS;
 use crate::object::{created_at, is_deleting, label, name_of};
-use crate::pod::{is_available, is_ready, is_terminated, phase};
+use crate::pod::{is_available, is_ready, is_terminated, node_name, phase};
 use crate::revision::{HASH, History, hash_of};
 use crate::template::{create_pod, delete_pod};
 use crate::world::World;
@@ -62,7 +63,16 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         actions.extend(history.prune(|revision| used.contains(hash_of(revision))));
     }
     actions.extend(manning);
+    actions.extend(claim.owned.iter().filter_map(|pod| unschedulable(world, &set, pod)));
     actions
+}
+
+/// Deletes a pod that still waits for a node which is gone. The pod garbage collector takes only those that were bound.
+fn unschedulable(world: &World, set: &DaemonSet, pod: &Pod) -> Option<Action> {
+    let waits = node_name(pod).is_empty() && !is_deleting(&pod.metadata);
+    let node = node_of(pod).filter(|node| waits && world.nodes.get("", node).is_none())?;
+    let target = Target::named::<Node>(ObjectKey::new("", node), "");
+    Some(Action::ask(IfGone { target, then: vec![delete_pod(set, pod)] }))
 }
 
 fn posts(world: &World, set: &DaemonSet, pods: &[Arc<Pod>]) -> Vec<Post> {
@@ -75,7 +85,7 @@ fn posts(world: &World, set: &DaemonSet, pods: &[Arc<Pod>]) -> Vec<Post> {
     }
     let judge = Judge::new(set);
     let nodes = world.nodes.list();
-    let post = |node: &Arc<k8s_openapi::api::core::v1::Node>| {
+    let post = |node: &Arc<Node>| {
         let name = name_of(&node.metadata);
         let mut pods = by_node.remove(name).unwrap_or_default();
         pods.sort_by_key(|pod| created_at(&pod.metadata));

@@ -9,6 +9,7 @@
 mod backoff;
 mod count;
 mod failure;
+mod handover;
 mod indexes;
 mod manage;
 mod new_pod;

@@ -8,6 +8,7 @@ use k8s_openapi::api::batch::v1::{Job, JobStatus};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::count::{self, Ended};
+use super::handover::{Counters, doubt};
 use super::manage::{manage, untrack};
 use super::verdict::{self, Verdict, set_condition};
 use super::view::View;
@@ -25,7 +26,7 @@ const OURS: &str = "kubernetes.io/job-controller";
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let job = world.jobs.find(key);
-    let mut actions = strays::release(world, key, job.as_deref());
+    let mut actions = strays::release(world, key, job.as_deref(), now);
     let Some(job) = job else { return actions };
     let Some(spec) = &job.spec else { return actions };
     if spec.managed_by.as_ref().is_some_and(|manager| manager != OURS) {
@@ -44,7 +45,8 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         actions.extend(claim.actions);
         return actions;
     }
-    actions.extend(run(&View { job: &job, spec, pods: claim.owned, now }));
+    let view = View { job: &job, spec, pods: claim.owned, now };
+    actions.extend(doubt(world, &view).map_or_else(|| run(&view), |question| vec![question]));
     actions
 }
 
@@ -75,7 +77,9 @@ fn run(view: &View<'_>) -> Vec<Action> {
     let mut actions = Vec::new();
     let deadline = verdict::deadline(view, &status).filter(|_| verdict.is_none());
     if view.job.status.as_ref() != Some(&status) {
-        actions.push(Action::update_status(Job { status: Some(status), ..view.job.clone() }));
+        let job = Job { status: Some(status), ..view.job.clone() };
+        let remember = Action::remember(&job, Counters::of(&job));
+        actions.extend([Action::update_status(job), remember]);
     }
     actions.extend(notes);
     let untracked: Vec<_> = may_go.iter().map(|pod| untrack(pod)).collect();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use balsa_proto::client::ObjectKey;
+use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
 
@@ -22,18 +23,18 @@ pub fn of_nobody(namespace: &str) -> ObjectKey {
 }
 
 /// Lets pods go that name a job of this key, but not this one.
-pub fn release(world: &World, key: &ObjectKey, job: Option<&Job>) -> Vec<Action> {
+pub fn release(world: &World, key: &ObjectKey, job: Option<&Job>, now: Timestamp) -> Vec<Action> {
     let uid = job.and_then(|job| job.metadata.uid.as_deref());
     let pods = world.pods.by_index(COUNTED, &key.to_string());
     let strays = pods.iter().filter(|pod| {
         let owner = controller_of(&pod.metadata);
         owner.is_none_or(|owner| Some(owner.uid.as_str()) != uid)
     });
-    strays.filter_map(|pod| judge(world, key, pod)).collect()
+    strays.filter_map(|pod| judge(world, key, pod, now)).collect()
 }
 
 /// Jobs and pods come by two watches: that the one does not show a job yet does not mean that it is gone.
-fn judge(world: &World, key: &ObjectKey, pod: &Pod) -> Option<Action> {
+fn judge(world: &World, key: &ObjectKey, pod: &Pod, now: Timestamp) -> Option<Action> {
     if !has_finalizer(&pod.metadata, TRACKING) {
         return None;
     }
@@ -46,6 +47,7 @@ fn judge(world: &World, key: &ObjectKey, pod: &Pod) -> Option<Action> {
     };
     Some(match world.findings.owner(&owner) {
         Some(OwnerFinding::Absent) => untrack(pod),
+        Some(OwnerFinding::Present { at }) if at + UNSEEN_JOB_WAIT <= now => Action::ask(OwnerExists(owner)),
         Some(OwnerFinding::Present { .. } | OwnerFinding::OutOfReach) => {
             Action::LookAgain { after: UNSEEN_JOB_WAIT }
         }

@@ -1,12 +1,18 @@
 //! node-ipam: cuts a pod network for each node out of the cluster's.
 //!
-//! One worker: the next node is planned when the World shows the last one's network, so that none is given twice.
+//! A node's network cannot be changed, and no write can be guarded by other nodes. So it takes two writes, each guarded by the
+//! node's resourceVersion: the first proposes a network in an annotation, and the second assigns it if no other node has or
+//! proposes it. A watch is ordered, so a cache that shows a proposal also shows every earlier one. No network is therefore given
+//! twice, even with two leaders, stale caches or lost answers.
 
 mod plan;
 
 pub use plan::plan;
 
+use std::sync::Arc;
+
 use balsa_proto::client::ObjectKey;
+use k8s_openapi::api::core::v1::Node;
 
 use crate::driver::Controller;
 use crate::object::key_of;
@@ -16,7 +22,10 @@ pub const CONTROLLER: Controller = Controller { name: "node-ipam-controller", wo
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::Node(delta) = change else { return Vec::new() };
-    if delta.new.is_some() {
+    // A list may show a node that was deleted and registered again as one change.
+    let held = |node: &Option<Arc<Node>>| node.as_deref().map(plan::held).unwrap_or_default();
+    let (before, after) = (held(&delta.old), held(&delta.new));
+    if before.iter().all(|network| after.contains(network)) {
         return vec![key_of(&delta.latest().metadata)];
     }
     // A network came free: those that found none try again.

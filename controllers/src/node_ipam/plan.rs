@@ -1,7 +1,5 @@
 //! Plans one node's pod networks.
 
-use std::collections::BTreeSet;
-
 use balsa_proto::client::ObjectKey;
 use ipnet::IpNet;
 use jiff::Timestamp;
@@ -9,24 +7,47 @@ use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
 
 use crate::action::{Action, Severity};
-use crate::object::{is_deleting, name_of};
+use crate::limits::CACHE_CATCH_UP;
+use crate::object::{annotation, is_deleting, name_of, revision_of};
 use crate::settings::Settings;
 use crate::world::World;
+
+const PROPOSAL: &str = "balsa.local/proposed-pod-cidrs";
 
 pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     let Some(node) = world.nodes.find(key) else { return Vec::new() };
     if world.settings.cluster_cidrs.is_empty() || !networks(&node).is_empty() || is_deleting(&node.metadata) {
         return Vec::new();
     }
-    let mut taken: BTreeSet<IpNet> = world.nodes.list().iter().flat_map(|node| networks(node)).collect();
-    taken.extend(&world.settings.service_cidrs);
-    let cut = |cluster: &IpNet| first_free(cluster, mask_of(&world.settings, cluster), &taken);
-    let networks: Option<Vec<IpNet>> = world.settings.cluster_cidrs.iter().map(cut).collect();
-    match networks {
-        Some(networks) => {
-            let texts: Vec<_> = networks.iter().map(IpNet::to_string).collect();
-            vec![Action::patch(&*node, json!({ "spec": { "podCIDR": texts[0], "podCIDRs": texts } }))]
-        }
+    if world.nodes.seen_revision() < revision_of(&node.metadata) {
+        // In the middle of a list, the other nodes may be older than this one.
+        return vec![Action::LookAgain { after: CACHE_CATCH_UP }];
+    }
+    let (settings, nodes) = (&world.settings, world.nodes.list());
+    let others = nodes.iter().filter(|other| name_of(&other.metadata) != key.name);
+    let mut taken: Vec<IpNet> = others.flat_map(|other| held(other)).collect();
+    taken.extend(&settings.service_cidrs);
+    let taken = IpNet::aggregate(&taken);
+    let texts = |networks: Vec<IpNet>| Vec::from_iter(networks.iter().map(IpNet::to_string));
+    let proposed = held(&node);
+    if fits(settings, &proposed) && proposed.iter().all(|network| is_free(network, &taken)) {
+        let texts = texts(proposed);
+        let spec = json!({ "podCIDR": texts[0], "podCIDRs": texts });
+        return vec![Action::patch(
+            &*node,
+            json!({ "metadata": { "annotations": { PROPOSAL: null } }, "spec": spec }),
+        )];
+    }
+    let propose = |text: Option<String>| {
+        Action::patch(&*node, json!({ "metadata": { "annotations": { PROPOSAL: text } } }))
+    };
+    let cut = |cluster: &IpNet| {
+        cluster.subnets(mask_of(settings, cluster)).ok()?.find(|network| is_free(network, &taken))
+    };
+    match settings.cluster_cidrs.iter().map(cut).collect::<Option<Vec<_>>>() {
+        Some(networks) => vec![propose(Some(texts(networks).join(",")))],
+        // Two proposals of the last network would block each other.
+        None if !proposed.is_empty() => vec![propose(None)],
         None => {
             let message = format!("Node {} status is now: CIDRNotAvailable", name_of(&node.metadata));
             vec![Action::note(&*node, Severity::Normal, "CIDRNotAvailable", message)]
@@ -48,8 +69,29 @@ fn mask_of(settings: &Settings, cluster: &IpNet) -> u8 {
     }
 }
 
-fn first_free(cluster: &IpNet, mask: u8, taken: &BTreeSet<IpNet>) -> Option<IpNet> {
-    let overlaps =
-        |network: &IpNet| taken.iter().any(|other| other.contains(network) || network.contains(other));
-    cluster.subnets(mask).ok()?.find(|network| !overlaps(network))
+/// The networks that a node has, or else those that are proposed for it.
+pub fn held(node: &Node) -> Vec<IpNet> {
+    match (networks(node), annotation(&node.metadata, PROPOSAL)) {
+        (assigned, Some(proposal)) if assigned.is_empty() => {
+            proposal.split(',').take(2).filter_map(|text| text.parse().ok()).collect()
+        }
+        (assigned, _) => assigned,
+    }
+}
+
+/// A proposal may date from other flags, and a kubelet may annotate its own node.
+fn fits(settings: &Settings, proposed: &[IpNet]) -> bool {
+    let is_cut_from = |(network, cluster): (&IpNet, &IpNet)| {
+        cluster.contains(network)
+            && network.prefix_len() == mask_of(settings, cluster)
+            && *network == network.trunc()
+    };
+    proposed.len() == settings.cluster_cidrs.len()
+        && proposed.iter().zip(&settings.cluster_cidrs).all(is_cut_from)
+}
+
+/// `taken` is sorted and has no overlaps.
+fn is_free(network: &IpNet, taken: &[IpNet]) -> bool {
+    let next = taken.partition_point(|other| other.broadcast() < network.network());
+    taken.get(next).is_none_or(|other| other.network() > network.broadcast())
 }

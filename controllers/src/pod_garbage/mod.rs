@@ -34,7 +34,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
             delta.new.as_deref().is_none_or(is_out_of_service).then(|| key_of(meta)).into_iter().collect()
         }
         Change::Pod(delta) => {
-            let Some(pod) = delta.new.as_ref().filter(|pod| !plan::is_force_deleted(pod)) else {
+            let Some(pod) = delta.new.as_ref().filter(|pod| !plan::is_collected(pod)) else {
                 return Vec::new();
             };
             let node = node_name(pod);

@@ -24,10 +24,10 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         return finished_surplus(world);
     }
     let mut pods = world.pods.by_index(NODE, &key.name);
-    pods.retain(|pod| !is_force_deleted(pod));
+    pods.retain(|pod| !is_collected(pod));
     let terminating = pods.iter().filter(|pod| is_deleting(&pod.metadata));
     match world.nodes.find(key) {
-        None if key.name.is_empty() => terminating.map(|pod| force_delete(pod)).collect(),
+        None if key.name.is_empty() => vec![Action::apart(terminating.map(|pod| stranded(pod)))],
         None if !pods.is_empty() => vec![of_missed_node(world, key, &pods, now)],
         Some(node) if is_out_of_service(&node) && !is_ready(&node) => {
             vec![Action::apart(terminating.map(|pod| stranded(pod)))]
@@ -36,9 +36,9 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     }
 }
 
-/// Only its finalizers hold such a pod, and other controllers remove those.
-pub fn is_force_deleted(pod: &Pod) -> bool {
-    is_deleting(&pod.metadata) && pod.metadata.deletion_grace_period_seconds == Some(0)
+/// Only its finalizers hold such a pod, and other controllers remove those. A Job may wait for the final phase to do so.
+pub fn is_collected(pod: &Pod) -> bool {
+    is_terminated(pod) && is_deleting(&pod.metadata) && pod.metadata.deletion_grace_period_seconds == Some(0)
 }
 
 /// Deletes the oldest finished pods above the threshold; 0 keeps all.
@@ -73,7 +73,7 @@ fn lost(pod: &Pod, now: Timestamp) -> Vec<Action> {
     vec![patch_conditions(&failed), force_delete(pod)]
 }
 
-/// The pod is terminating on a node that will never confirm it.
+/// The pod is terminating, and no kubelet will ever report its end.
 fn stranded(pod: &Pod) -> Vec<Action> {
     if is_terminated(pod) {
         return vec![force_delete(pod)];

@@ -22,6 +22,8 @@ pub struct Cluster {
     /// What the outside says beside objects, by question.
     pub answers: BTreeMap<String, Value>,
     pub now: Timestamp,
+    /// The World still shows an object that has vanished.
+    pub lags: bool,
     objects: BTreeMap<Id, Value>,
     revision: u64,
     names: u64,
@@ -53,6 +55,7 @@ impl Cluster {
         Self {
             world,
             now,
+            lags: false,
             answers: BTreeMap::new(),
             objects: BTreeMap::new(),
             revision: 0,
@@ -172,6 +175,7 @@ impl Cluster {
 
     /// Removes an object without telling the World, as if its watch lagged.
     pub fn vanish(&mut self, kind: &str, key: ObjectKey) {
+        self.lags = true;
         self.objects.remove(&(kind.to_owned(), key));
     }
 

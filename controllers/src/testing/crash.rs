@@ -19,7 +19,14 @@ const TIMERS_AT_MOST: usize = 30;
 /// Every subset of so many parallel lanes is tried. Of more, each lane lands alone and each is lost alone.
 const LANES_COMBINED: usize = 4;
 /// The values of these fields count writes or are random.
-const INCIDENTAL: [&str; 5] = ["resourceVersion", "generation", "observedGeneration", "certificate", "token"];
+const INCIDENTAL: &[&str] = &[
+    "resourceVersion",
+    "generation",
+    "observedGeneration",
+    "certificate",
+    "token",
+    "balsa.local/service-resource-version",
+];
 
 /// One sorted line per object that exists, and per object that was created.
 type State = Vec<String>;

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use balsa_proto::client::{
-    DeleteOptions, Discovery, Error, ObjectKey, PartialObject, ResourceType, SubresourceRef,
+    DeleteOptions, Discovery, Error, Listed, ObjectKey, PartialObject, ResourceType, SubresourceRef,
 };
 use balsa_proto::meta::Selector;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
@@ -62,6 +62,17 @@ impl Outside for FakeOutside<'_> {
 
     async fn pods(&self, namespace: &str) -> Result<Vec<Pod>, Error> {
         Ok(self.list("Pod", namespace))
+    }
+
+    async fn labelled(
+        &self,
+        ty: &ResourceType,
+        namespace: &str,
+        selector: &Selector,
+    ) -> Result<Listed<PartialObject>, Error> {
+        let mut items: Vec<PartialObject> = self.list(&ty.kind, namespace);
+        items.retain(|object| selector.matches_with(|name| crate::object::label(&object.metadata, name)));
+        Ok(Listed { items, resource_version: self.0.lock().revision().to_string() })
     }
 
     async fn remove(

@@ -113,7 +113,13 @@ impl Work<'_> {
             }
             Action::PlanAgain => _ = self.queues.waiting.insert(job),
             Action::Ask(question) => match as_declared(job.0, || self.cluster.ask(question)) {
-                Ok(answer) => return self.run(answer),
+                Ok(answer) => {
+                    if self.cluster.lags && !answer.iter().any(Action::writes) {
+                        // The key asks again until its cache has caught up.
+                        self.queues.known.remove(&job);
+                    }
+                    return self.run(answer);
+                }
                 Err(error) => {
                     self.settled.lines.push(format!("{}: failed: {error}", short(job.0)));
                     self.queues.known.remove(&job);

@@ -11,6 +11,7 @@ use crate::action::Severity::{Normal, Warning};
 use crate::action::{Action, Target};
 use crate::ask::IfGone;
 use crate::object::{annotate, annotation, created_at, is_deleting};
+use crate::unchanged::IfUnchanged;
 use crate::volume::{reservation, volume_name};
 use crate::world::World;
 
@@ -115,7 +116,10 @@ fn keep_bound(world: &World, claim: &PersistentVolumeClaim) -> Vec<Action> {
         _ if claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Lost")) => {
             Vec::new()
         }
-        Some(_) => lose(claim, "ClaimMisbound", "The claim's volume is bound to another claim"),
+        Some(volume) => vec![Action::ask(IfUnchanged {
+            target: Target::exactly(&*volume),
+            then: lose(claim, "ClaimMisbound", "The claim's volume is bound to another claim"),
+        })],
         None if name.is_empty() => {
             lose(claim, "ClaimLost", "The claim is marked as bound but names no volume")
         }

@@ -112,6 +112,9 @@ async fn feed_table<K: Tabled>(
         let delta = match event {
             Event::Applied { new, .. } => {
                 let old = K::table(&world).apply(new.clone(), (world.clock)());
+                if let Some(replaced) = old.as_ref().filter(|old| old.metadata().uid != new.metadata().uid) {
+                    world.memory.forget(uid_of(replaced.metadata()));
+                }
                 Delta { old, new: Some(new) }
             }
             Event::Deleted(last) => {
@@ -151,7 +154,15 @@ impl GraphFeed {
         let mut synced = Some(synced);
         while let Some(event) = events.recv().await {
             let change = match event {
-                Event::Applied { new, .. } => self.applied(&new),
+                Event::Applied { old, new } => {
+                    // A list shows an object that was deleted and created again as one change.
+                    if let Some(old) = old.filter(|old| old.metadata.uid != new.metadata.uid)
+                        && self.changes.send(Change::Graph(self.deleted(&old))).await.is_err()
+                    {
+                        return;
+                    }
+                    self.applied(&new)
+                }
                 Event::Deleted(last) => self.deleted(&last),
                 Event::Restarted => {
                     // In a store that was restored, owners that were gone may exist again.
