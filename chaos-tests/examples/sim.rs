@@ -13,11 +13,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use balsa_chaos_tests::sim::folder::{self, Session};
-use balsa_chaos_tests::sim::report;
 use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
 use balsa_chaos_tests::sim::sabotage::Sabotage;
 use balsa_chaos_tests::sim::shrink::shrink;
-use clap::Parser;
+use balsa_chaos_tests::sim::{controllers, report};
+use clap::{Parser, Subcommand};
 
 /// As in `balsa`: a run makes and drops many small things.
 #[global_allocator]
@@ -31,36 +31,48 @@ const SECONDS_PER_MINUTE: f64 = 60.0;
 #[derive(Parser, Clone)]
 #[command(name = "chaos sim", about = "Plays a cluster on a simulated clock, network and disk, from a seed")]
 struct Arguments {
+    #[command(subcommand)]
+    mode: Option<Mode>,
     /// Play this one; without --seeds and --minutes, only this one
-    #[arg(long)]
+    #[arg(long, global = true)]
     seed: Option<u64>,
     /// How many seeds, counted from --seed or from the clock
-    #[arg(long)]
+    #[arg(long, global = true)]
     seeds: Option<u64>,
     /// Go on for so long
-    #[arg(long, conflicts_with = "seeds")]
+    #[arg(long, global = true, conflicts_with = "seeds")]
     minutes: Option<f64>,
     /// 3 or 5; by turns if not given
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(["3", "5"]))]
     members: Option<String>,
     /// Of the faults of the seed, only these: their numbers in its list, or none
-    #[arg(long, requires = "seed")]
+    #[arg(long, global = true, requires = "seed")]
     faults: Option<String>,
     /// Leave faults out of a failing run for as long as it still fails
-    #[arg(long)]
+    #[arg(long, global = true)]
     shrink: bool,
     /// Put a bug into the surroundings that the properties must notice
     #[arg(long, value_enum)]
     sabotage: Option<Sabotage>,
     /// Print every event of the run
-    #[arg(long, requires = "seed")]
+    #[arg(long, global = true, requires = "seed")]
     trace: bool,
     /// Runs at a time
-    #[arg(long)]
+    #[arg(long, global = true)]
     jobs: Option<usize>,
     /// Folder for the folder of this run
-    #[arg(long, default_value = "chaos-runs")]
+    #[arg(long, global = true, default_value = "chaos-runs")]
     out: PathBuf,
+}
+
+#[derive(Subcommand, Clone, Copy)]
+enum Mode {
+    /// Play the controllers instead of the store's members: stale caches, two leaders, crashes, lost answers
+    Controllers {
+        /// Plant a bug that the properties must notice
+        #[arg(long, value_enum)]
+        sabotage: Option<controllers::sabotage::Sabotage>,
+    },
 }
 
 /// What the threads share.
@@ -69,7 +81,8 @@ struct Progress {
     played: AtomicU64,
     operations: AtomicU64,
     stop: AtomicBool,
-    failure: Mutex<Option<(Options, Outcome)>>,
+    /// The first seed that violated a property.
+    failure: Mutex<Option<u64>>,
     error: Mutex<Option<anyhow::Error>>,
 }
 
@@ -86,6 +99,9 @@ fn main() -> ExitCode {
 
 /// True if nothing was violated.
 fn play(arguments: &Arguments) -> Result<bool> {
+    if arguments.mode.is_some() && (arguments.members.is_some() || arguments.sabotage.is_some()) {
+        bail!("--members and this --sabotage are for the store: leave them out, or leave out `controllers`");
+    }
     let first = match arguments.seed {
         Some(seed) => seed,
         None => std::time::UNIX_EPOCH.elapsed().context("read the clock")?.as_secs() * 1_000,
@@ -129,14 +145,31 @@ fn play(arguments: &Arguments) -> Result<bool> {
     }
     let failure = progress.failure.into_inner().expect("no thread panics with it");
     let well = failure.is_none();
-    let shown = match failure {
-        Some((options, outcome)) => explain(arguments, options, outcome, &session.commit)?,
+    if well {
+        println!("every property held");
+    }
+    let seed = failure.unwrap_or(first);
+    let folder = match arguments.mode {
         None => {
-            println!("every property held");
-            options(arguments, first)?
+            let mut shown = options(arguments, seed)?;
+            if !well {
+                let outcome = run(&shown)?;
+                shown = explain(arguments, shown, outcome, &session.commit)?;
+            }
+            folder::write(&arguments.out, &shown, &session)?
+        }
+        Some(mode) => {
+            let mut shown = options_of_controllers(arguments, mode, seed)?;
+            if !well {
+                shown = if arguments.shrink { controllers::run::shrink(&shown)? } else { shown };
+                println!(
+                    "{}",
+                    controllers::report::failure(&shown, &controllers::run::run(&shown)?, &session.commit)
+                );
+            }
+            controllers::report::write(&arguments.out, &shown, &session)?
         }
     };
-    let folder = folder::write(&arguments.out, &shown, &session)?;
     println!("folder {}", folder.display());
     Ok(well)
 }
@@ -155,24 +188,12 @@ fn work(arguments: &Arguments, first: u64, seeds: u64, progress: &Progress) {
         if number >= seeds {
             return;
         }
-        let played = options(arguments, first.wrapping_add(number)).and_then(|options| {
-            let outcome = run(&options)?;
-            Ok((options, outcome))
-        });
-        match played {
-            Ok((options, outcome)) => {
-                progress.operations.fetch_add(outcome.history.operations.len() as u64, Ordering::Relaxed);
-                if arguments.trace {
-                    print!("{}", outcome.trace);
-                }
-                if !outcome.findings.is_empty() {
-                    progress
-                        .failure
-                        .lock()
-                        .expect("no thread panics with it")
-                        .get_or_insert((options, outcome));
-                    progress.stop.store(true, Ordering::Relaxed);
-                }
+        let seed = first.wrapping_add(number);
+        match play_seed(arguments, seed, progress) {
+            Ok(true) => {}
+            Ok(false) => {
+                progress.failure.lock().expect("no thread panics with it").get_or_insert(seed);
+                progress.stop.store(true, Ordering::Relaxed);
             }
             Err(error) => {
                 progress.error.lock().expect("no thread panics with it").get_or_insert(error);
@@ -183,21 +204,48 @@ fn work(arguments: &Arguments, first: u64, seeds: u64, progress: &Progress) {
     }
 }
 
+/// True if nothing was violated.
+fn play_seed(arguments: &Arguments, seed: u64, progress: &Progress) -> Result<bool> {
+    let (well, operations, trace) = match arguments.mode {
+        None => {
+            let outcome = run(&options(arguments, seed)?)?;
+            (outcome.findings.is_empty(), outcome.history.operations.len(), outcome.trace)
+        }
+        Some(mode) => {
+            let outcome = controllers::run::run(&options_of_controllers(arguments, mode, seed)?)?;
+            (outcome.violated().is_empty(), outcome.history.writes.len(), outcome.trace)
+        }
+    };
+    progress.operations.fetch_add(operations as u64, Ordering::Relaxed);
+    print!("{trace}");
+    Ok(well)
+}
+
+fn kept_faults(arguments: &Arguments) -> Result<Option<Vec<usize>>> {
+    let Some(list) = arguments.faults.as_deref() else { return Ok(None) };
+    if arguments.seeds.is_some_and(|seeds| seeds > 1) {
+        bail!("--faults speaks of one seed: leave --seeds out");
+    }
+    let numbers = list.split(',').filter(|_| list != "none").map(str::parse);
+    Ok(Some(numbers.collect::<Result<_, _>>().context("--faults")?))
+}
+
+fn options_of_controllers(arguments: &Arguments, mode: Mode, seed: u64) -> Result<controllers::run::Options> {
+    let Mode::Controllers { sabotage } = mode;
+    Ok(controllers::run::Options {
+        seed,
+        sabotage,
+        faults: kept_faults(arguments)?,
+        keep_trace: arguments.trace,
+    })
+}
+
 fn options(arguments: &Arguments, seed: u64) -> Result<Options> {
     let members = match &arguments.members {
         Some(members) => members.parse().context("--members")?,
         None => 3 + 2 * usize::from(seed % 4 == 3),
     };
-    let faults = match arguments.faults.as_deref() {
-        None => Faults::All,
-        Some("none") => Faults::Only(Vec::new()),
-        Some(list) => {
-            Faults::Only(list.split(',').map(str::parse).collect::<Result<_, _>>().context("--faults")?)
-        }
-    };
-    if matches!(faults, Faults::Only(_)) && arguments.seeds.is_some_and(|seeds| seeds > 1) {
-        bail!("--faults speaks of one seed: leave --seeds out");
-    }
+    let faults = kept_faults(arguments)?.map_or(Faults::All, Faults::Only);
     let (sabotage, keep_trace) = (arguments.sabotage, arguments.trace);
     Ok(Options { seed, members, sabotage, faults, keep_trace, make: paused })
 }

@@ -156,3 +156,62 @@ fn a_violation_leaves_a_folder_and_the_command_that_plays_it_again() {
     assert_eq!(read("verdict.json"), told);
     assert!(!read("trace.txt").is_empty() && !read("schedule.txt").is_empty());
 }
+
+mod controllers {
+    use balsa_chaos_tests::sim::controllers::properties::PROPERTIES;
+    use balsa_chaos_tests::sim::controllers::report;
+    use balsa_chaos_tests::sim::controllers::run::{Options, run};
+    use balsa_chaos_tests::sim::controllers::sabotage::Sabotage;
+
+    use super::{BTreeSet, Session, ValueEnum, folder};
+
+    const SEEDS: u64 = 4;
+
+    #[test]
+    fn every_property_holds() {
+        let mut judged = BTreeSet::new();
+        for seed in 1..=SEEDS {
+            let options = Options { seed, ..Options::default() };
+            let outcome = run(&options).expect("plays");
+            assert!(outcome.violated().is_empty(), "{}", report::failure(&options, &outcome, "of this tree"));
+            judged.extend(outcome.verdict.checks.into_keys());
+        }
+        assert!(
+            PROPERTIES.iter().all(|(name, _)| judged.contains(name)),
+            "only {judged:?} had anything to look at"
+        );
+    }
+
+    #[test]
+    fn a_second_run_leaves_the_same_trace_and_verdict_in_its_folder() {
+        let options = Options { seed: SEEDS + 1, keep_trace: true, ..Options::default() };
+        let first = run(&options).expect("plays");
+        let runs = tempfile::tempdir().expect("a folder");
+        let session = Session {
+            commit: String::new(),
+            first_seed: 1,
+            seeds: 1,
+            operations: 0,
+            seconds: 1.0,
+            seeds_per_second: 1.0,
+        };
+        let left = report::write(runs.path(), &options, &session).expect("plays");
+        let second = std::fs::read_to_string(left.join("trace.txt")).expect("a trace");
+        assert_eq!(first.trace.lines().zip(second.lines()).find(|(one, two)| one != two), None);
+        assert!(first.trace.len() == second.len() && second.lines().count() > 300);
+        assert_eq!(folder::check(&left).expect("is judged").text(), first.verdict.text());
+    }
+
+    #[test]
+    fn each_property_notices_its_planted_bug() {
+        for (property, _) in PROPERTIES {
+            let sabotage =
+                Sabotage::value_variants().iter().copied().find(|bug| bug.noticed_by() == *property);
+            let notices = |seed| {
+                let options = Options { seed, sabotage, faults: Some(Vec::new()), keep_trace: false };
+                run(&options).expect("plays").violated().contains(property)
+            };
+            assert!(sabotage.is_some() && (1..=SEEDS).any(notices), "{property} misses {sabotage:?}");
+        }
+    }
+}

@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-use super::report;
 use super::run::{Options, run};
 use super::sightings::Sightings;
+use super::{controllers, report};
 use crate::history::History;
 use crate::report::verdict::Demands;
 use crate::report::{Heading, Verdict, make_folder, write_verdict};
@@ -84,6 +84,9 @@ pub fn is_one(folder: &Path) -> bool {
 
 /// Judges a folder again, and writes the verdict and the report anew.
 pub fn check(folder: &Path) -> Result<Verdict> {
+    if folder.join(controllers::report::WRITES).is_file() {
+        return controllers::report::check(folder);
+    }
     let run = std::fs::read_to_string(folder.join(RUN)).context("read run.json")?;
     let facts: Facts = serde_json::from_str(&run).context("run.json is not understood")?;
     let history = History::load(&folder.join(HISTORY))?;

@@ -7,11 +7,12 @@
 //! batches at a power cut, and calls are packets on a network that loses, delays, repeats and cuts.
 //! Not simulated: TLS, HTTP/2 with its flow control, RocksDB. The lab is for these.
 //!
-//! Read [`world`] first, then [`run`].
+//! Read [`world`] first, then [`run`]. A second mode plays the [`controllers`].
 
 mod appends;
 mod call;
 mod clients;
+pub mod controllers;
 mod disk;
 mod finals;
 pub mod folder;
