@@ -57,6 +57,9 @@ pub const OWN_WRITE_WAIT: Duration = Duration::from_secs(60);
 /// Event notes waiting for the recorder. Notes above it are dropped: they inform, nothing depends on them.
 pub const NOTES_QUEUED: usize = 1024;
 
+/// Tasks that write events, each with such a queue. One alone would lose most events of a scheduler under load.
+pub const NOTE_WRITERS: usize = 32;
+
 /// Distinct notes remembered for counting repeats (stock: 4096 in the correlator's cache).
 pub const NOTES_REMEMBERED: usize = 4096;
 

@@ -4,6 +4,8 @@
 //! `count` of the same one (same object, reason and message). Source: client-go record, without its spam filter.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
 
 use balsa_proto::client::{Client, ObjectRef, Patch};
 use jiff::Timestamp;
@@ -15,32 +17,38 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::action::{KindRef, Note, Severity};
-use crate::limits::{NOTES_QUEUED, NOTES_REMEMBERED};
+use crate::limits::{NOTE_WRITERS, NOTES_QUEUED, NOTES_REMEMBERED};
 use crate::object::api_time;
 use crate::remote::resource_type;
 
-/// Hands notes to the recorder's task.
+/// Hands notes to the recorder's tasks. The notes about one object go to one task, so they keep their order.
 #[derive(Clone)]
 pub struct Recorder {
-    notes: mpsc::Sender<(&'static str, Note)>,
+    writers: Arc<[mpsc::Sender<(&'static str, Note)>]>,
     component: &'static str,
 }
 
 impl Recorder {
-    /// Starts the task; `component` is the source of the events.
+    /// Starts the tasks; `component` is the source of the events.
     pub fn start(client: Client, component: &'static str, shutdown: CancellationToken) -> Self {
-        let (notes, inbox) = mpsc::channel(NOTES_QUEUED);
-        tokio::spawn(Scribe { client, known: HashMap::new() }.run(inbox, shutdown));
-        Self { notes, component }
+        let start = |_| {
+            let (notes, inbox) = mpsc::channel(NOTES_QUEUED);
+            tokio::spawn(
+                Scribe { client: client.clone(), known: HashMap::new() }.run(inbox, shutdown.clone()),
+            );
+            notes
+        };
+        Self { writers: (0..NOTE_WRITERS).map(start).collect(), component }
     }
 
-    /// The same task, with events of another source.
+    /// The same tasks, with events of another source.
     pub fn of(&self, component: &'static str) -> Self {
         Self { component, ..self.clone() }
     }
 
     pub fn record(&self, note: Note) {
-        if self.notes.try_send((self.component, note)).is_err() {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&note.regarding.name);
+        if self.writers[hash as usize % NOTE_WRITERS].try_send((self.component, note)).is_err() {
             debug!("an event was dropped: the recorder is behind");
         }
     }
@@ -93,7 +101,7 @@ impl Scribe {
             }
         }
         let event = self.client.create(&event(&note, component, Timestamp::now())).await?;
-        if self.known.len() >= NOTES_REMEMBERED {
+        if self.known.len() >= NOTES_REMEMBERED / NOTE_WRITERS {
             self.known.clear();
         }
         let namespace = event.metadata.namespace.unwrap_or_default();

@@ -373,6 +373,9 @@ impl KubeCluster {
         self.wait_for("the API is ready", timeout, |cluster| {
             cluster.kubectl_ok(&["get", "--raw", "/readyz"]).map(drop)
         })?;
+        if self.stock.contains_key(&Role::Apiserver) {
+            self.apply(include_str!("../../../examples/stock-apiserver.yaml"))?;
+        }
         self.wait_for("kube-dns is there", timeout, Self::ensure_dns_service)?;
         self.wait_for("the nodes are ready", timeout, Self::check_nodes)
     }

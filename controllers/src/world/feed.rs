@@ -47,10 +47,15 @@ impl Feeds {
 
     /// The same, but a kind that the server has switched off is not waited for. Its feed keeps asking only if the kind is stable.
     pub fn table_if_served<K: Tabled>(&mut self, served: &[ResourceType]) {
-        if served.iter().any(|ty| ty.group == K::GROUP && ty.kind == K::KIND) {
+        let is_stable = !K::VERSION.contains("alpha") && !K::VERSION.contains("beta");
+        // Discovery names a kind in its preferred version only. A stable one is served beside that.
+        if served
+            .iter()
+            .any(|ty| ty.group == K::GROUP && ty.kind == K::KIND && (is_stable || ty.version == K::VERSION))
+        {
             return self.table::<K>();
         }
-        if !K::VERSION.contains("alpha") && !K::VERSION.contains("beta") {
+        if is_stable {
             let awaited = self.unsynced.len();
             self.table::<K>();
             self.unsynced.truncate(awaited);

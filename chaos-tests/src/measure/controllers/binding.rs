@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 use super::requests::{CLIENTS, Write, await_answer, send_all};
 use super::{data_dir, hollow, objects};
 use crate::lab::binary;
-use crate::measure::connection::Access;
+use crate::measure::connection::{Access, Connection};
 use crate::measure::machine::{cpu_seconds, resident_mib};
 use crate::measure::servers::{Program, Side, given_or_built};
 use crate::measure::spread::Spread;
@@ -21,11 +21,12 @@ const ROUNDS: usize = 3;
 const NAMESPACE: &str = "/api/v1/namespaces/shop";
 
 /// The figures of [`round`], in its order, with the aims of their ratios.
-const ROWS: [(&str, &str); 4] = [
+const ROWS: [(&str, &str); 5] = [
     ("pods per second", "≥ 4"),
     ("CPU of the scheduler, µs per pod", ""),
     ("CPU of API server and store, µs per pod", ""),
     ("memory of the scheduler, MiB", ""),
+    ("events written by then, which both may drop", ""),
 ];
 
 pub fn table(divisor: usize, runtime: &Runtime) -> Result<String> {
@@ -83,6 +84,7 @@ fn round(
         (cpu_seconds(scheduler.pid()) - scheduler_before) * 1e6 / pods,
         (side.cpu_seconds() - servers_before) * 1e6 / pods,
         resident_mib(scheduler.pid()),
+        runtime.block_on(count_events(&side.access))?,
     ])
 }
 
@@ -103,4 +105,10 @@ async fn place(access: &Access, pods: Vec<Write>) -> Result<()> {
     send_all(access, pods).await?;
     let is_empty = |list: &Value| list["items"] == json!([]) && list["metadata"]["continue"].is_null();
     await_answer(access, &format!("{NAMESPACE}/pods?limit=1&fieldSelector=spec.nodeName%3D"), is_empty).await
+}
+
+async fn count_events(access: &Access) -> Result<f64> {
+    let page = Connection::open(access).await?.get(&format!("{NAMESPACE}/events?limit=1")).await?;
+    let page: Value = serde_json::from_slice(&page).context("read the events")?;
+    Ok(1.0 + page["metadata"]["remainingItemCount"].as_f64().context("the list of events has no count")?)
 }
