@@ -138,7 +138,7 @@ impl Side {
             &credential,
         )?;
         command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
-        command.args(["--kube-api-qps=100000", "--kube-api-burst=100000"]);
+        command.arg("--kube-api-qps=-1");
         Process::start(command, &self.dir.join(format!("{name}.log")))
     }
 
