@@ -28,7 +28,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;
-use crate::pod::status::is_own_condition;
+use crate::pod::status::{TERMINATION_BY_KUBELET, is_own_condition};
 
 /// What changed for this node.
 #[derive(Debug, Clone)]
@@ -273,7 +273,10 @@ fn status_patch(uid: &str, mut status: Value) -> Value {
         }
     }
     if let Some(conditions) = status.get_mut("conditions").and_then(Value::as_array_mut) {
-        conditions.retain(|condition| condition["type"].as_str().is_some_and(is_own_condition));
+        conditions.retain(|condition| {
+            condition["type"].as_str().is_some_and(is_own_condition)
+                || condition["reason"] == TERMINATION_BY_KUBELET
+        });
         for condition in conditions.iter_mut().filter_map(Value::as_object_mut) {
             for field in ["reason", "message"] {
                 condition.entry(field).or_insert(Value::Null);

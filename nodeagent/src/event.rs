@@ -34,7 +34,7 @@ pub struct Recorder {
 struct Fact {
     about: About,
     level: Level,
-    reason: &'static str,
+    reason: String,
     message: String,
 }
 
@@ -67,7 +67,7 @@ pub fn recorder(link: Arc<dyn ApiLink>, node_name: &str) -> (Recorder, Poster) {
 }
 
 impl Recorder {
-    pub fn pod(&self, pod: &Pod, level: Level, reason: &'static str, message: impl Into<String>) {
+    pub fn pod(&self, pod: &Pod, level: Level, reason: &str, message: impl Into<String>) {
         self.send(about_pod(pod, None), level, reason, message.into());
     }
 
@@ -98,9 +98,9 @@ impl Recorder {
         self.send(about, level, reason, message.into());
     }
 
-    fn send(&self, about: About, level: Level, reason: &'static str, message: String) {
+    fn send(&self, about: About, level: Level, reason: &str, message: String) {
         debug!(pod = %about.name, reason, message, "event");
-        if self.queue.try_send(Fact { about, level, reason, message }).is_err() {
+        if self.queue.try_send(Fact { about, level, reason: reason.to_owned(), message }).is_err() {
             warn!(reason, "event dropped: the queue is full");
         }
     }
@@ -177,7 +177,7 @@ impl Poster {
                 field_path: about.field_path.clone(),
                 resource_version: None,
             },
-            reason: Some(fact.reason.to_owned()),
+            reason: Some(fact.reason.clone()),
             message: Some(fact.message.clone()),
             type_: Some(level.to_owned()),
             count: Some(1),

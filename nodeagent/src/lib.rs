@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`run`] | wiring: which tasks there are and how they end |
 //! | [`api_link`] | the only file that talks to the API server |
+//! | [`admission`] | whether the node has room for a pod |
 //! | [`pod`] | from what should run to what runs |
 //! | [`runtime`] | the container runtime behind CRI; containerd as a child; carried images |
 //! | [`volume`] | a pod's volumes |
@@ -20,6 +21,7 @@ pub mod kubelet_config;
 pub mod limits;
 pub mod run;
 
+pub mod admission;
 pub mod api_link;
 pub mod cgroup;
 pub mod event;

@@ -61,6 +61,11 @@ pub const FOLDERS_OPEN: usize = 32;
 pub const CGROUP_TRIES: usize = 50;
 pub const CGROUP_PAUSE: Duration = Duration::from_millis(20);
 
+/// Admission waits this long for the Node object; younger pods queue behind it meanwhile.
+pub const ADMISSION_NODE: Duration = Duration::from_secs(3);
+/// An admitted pod waits this long for deleted and preempted pods to make room: the default grace period, and a margin.
+pub const ADMISSION_HANDOVER: Duration = Duration::from_secs(35);
+
 /// Relist of the runtime; the stock kubelet's period.
 pub const RELIST: Duration = Duration::from_secs(1);
 /// A pod is looked at again at least this often; the stock `syncFrequency`.

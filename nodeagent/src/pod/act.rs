@@ -49,22 +49,13 @@ pub(super) enum Round {
 const START_RETRY: SignedDuration = SignedDuration::from_secs(10);
 
 impl Worker {
-    /// A deletion of the pod breaks the round off.
+    /// A deletion or preemption of the pod breaks the round off.
     pub(super) async fn act_interruptibly(&mut self, ops: Vec<RuntimeOp>, observed: &Observed) -> Round {
-        let mut desired = self.desired.clone();
-        let ends = self.ends();
-        let deleted = async move {
-            let is_end =
-                |d: &super::worker::Desired| d.is_removed || d.pod.metadata.deletion_timestamp.is_some();
-            let dispatcher_is_gone = desired.wait_for(is_end).await.is_err();
-            if dispatcher_is_gone {
-                // The shutdown token ends this task.
-                std::future::pending::<()>().await;
-            }
-        };
+        let ends = self.ends() || self.memory.is_preempted;
+        let told_to_end = self.told_to_end();
         tokio::select! {
             round = self.act(ops, observed) => round,
-            () = deleted, if !ends => Round::Done,
+            () = told_to_end, if !ends => Round::Done,
         }
     }
 
@@ -406,6 +397,7 @@ impl Worker {
             self.back_off(ENDING, "FailedKillPod", message);
             return false;
         }
+        self.ticket.release();
         let target = self.desired.borrow().target.clone();
         if let Some(target) = target {
             match self.memory.is_removed && !facts::is_static(&self.pod) {

@@ -19,6 +19,7 @@ use tracing::{debug, warn};
 use super::status_writer::Target;
 use super::worker::{Desired, Handle, Shared, Signal, Worker};
 use super::{facts, orphan, references, static_pods};
+use crate::admission::Ledger;
 use crate::api_link::{Change, References};
 use crate::observe::relist::Seen;
 
@@ -40,6 +41,7 @@ pub struct Dispatch {
     shared: Arc<Shared>,
     sources: Sources,
     pods: HashMap<String, Entry>,
+    ledger: Ledger,
     /// What the manifests say.
     static_set: Vec<Arc<Pod>>,
     /// Mirror pods by the uid of their static pod.
@@ -81,6 +83,7 @@ impl Dispatch {
             knows_static: !sources.has_static_pods,
             sources,
             pods: HashMap::new(),
+            ledger: Ledger::default(),
             static_set: Vec::new(),
             mirrors: HashMap::new(),
             making_mirrors: HashMap::new(),
@@ -95,6 +98,9 @@ impl Dispatch {
     /// Runs until shutdown, which leaves every container as it is.
     pub async fn run(mut self, shutdown: CancellationToken) {
         loop {
+            if self.is_synced && self.knows_static {
+                self.ledger.open();
+            }
             tokio::select! {
                 Some(change) = self.sources.changes.recv() => self.take_change(change, &shutdown),
                 Some(set) = self.sources.static_sets.recv() => self.take_static(set, &shutdown),
@@ -124,11 +130,14 @@ impl Dispatch {
         let uid = facts::uid(&pod).to_owned();
         let desired = Desired { pod: pod.clone(), is_removed: false, target: self.target(&pod) };
         if let Some(entry) = self.pods.get_mut(&uid) {
+            if facts::is_terminal(&pod) {
+                self.ledger.mark_leaving(&uid);
+            }
             entry.pod = pod;
             entry.handle.desired.send_replace(desired);
             return self.publish();
         }
-        let (worker, handle) = Worker::new(self.shared.clone(), desired);
+        let (worker, handle) = Worker::with_ledger(self.shared.clone(), desired, &self.ledger);
         let (ended, stop) = (uid.clone(), shutdown.clone());
         self.tasks.spawn(async move {
             worker.run(stop).await;
@@ -155,6 +164,7 @@ impl Dispatch {
             return self.publish();
         }
         entry.is_removed = true;
+        self.ledger.mark_leaving(uid);
         entry.handle.desired.send_modify(|desired| desired.is_removed = true);
     }
 

@@ -15,8 +15,9 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 
 use super::backoff::BackoffTable;
 use super::ending::{end, is_over, kill, release};
+use super::facts;
 use super::observed::{Container, Observed, State};
-use super::{facts, sysctls};
+use crate::admission::REJECTED;
 use crate::limits;
 
 /// Everything a plan looks at.
@@ -33,8 +34,11 @@ pub struct Memory {
     pub volumes_mounted: bool,
     /// Gone from the API server (or from the static pod folder): ends without a status.
     pub is_removed: bool,
-    /// Why this node does not run the pod: a sysctl that it may not set.
+    /// Why this node does not run the pod, as a sentence and as the reason of its status.
     pub refusal: Option<String>,
+    pub refusal_reason: String,
+    /// The pod must make room for a critical one.
+    pub is_preempted: bool,
     pub started_at: Timestamp,
     pub crash_loop: BackoffTable,
     /// Steps that failed: by container name, [`VOLUMES`], [`SANDBOX`] or [`ENDING`], or the id of what was to be removed.
@@ -49,6 +53,10 @@ pub struct Memory {
     pub network_problem: Option<String>,
 }
 
+/// Reason and message of a pod that made room for a critical one.
+pub const PREEMPTING: &str = "Preempting";
+pub const PREEMPTED: &str = "Preempted in order to admit critical pod";
+
 pub const VOLUMES: &str = "";
 pub const SANDBOX: &str = "/";
 /// Stopping sandboxes and giving back what the pod held.
@@ -60,6 +68,8 @@ impl Memory {
             volumes_mounted: false,
             is_removed: false,
             refusal: None,
+            refusal_reason: String::new(),
+            is_preempted: false,
             started_at,
             crash_loop: BackoffTable::new(limits::CRASH_LOOP),
             holds: BTreeMap::new(),
@@ -188,7 +198,10 @@ fn failure(world: &World<'_>) -> Option<(String, String)> {
         return None;
     }
     if let Some(sentence) = &world.memory.refusal {
-        return Some((sysctls::FORBIDDEN.to_owned(), format!("Pod was rejected: {sentence}")));
+        return Some((world.memory.refusal_reason.clone(), format!("{REJECTED}{sentence}")));
+    }
+    if world.memory.is_preempted {
+        return Some((PREEMPTING.to_owned(), PREEMPTED.to_owned()));
     }
     let is_late = deadline(world).is_some_and(|deadline| world.now >= deadline);
     is_late.then(|| {

@@ -297,8 +297,19 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
     let own = OWN_CONDITIONS.into_iter().zip(made);
     let mut conditions: Vec<_> = own.map(|(kind, verdict)| condition(kind, verdict, old, world)).collect();
     conditions.extend(old.iter().filter(|c| !is_own_condition(&c.type_)).cloned());
+    if world.memory.is_preempted {
+        conditions.retain(|condition| condition.type_ != "DisruptionTarget");
+        conditions.push(PodCondition {
+            reason: Some(TERMINATION_BY_KUBELET.to_owned()),
+            message: Some("Pod was preempted by Kubelet to accommodate a critical pod.".to_owned()),
+            ..condition("DisruptionTarget", Ok(()), old, world)
+        });
+    }
     conditions
 }
+
+/// The condition `DisruptionTarget` has several writers. It is ours when it has this reason.
+pub const TERMINATION_BY_KUBELET: &str = "TerminationByKubelet";
 
 /// The conditions that the agent writes; all others are somebody else's.
 const OWN_CONDITIONS: [&str; 5] =

@@ -29,6 +29,7 @@ use super::resources::NodeResources;
 use super::status::{self, NodeSide};
 use super::status_writer::{StatusWriter, Target};
 use super::{downward, facts, sysctls};
+use crate::admission::{Ledger, REJECTED, Refusal, Ticket};
 use crate::api_link::ApiLink;
 use crate::cgroup::Hierarchy;
 use crate::event::{Level, Recorder};
@@ -90,6 +91,9 @@ pub struct Worker {
     probes: HashMap<(String, Kind), AbortHandle>,
     /// Crash loops that were told, by container and attempt.
     announced: BTreeMap<String, u32>,
+    pub(super) ticket: Ticket,
+    /// No agent has admitted or refused the pod yet.
+    is_new: bool,
     is_adopted: bool,
     /// The runtime did not show the pod at the last look.
     is_blind: bool,
@@ -110,7 +114,14 @@ pub struct Handle {
 }
 
 impl Worker {
+    /// A worker whose pod has the node to itself.
     pub fn new(shared: Arc<Shared>, desired: Desired) -> (Self, Handle) {
+        let ledger = Ledger::default();
+        ledger.open();
+        Self::with_ledger(shared, desired, &ledger)
+    }
+
+    pub(super) fn with_ledger(shared: Arc<Shared>, desired: Desired, ledger: &Ledger) -> (Self, Handle) {
         let (signals, inbox) = mpsc::channel(limits::WORKER_INBOX);
         let pod = desired.pod.clone();
         let status = pod.status.clone().unwrap_or_default();
@@ -118,9 +129,13 @@ impl Worker {
         let started_at = status.start_time.as_ref().map_or(now, |time| time.0);
         let (sender, desired) = watch::channel(desired);
         // Once, as stock: a pod that was started under other rules goes on.
-        let is_new = status.start_time.is_none() || status.reason.as_deref() == Some(sysctls::FORBIDDEN);
-        let refusal = shared.sysctls.refusal(&pod).filter(|_| is_new);
+        let is_new =
+            status.start_time.is_none() && !facts::is_terminal(&pod) && !shared.paths.holds(facts::uid(&pod));
+        let message = status.message.as_deref().filter(|_| facts::is_terminal(&pod));
+        let refusal = message.and_then(|message| message.strip_prefix(REJECTED)).map(str::to_owned);
         let worker = Self {
+            ticket: if is_new { ledger.enqueue(&pod) } else { ledger.restore(&pod) },
+            is_new,
             network: shared.network_problem.clone(),
             shared,
             desired,
@@ -150,8 +165,8 @@ impl Worker {
     }
 
     async fn keep(mut self, shutdown: CancellationToken) {
-        if let Some(sentence) = self.memory.refusal.clone().filter(|_| !facts::is_terminal(&self.pod)) {
-            self.event(Level::Warning, sysctls::FORBIDDEN, sentence);
+        if self.is_new && shutdown.run_until_cancelled(self.admit()).await.is_none() {
+            return;
         }
         loop {
             self.take_desired();
@@ -173,6 +188,36 @@ impl Worker {
         }
     }
 
+    async fn admit(&mut self) {
+        let shared = &self.shared;
+        let verdict = match shared.sysctls.refusal(&self.pod) {
+            Some(sentence) => Err(Refusal::new(sysctls::FORBIDDEN, sentence)),
+            None => tokio::select! {
+                biased;
+                () = self.told_to_end() => return self.ticket.release(),
+                verdict = self.ticket.admit(&self.pod, shared.link.as_ref(), &shared.node.node_name) => verdict,
+            },
+        };
+        if let Err(Refusal { reason, message }) = verdict {
+            self.ticket.release();
+            self.event(Level::Warning, &reason, message.clone());
+            (self.memory.refusal_reason, self.memory.refusal) = (reason, Some(message));
+        }
+    }
+
+    /// Completes when the pod is deleted or preempted.
+    pub(super) fn told_to_end(&self) -> impl Future<Output = ()> + use<> {
+        let (mut desired, preempted) = (self.desired.clone(), self.ticket.preempted.clone());
+        let is_end =
+            |desired: &Desired| desired.is_removed || desired.pod.metadata.deletion_timestamp.is_some();
+        async move {
+            tokio::select! {
+                true = async { desired.wait_for(is_end).await.is_ok() } => {}
+                () = preempted.cancelled() => {}
+            }
+        }
+    }
+
     fn abandon(mut self) {
         self.probes.drain().for_each(|(_, task)| task.abort());
     }
@@ -185,6 +230,9 @@ impl Worker {
             self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
         }
         self.memory.is_removed |= desired.is_removed;
+        if self.ticket.preempted.is_cancelled() && !std::mem::replace(&mut self.memory.is_preempted, true) {
+            self.event(Level::Warning, plan::PREEMPTING, plan::PREEMPTED.to_owned());
+        }
     }
 
     async fn reason_to_look(&mut self, wake_at: Option<Timestamp>) {
@@ -202,6 +250,7 @@ impl Worker {
                 Err(error) => warn!(%error, "a stop task failed"),
             },
             Ok(()) = self.network.changed() => {}
+            () = self.ticket.preempted.cancelled(), if !self.memory.is_preempted => {}
             () = tokio::time::sleep(pause) => {}
         }
         while let Ok(signal) = self.inbox.try_recv() {
@@ -318,6 +367,14 @@ impl Worker {
             return;
         }
         let status = self.compute_status(observed, plan);
+        if matches!(status.phase.as_deref(), Some("Succeeded" | "Failed")) {
+            // The scheduler gives the share away as soon as it sees this status, but the sandbox still maps the host ports.
+            if observed.ready_sandbox().is_some() {
+                self.ticket.mark_leaving()
+            } else {
+                self.ticket.release()
+            }
+        }
         let target = self.desired.borrow().target.clone();
         if let Some(target) = target {
             if status::is_overruled(&status, self.pod.status.as_ref()) {
@@ -333,7 +390,7 @@ impl Worker {
         status::compute(&self.world(observed), plan, &self.shared.node_side, &previous)
     }
 
-    pub(super) fn event(&self, level: Level, reason: &'static str, message: String) {
+    pub(super) fn event(&self, level: Level, reason: &str, message: String) {
         self.shared.events.pod(&self.pod, level, reason, message);
     }
 

@@ -185,6 +185,8 @@ impl tracing::Subscriber for Spans {
 async fn each_line_of_a_worker_carries_its_pod() {
     let spans = Spans::default();
     let events = spans.events.clone();
+    // While only one subscriber exists, tracing lets a thread without it switch a span off for all threads.
+    let _second = tracing::Dispatch::new(Spans::default());
     let _guard = tracing::subscriber::set_default(spans);
     let pod = start();
     pod.until_it_runs().await;

@@ -1,0 +1,58 @@
+//! The checks of admission that no preemption can satisfy, with the reasons and messages that stock reports.
+
+use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
+
+use super::demand::Demand;
+use super::{Refusal, node_selector};
+use crate::pod::facts;
+
+pub fn operating_system(pod: &Pod) -> Result<(), Refusal> {
+    let label = pod.metadata.labels.as_ref().and_then(|labels| labels.get("kubernetes.io/os"));
+    if label.is_some_and(|name| name != "linux") {
+        let message = "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label";
+        return Err(Refusal::new("PodOSSelectorNodeLabelDoesNotMatch", message));
+    }
+    if facts::spec(pod).os.as_ref().is_some_and(|os| os.name != "linux") {
+        let message = "Failed to admit pod as the OS field doesn't match node OS";
+        return Err(Refusal::new("PodOSNotSupported", message));
+    }
+    Ok(())
+}
+
+pub fn placement(pod: &Pod, demand: &Demand, others: &[&Demand], node: Option<&Node>) -> Result<(), Refusal> {
+    let (name, why) = if node.is_some_and(|node| !is_selected(pod, node)) {
+        ("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
+    } else if others.iter().any(|other| demand.shares_a_port(other)) {
+        ("NodePorts", "node(s) didn't have free ports for the requested pod ports")
+    } else if node.is_some_and(|node| is_repelled(pod, node)) {
+        ("TaintToleration", "node(s) had taints that the pod didn't tolerate")
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::new(name, format!("Predicate {name} failed: {why}")))
+}
+
+fn is_selected(pod: &Pod, node: &Node) -> bool {
+    let spec = facts::spec(pod);
+    let affinity = spec.affinity.as_ref().and_then(|all| all.node_affinity.as_ref());
+    let required = affinity.and_then(|it| it.required_during_scheduling_ignored_during_execution.as_ref());
+    spec.node_selector.iter().flatten().all(|(name, value)| node_selector::label(node, name) == Some(value))
+        && required.is_none_or(|selector| node_selector::selects(selector, node))
+}
+
+/// A static pod was given a toleration of all these taints when it was read.
+fn is_repelled(pod: &Pod, node: &Node) -> bool {
+    let tolerations = facts::spec(pod).tolerations.as_deref().unwrap_or_default();
+    let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
+    taints.any(|taint| taint.effect == "NoExecute" && !tolerations.iter().any(|it| tolerates(it, taint)))
+}
+
+fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
+    let covers =
+        |own: &Option<String>, theirs: &str| ["", theirs].contains(&own.as_deref().unwrap_or_default());
+    let is_equal =
+        toleration.value.as_deref().unwrap_or_default() == taint.value.as_deref().unwrap_or_default();
+    covers(&toleration.effect, &taint.effect)
+        && covers(&toleration.key, &taint.key)
+        && (is_equal || toleration.operator.as_deref() == Some("Exists"))
+}
