@@ -1,6 +1,7 @@
 //! Compiles the sandbox image's only program, `pause/pause.rs`, into a static ELF that the crate embeds.
 //!
 //! It is built for the same processor as the agent: a pod's first process runs beside it on the node.
+//! Also compiles the wires in `proto/`, which only the node speaks.
 
 use std::env;
 use std::path::PathBuf;
@@ -9,7 +10,15 @@ use std::process::Command;
 const LINK_ARGUMENTS: [&str; 5] =
     ["-nostartfiles", "-nostdlib", "-static", "-Wl,--build-id=none", "-Wl,-z,noexecstack"];
 
-fn main() {
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    compile_pause();
+    println!("cargo::rerun-if-changed=proto");
+    let descriptors = protox::compile(["csi.proto", "registration.proto"], ["proto"])?;
+    let builder = tonic_prost_build::configure().btree_map(".").server_mod_attribute(".", "#[cfg(test)]");
+    Ok(builder.compile_fds(descriptors)?)
+}
+
+fn compile_pause() {
     println!("cargo::rerun-if-changed=pause/pause.rs");
     let target = variable("TARGET");
     let out = PathBuf::from(variable("OUT_DIR")).join("pause");

@@ -19,8 +19,11 @@ use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::{ConfigMap, Event, Node, Pod, Secret, Service};
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Event, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service,
+};
 use k8s_openapi::api::node::v1::RuntimeClass;
+use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, VolumeAttachment};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -86,6 +89,37 @@ pub trait ApiLink: Send + Sync + 'static {
     }
 
     async fn runtime_class(&self, _name: &str) -> Result<RuntimeClass, Error> {
+        nobody()
+    }
+
+    async fn claim(&self, _key: &ObjectKey) -> Result<PersistentVolumeClaim, Error> {
+        nobody()
+    }
+    async fn patch_claim_status(
+        &self,
+        _key: &ObjectKey,
+        _patch: Value,
+    ) -> Result<PersistentVolumeClaim, Error> {
+        nobody()
+    }
+    async fn persistent_volume(&self, _name: &str) -> Result<PersistentVolume, Error> {
+        nobody()
+    }
+    /// Reads it once, without a watch.
+    async fn read_secret(&self, _key: &ObjectKey) -> Result<Secret, Error> {
+        nobody()
+    }
+    async fn volume_attachment(&self, _name: &str) -> Result<VolumeAttachment, Error> {
+        nobody()
+    }
+    async fn csi_driver(&self, _name: &str) -> Result<CSIDriver, Error> {
+        nobody()
+    }
+    async fn csi_node(&self, _name: &str) -> Result<CSINode, Error> {
+        nobody()
+    }
+    /// Creates an object without a resourceVersion, and updates one with it.
+    async fn write_csi_node(&self, _object: &CSINode) -> Result<CSINode, Error> {
         nobody()
     }
 
@@ -351,6 +385,45 @@ impl ApiLink for Link {
 
     async fn runtime_class(&self, name: &str) -> Result<RuntimeClass, Error> {
         self.client.get("", name).await
+    }
+
+    async fn claim(&self, key: &ObjectKey) -> Result<PersistentVolumeClaim, Error> {
+        self.client.get(&key.namespace, &key.name).await
+    }
+
+    async fn patch_claim_status(
+        &self,
+        key: &ObjectKey,
+        patch: Value,
+    ) -> Result<PersistentVolumeClaim, Error> {
+        self.client.patch(&status_of(key), &Patch::Merge(patch)).await
+    }
+
+    async fn persistent_volume(&self, name: &str) -> Result<PersistentVolume, Error> {
+        self.client.get("", name).await
+    }
+
+    async fn read_secret(&self, key: &ObjectKey) -> Result<Secret, Error> {
+        self.client.get(&key.namespace, &key.name).await
+    }
+
+    async fn volume_attachment(&self, name: &str) -> Result<VolumeAttachment, Error> {
+        self.client.get("", name).await
+    }
+
+    async fn csi_driver(&self, name: &str) -> Result<CSIDriver, Error> {
+        self.client.get("", name).await
+    }
+
+    async fn csi_node(&self, name: &str) -> Result<CSINode, Error> {
+        self.client.get("", name).await
+    }
+
+    async fn write_csi_node(&self, object: &CSINode) -> Result<CSINode, Error> {
+        match object.metadata.resource_version {
+            Some(_) => self.client.update(object).await,
+            None => self.client.create(object).await,
+        }
     }
 
     async fn create_event(&self, event: &Event) -> Result<(), Error> {

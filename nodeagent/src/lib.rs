@@ -24,6 +24,7 @@ pub mod run;
 pub mod admission;
 pub mod api_link;
 pub mod cgroup;
+mod command;
 pub mod event;
 pub mod image_archive;
 pub mod node;

@@ -46,6 +46,22 @@ pub const SANDBOX_BACKOFF: Backoff =
 pub const VOLUME_BACKOFF: Backoff =
     Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(60) };
 
+/// One call to a CSI driver (stock).
+pub const CSI_CALL: Duration = Duration::from_secs(120);
+/// mount, mkfs or ctr. mount.nfs gives up by itself after two minutes, and mkfs of a large disk takes minutes.
+pub const VOLUME_COMMAND: Duration = Duration::from_secs(600);
+/// An attachment is asked for this often, with this pause, before an event says that the pod waits for it.
+pub const ATTACH_LOOKS: usize = 15;
+pub const ATTACH_PAUSE: Duration = Duration::from_secs(1);
+/// The folder of plugin sockets is listed this often (the period of stock's reconciler).
+pub const PLUGIN_LOOK: Duration = Duration::from_secs(1);
+/// Plugin sockets that are followed; a node has a handful.
+pub const PLUGINS: usize = 256;
+/// The Node in memory is checked this often for requests of the local provisioner.
+pub const LOCAL_POOL_LOOK: Duration = Duration::from_secs(1);
+/// Levels of folders that fsGroup is applied to; each holds two file descriptors.
+pub const FS_GROUP_DEPTH: usize = 200;
+
 /// A doubling pause.
 #[derive(Debug, Clone, Copy)]
 pub struct Backoff {

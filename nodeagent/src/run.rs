@@ -9,6 +9,7 @@
 //! | status writer, event poster | what is told | after the workers |
 //! | services: proxy, DNS, pod network | kernel state for services, which stays | the API side |
 //! | node registration, lease | the Node object | the API side |
+//! | volumes | CSI drivers' registrations, the local provisioner's folder | the API side |
 //! | server | the agent's own port | first |
 
 use std::sync::Arc;
@@ -135,6 +136,11 @@ async fn run_on(
     let rotation =
         serve::rotate::run(runtime.clone(), shared.paths.clone(), config.log_rotation, shutdown.clone());
     tasks.spawn(rotation);
+
+    if config.client.is_some() {
+        let shared = shared.clone();
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(async move { shared.volumes.run().await }));
+    }
 
     let (node_ready_in, mut node_ready) = watch::channel(false);
     if config.client.is_some() && config.register_node {

@@ -58,6 +58,7 @@ fn unmount(config: &Config) -> std::io::Result<()> {
     for uid in paths.pod_uids() {
         volume::mounts::unmount_below(&paths.pod(&uid))?;
     }
+    volume::mounts::unmount_below(&paths.csi_staging())?;
     if let RuntimeChoice::Supervised(containerd) = &config.runtime {
         containerd.mount_dirs().iter().try_for_each(|folder| volume::mounts::unmount_below(folder))?;
     }

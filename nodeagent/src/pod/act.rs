@@ -8,18 +8,21 @@ use std::path::Path;
 use balsa_proto::cri as api;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Container as Spec;
+use tokio_util::task::AbortOnDropHandle;
 use tracing::{info, warn};
 
-use super::container_config::{self, ContainerInput};
+use super::container_config::{self, BoundMount, ContainerInput};
 use super::env::{self, EnvInput};
 use super::hooks::Hooks;
+use super::image::Refused;
 use super::kill::Kill;
 use super::observed::{Observed, Sandbox};
 use super::plan::{ENDING, Hold, KillReason, RuntimeOp, SANDBOX, VOLUMES};
 use super::sandbox_config::{self, SandboxInput};
 use super::worker::Worker;
-use super::{facts, hosts, resources};
+use super::{facts, hosts, resources, storage};
 use crate::event::Level;
+use crate::volume;
 
 /// Why a container did not start.
 struct NotStarted {
@@ -31,6 +34,12 @@ struct NotStarted {
 impl NotStarted {
     fn new(reason: &'static str, message: impl Into<String>) -> Self {
         Self { reason, message: message.into(), until: None }
+    }
+}
+
+impl From<Refused> for NotStarted {
+    fn from(Refused { reason, message, until }: Refused) -> Self {
+        Self { reason, message, until }
     }
 }
 
@@ -74,6 +83,7 @@ impl Worker {
                     true
                 }
                 RuntimeOp::RemoveContainer { id } => self.remove_container(&id).await,
+                RuntimeOp::Release => self.release().await,
                 RuntimeOp::Finish => match self.finish(observed).await {
                     true => return Round::Finished,
                     false => false,
@@ -107,6 +117,7 @@ impl Worker {
 
     async fn mount_volumes(&mut self) -> bool {
         let uid = facts::uid(&self.pod).to_owned();
+        self.memory.needs_release = true;
         let pod_dir = self.shared.paths.pod(&uid);
         if let Err(error) = std::fs::create_dir_all(&pod_dir) {
             self.back_off(VOLUMES, "FailedMount", format!("create {}: {error}", pod_dir.display()));
@@ -114,6 +125,11 @@ impl Worker {
         }
         match self.shared.volumes.mount(&self.pod, &[]).await {
             Ok(mounted) => {
+                self.upkeep = (!mounted.csi.is_empty()).then(|| {
+                    let upkeep =
+                        storage::keep_current(self.shared.clone(), self.pod.clone(), mounted.csi.clone());
+                    AbortOnDropHandle::new(tokio::spawn(upkeep))
+                });
                 self.mounted = mounted;
                 self.memory.volumes_mounted = true;
                 self.went_well(VOLUMES)
@@ -125,6 +141,22 @@ impl Worker {
                 false
             }
         }
+    }
+
+    async fn release(&mut self) -> bool {
+        (self.upkeep, self.memory.volumes_mounted) = (None, false);
+        if let Err(message) = storage::release(&self.shared, facts::uid(&self.pod)).await {
+            return self.not_cleaned_up(message);
+        }
+        self.memory.needs_release = false;
+        self.went_well(ENDING)
+    }
+
+    fn not_cleaned_up(&mut self, message: String) -> bool {
+        warn!(message, "pod not cleaned up; tried again");
+        self.event(Level::Warning, "FailedKillPod", message.clone());
+        self.back_off(ENDING, "FailedKillPod", message);
+        false
     }
 
     fn cgroup_parent(&self) -> String {
@@ -287,9 +319,7 @@ impl Worker {
     ) -> Result<(), NotStarted> {
         let shared = &self.shared;
         let sandbox_config = self.sandbox_config(sandbox.attempt);
-        let image = shared.images.ensure(&self.pod, spec, &sandbox_config).await.map_err(|refused| {
-            NotStarted { reason: refused.reason, message: refused.message, until: refused.until }
-        })?;
+        let image = shared.images.ensure(&self.pod, spec, &sandbox_config).await?;
         let failed = |reason: &'static str, message: String| {
             shared.events.container(
                 &self.pod,
@@ -300,6 +330,17 @@ impl Worker {
             );
             NotStarted::new(reason, message)
         };
+        for (target, wanted) in volume::image::missing(&shared.volumes, &self.pod, spec) {
+            let id = shared.images.ensure(&self.pod, &wanted, &sandbox_config).await?.id;
+            let mount = volume::image::set_up(
+                &shared.volumes,
+                shared.runtime.clone(),
+                facts::uid(&self.pod),
+                id,
+                target,
+            );
+            mount.await.map_err(|error| failed("ImageVolumeMountFailed", error.to_string()))?;
+        }
         let config = self.container_config(spec, attempt, sandbox, &image, observed).await;
         let config = config.map_err(|message| failed("CreateContainerConfigError", message))?;
         let slot = shared.start_slots.acquire().await;
@@ -356,10 +397,9 @@ impl Worker {
         let input = EnvInput { pod: &self.pod, container: spec, facts: &shared.node, pod_ips: &sandbox.ips };
         let environment = env::environment(shared.link.as_ref(), &input).await;
         let environment: BTreeMap<String, String> = environment.map_err(|error| error.to_string())?;
-        let mounts = shared.volumes.bind(&self.pod, spec, &self.mounted, &environment);
-        let mounts = mounts.map_err(|error| error.to_string())?;
+        let mounts = self.bind(spec.clone(), environment.clone()).await.map_err(|error| error.to_string())?;
         self.prepare_files(spec, attempt, sandbox).map_err(|error| error.to_string())?;
-        Ok(container_config::build(&ContainerInput {
+        let mut config = container_config::build(&ContainerInput {
             pod: &self.pod,
             container: spec,
             attempt,
@@ -369,7 +409,21 @@ impl Worker {
             paths: &shared.paths,
             node: shared.resources,
             target,
-        }))
+        });
+        config.devices = self.mounted.devices_of(spec).map_err(|error| error.to_string())?;
+        let security = config.linux.get_or_insert_default().security_context.get_or_insert_default();
+        security.supplemental_groups.extend(&self.mounted.groups);
+        Ok(config)
+    }
+
+    async fn bind(
+        &self,
+        spec: Spec,
+        environment: BTreeMap<String, String>,
+    ) -> Result<Vec<BoundMount>, volume::Error> {
+        let (shared, pod, mounted) = (self.shared.clone(), self.pod.clone(), self.mounted.clone());
+        let held = shared.volumes.locks.hold(facts::uid(&pod)).await;
+        held.blocking(move || shared.volumes.bind(&pod, &spec, &mounted, &environment)).await
     }
 
     /// The files that are bound into every container: hosts, termination message; and the log's folder.
@@ -392,10 +446,9 @@ impl Worker {
         let uid = facts::uid(&self.pod).to_owned();
         let plan = super::plan::plan(&self.world(observed));
         let status = self.compute_status(observed, &plan);
+        self.upkeep = None;
         if let Err(message) = self.clean_up(&uid, observed).await {
-            warn!(message, "pod not cleaned up; tried again");
-            self.back_off(ENDING, "FailedKillPod", message);
-            return false;
+            return self.not_cleaned_up(message);
         }
         self.ticket.release();
         let target = self.desired.borrow().target.clone();
@@ -414,9 +467,7 @@ impl Worker {
             let removed = self.shared.runtime.remove_sandbox(&sandbox.id).await;
             removed.map_err(|error| format!("remove sandbox: {error}"))?;
         }
-        self.shared.cgroups.remove_pod(uid).await;
         super::paths::removed(&self.shared.paths.logs(&self.pod));
-        // Last: the pod's folder is what says that the rest was ours, should the agent end meanwhile.
-        self.shared.volumes.remove(uid).map_err(|error| format!("remove volumes: {error}"))
+        storage::remove(&self.shared, uid).await
     }
 }

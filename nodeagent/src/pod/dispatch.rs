@@ -178,7 +178,11 @@ impl Dispatch {
                     self.start_static(shutdown);
                 }
             }
-            Ended::Orphan(uid) => drop(self.ending_orphans.remove(&uid)),
+            Ended::Orphan(uid) => {
+                self.ending_orphans.remove(&uid);
+                // The runtime no longer shows a pod of which only a volume is left.
+                self.has_swept &= !self.shared.paths.holds(&uid);
+            }
             Ended::MirrorMade(uid) => {
                 if self.making_mirrors.remove(&uid) == Some(true)
                     && let Some(entry) = self.pods.get(&uid).filter(|entry| !entry.is_removed)

@@ -60,6 +60,8 @@ pub(super) fn end(world: &World<'_>, plan: &mut Plan, finish: bool) {
     release(world, plan);
     if finish && plan.ops.is_empty() {
         plan.ops.push(RuntimeOp::Finish);
+    } else if world.memory.needs_release && plan.ops.is_empty() {
+        plan.ops.push(RuntimeOp::Release);
     }
 }
 

@@ -20,6 +20,7 @@ pub mod kill;
 pub mod orphan;
 pub mod static_pods;
 pub mod status_writer;
+mod storage;
 pub mod worker;
 
 pub mod backoff;

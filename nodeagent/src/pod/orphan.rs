@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tracing::{Instrument, error_span, info, warn};
 
+use super::storage;
 use super::worker::Shared;
 use crate::limits;
 use crate::runtime::{Result, Runtime, label};
@@ -21,11 +22,10 @@ async fn end_whole(shared: Arc<Shared>, uid: String) {
         warn!(%error, "orphaned pod not ended; tried again later");
         return tokio::time::sleep(limits::SANDBOX_BACKOFF.longest).await;
     }
-    shared.cgroups.remove_pod(&uid).await;
     shared.paths.remove_logs(&uid);
-    // Last: the pod's folder is what says that it was ours.
-    if let Err(error) = shared.volumes.remove(&uid) {
-        warn!(%error, "volumes of an orphaned pod not removed");
+    if let Err(error) = storage::remove(&shared, &uid).await {
+        warn!(%error, "volumes of an orphaned pod not removed; tried again later");
+        tokio::time::sleep(limits::SANDBOX_BACKOFF.longest).await;
     }
 }
 

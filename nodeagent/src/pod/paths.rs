@@ -29,7 +29,20 @@ impl Paths {
 
     /// `kind` is a plugin's directory name such as `kubernetes.io~empty-dir`.
     pub fn volume(&self, uid: &str, kind: &str, name: &str) -> PathBuf {
-        self.pod(uid).join("volumes").join(kind).join(name)
+        self.volumes(uid).join(kind).join(name)
+    }
+
+    pub fn volumes(&self, uid: &str) -> PathBuf {
+        self.pod(uid).join("volumes")
+    }
+
+    pub fn plugins(&self) -> PathBuf {
+        self.root_dir.join("plugins")
+    }
+
+    /// CSI drivers stage volumes below it.
+    pub fn csi_staging(&self) -> PathBuf {
+        self.plugins().join("kubernetes.io/csi")
     }
 
     /// Bind mounts of subPaths.

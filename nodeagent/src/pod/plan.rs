@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!            volumes mounted ──► sandbox ready ──► init 1 … n (sidecars started, others ended 0) ──► containers
-//! deletion, deadline, everything ended ──► kill what runs (sidecars last) ──► stop sandbox ──► Finish (deletion only)
+//! deletion, deadline, everything ended ──► kill what runs (sidecars last) ──► stop sandbox ──► Release, or Finish if deleted
 //! ```
 //! The worker executes the operations in order, looks again, and plans again; a plan without operations means that the
 //! pod is where it should be until `wake_at` or the next event. Every operation changes what is observed or leaves a
@@ -32,6 +32,8 @@ pub struct World<'a> {
 #[derive(Debug, Clone)]
 pub struct Memory {
     pub volumes_mounted: bool,
+    /// The pod may have volumes or a cgroup, also from an earlier agent or a set-up that failed.
+    pub needs_release: bool,
     /// Gone from the API server (or from the static pod folder): ends without a status.
     pub is_removed: bool,
     /// Why this node does not run the pod, as a sentence and as the reason of its status.
@@ -66,6 +68,7 @@ impl Memory {
     pub fn new(started_at: Timestamp) -> Self {
         Self {
             volumes_mounted: false,
+            needs_release: false,
             is_removed: false,
             refusal: None,
             refusal_reason: String::new(),
@@ -138,6 +141,8 @@ pub enum RuntimeOp {
     RemoveContainer {
         id: String,
     },
+    /// The pod is over but not deleted: free its volumes and its cgroup.
+    Release,
     /// Nothing runs any more: unmount, tell the API server, remove.
     Finish,
 }

@@ -16,6 +16,7 @@ use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use tracing::{Instrument, debug, error_span, warn};
 
 use super::act::Round;
@@ -82,6 +83,8 @@ pub struct Worker {
     pub(super) pod: Arc<Pod>,
     pub(super) memory: Memory,
     pub(super) mounted: Mounted,
+    /// Refreshes the CSI volumes.
+    pub(super) upkeep: Option<AbortOnDropHandle<()>>,
     pub(super) status: PodStatus,
     pub(super) retries: BackoffTable,
     network: watch::Receiver<Option<String>>,
@@ -133,6 +136,7 @@ impl Worker {
             status.start_time.is_none() && !facts::is_terminal(&pod) && !shared.paths.holds(facts::uid(&pod));
         let message = status.message.as_deref().filter(|_| facts::is_terminal(&pod));
         let refusal = message.and_then(|message| message.strip_prefix(REJECTED)).map(str::to_owned);
+        let needs_release = shared.paths.holds(facts::uid(&pod));
         let worker = Self {
             ticket: if is_new { ledger.enqueue(&pod) } else { ledger.restore(&pod) },
             is_new,
@@ -140,8 +144,9 @@ impl Worker {
             shared,
             desired,
             pod,
-            memory: Memory { refusal, ..Memory::new(started_at) },
+            memory: Memory { refusal, needs_release, ..Memory::new(started_at) },
             mounted: Mounted::default(),
+            upkeep: None,
             status,
             retries: BackoffTable::new(limits::SANDBOX_BACKOFF),
             inbox,
@@ -352,8 +357,8 @@ impl Worker {
             return;
         }
         let ips = observed.ready_sandbox().map(|sandbox| sandbox.ips.clone()).unwrap_or_default();
-        match self.shared.volumes.mount(&self.pod, &ips).await {
-            Ok(mounted) => self.mounted = mounted,
+        match self.shared.volumes.refresh(&self.pod, &ips).await {
+            Ok(renew_at) => self.mounted.renew_at = renew_at,
             Err(error) => {
                 self.event(Level::Warning, "FailedMount", error.to_string());
                 self.mounted.renew_at = Timestamp::now().checked_add(limits::VOLUME_BACKOFF.longest).ok();

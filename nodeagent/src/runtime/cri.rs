@@ -18,12 +18,14 @@ use tokio::net::UnixStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
+use super::image_mount::ImageMounts;
 use super::{Error, Result, Runtime, Streams, label, network_namespace};
 use crate::limits;
 
 /// A cheap handle: clones share the connection.
 #[derive(Clone)]
 pub struct Cri {
+    socket: PathBuf,
     runtime: RuntimeServiceClient<Channel>,
     images: ImageServiceClient<Channel>,
 }
@@ -34,9 +36,15 @@ impl Cri {
         let channel = channel(strip_scheme(socket));
         let max = limits::CRI_MESSAGE_BYTES;
         Self {
+            socket: strip_scheme(socket),
             runtime: RuntimeServiceClient::new(channel.clone()).max_decoding_message_size(max),
             images: ImageServiceClient::new(channel).max_decoding_message_size(max),
         }
+    }
+
+    async fn image_filesystems(&self) -> Result<Vec<api::FilesystemUsage>> {
+        let answer = self.images.clone().image_fs_info(request(api::ImageFsInfoRequest {}, CALL)).await;
+        Ok(answer.map_err(failed("ImageFsInfo"))?.into_inner().image_filesystems)
     }
 
     async fn try_stop_sandbox(&self, id: &str) -> Result<()> {
@@ -52,14 +60,14 @@ impl Cri {
     }
 }
 
-fn strip_scheme(socket: &Path) -> PathBuf {
+pub(crate) fn strip_scheme(socket: &Path) -> PathBuf {
     match socket.to_str().and_then(|text| text.strip_prefix("unix://")) {
         Some(path) => PathBuf::from(path),
         None => socket.to_path_buf(),
     }
 }
 
-fn channel(socket: PathBuf) -> Channel {
+pub(crate) fn channel(socket: PathBuf) -> Channel {
     // The authority is never resolved: the connector goes to the socket.
     Endpoint::from_static("http://localhost").connect_with_connector_lazy(service_fn(move |_: Uri| {
         let socket = socket.clone();
@@ -67,7 +75,7 @@ fn channel(socket: PathBuf) -> Channel {
     }))
 }
 
-fn request<T>(message: T, deadline: Duration) -> tonic::Request<T> {
+pub(crate) fn request<T>(message: T, deadline: Duration) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     request.set_timeout(deadline);
     request
@@ -295,9 +303,16 @@ impl Runtime for Cri {
         answer.map(|_| ()).map_err(failed("RemoveImage"))
     }
 
+    async fn mount_image(&self, image_id: &str, target: &Path) -> Result<()> {
+        ImageMounts::new(&self.socket, &self.image_filesystems().await?)?.mount(image_id, target).await
+    }
+
+    async fn unmount_image(&self, target: &Path) -> Result<()> {
+        ImageMounts::new(&self.socket, &self.image_filesystems().await?)?.unmount(target).await
+    }
+
     async fn image_fs_used_bytes(&self) -> Result<u64> {
-        let answer = self.images.clone().image_fs_info(request(api::ImageFsInfoRequest {}, CALL)).await;
-        let systems = answer.map_err(failed("ImageFsInfo"))?.into_inner().image_filesystems;
+        let systems = self.image_filesystems().await?;
         Ok(systems.iter().filter_map(|fs| fs.used_bytes.as_ref()).map(|used| used.value).sum())
     }
 }

@@ -17,9 +17,11 @@ pub mod carried;
 pub mod containerd;
 pub mod cri;
 pub mod fake;
+mod image_mount;
 mod network_namespace;
 pub mod shims;
 
+use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -111,6 +113,13 @@ pub trait Runtime: Send + Sync + 'static {
     ) -> Result<String>;
     async fn remove_image(&self, image: &str) -> Result<()>;
     async fn image_fs_used_bytes(&self) -> Result<u64>;
+    /// Mounts the files of an image read-only on a folder of the host.
+    async fn mount_image(&self, _image_id: &str, _target: &Path) -> Result<()> {
+        Err(image_mount::unsupported())
+    }
+    async fn unmount_image(&self, _target: &Path) -> Result<()> {
+        Err(image_mount::unsupported())
+    }
 }
 
 /// Labels and annotations that the stock kubelet puts on sandboxes and containers; tools read them.

@@ -15,6 +15,11 @@ pub enum Error {
     Create { path: PathBuf, source: std::io::Error },
 }
 
+pub(super) async fn set_up(site: &super::Site<'_>, source: &HostPathVolumeSource) -> Result<PathBuf, Error> {
+    let source = source.clone();
+    site.held.blocking(move || check(&source).map(|()| source.path.into())).await
+}
+
 pub fn check(source: &HostPathVolumeSource) -> Result<(), Error> {
     let path = Path::new(&source.path);
     let create = |source| Error::Create { path: path.to_path_buf(), source };

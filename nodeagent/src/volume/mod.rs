@@ -1,41 +1,60 @@
-//! A pod's volumes: made before its sandbox, kept current while it runs, removed after its end.
+//! A pod's volumes: set up before its sandbox, kept current while it runs, torn down when nothing of it runs any more.
 //!
-//! | file | what |
-//! |---|---|
-//! | [`payload`] | configMap, secret, downwardAPI and projected volumes: which files they hold |
-//! | [`token`] | service account tokens, renewed in time |
-//! | [`atomic`] | writing such files so that a reader sees all of the old or all of the new |
-//! | [`host_path`] | checks of hostPath types |
-//! | [`sub_path`] | subPath, without a way out of the volume |
-//! | [`mounts`] | tmpfs and bind mounts below a pod's folder |
+//! | type | set-up | refresh | tear-down |
+//! |---|---|---|---|
+//! | `empty_dir` | a folder or tmpfs | | deleted |
+//! | `files` | [`payload`] and [`token`], written by [`atomic`] | rewritten | deleted |
+//! | [`host_path`] | its type is checked | | |
+//! | `local`, `provisioned`, `nfs` | mounted | | unmounted |
+//! | `csi` | staged and published | republished, expanded | unpublished and unstaged |
+//! | `image` | mounted through the runtime | | unmounted through the runtime |
 //!
-//! Promised: mounting twice changes nothing that is right already, so a restarted agent may mount again below running
-//! containers. A volume type that this agent lacks is an error that names it.
+//! `claim` leads from a claim to one of these. `bind` and [`sub_path`] give them to a container.
+//!
+//! Promised: a second set-up changes nothing that is right already, so a restarted agent repeats it below running containers.
+//! A tear-down needs only the folders `pods/UID/volumes/KIND/NAME`, and deletes files only in kinds that the agent filled.
+//! Mounts and walks of folders run off the async threads. A volume type that this agent lacks is an error that names it.
 
 pub mod atomic;
+mod bind;
+mod claim;
+mod csi;
+mod empty_dir;
+mod files;
 pub mod host_path;
+pub(crate) mod image;
+mod local;
+mod locks;
 pub mod mounts;
-#[cfg(test)]
-pub(crate) mod mounts_test;
+mod nfs;
+mod ownership;
 pub mod payload;
+mod provisioned;
+mod release;
+mod site;
 pub mod sub_path;
 pub mod token;
 
-use std::collections::BTreeMap;
-use std::os::unix::fs::{PermissionsExt, chown};
+#[cfg(test)]
+mod claim_test;
+#[cfg(test)]
+pub(crate) mod mounts_test;
+#[cfg(test)]
+mod testing;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Container, EmptyDirVolumeSource, Pod, Volume};
+use k8s_openapi::api::core::v1::{Pod, Volume};
 
 use crate::api_link::ApiLink;
-use crate::pod::container_config::BoundMount;
 use crate::pod::downward::NodeFacts;
-use crate::pod::expand::expand;
 use crate::pod::facts;
 use crate::pod::paths::Paths;
-use crate::remove_tree::remove_tree;
+use locks::{Held, Locks};
+use site::Site;
 
 /// Why a volume is not there. Display is what follows `MountVolume.SetUp failed for volume "x" : `.
 #[derive(Debug, thiserror::Error)]
@@ -46,8 +65,14 @@ pub enum Reason {
     HostPath(#[from] host_path::Error),
     #[error(transparent)]
     SubPath(#[from] sub_path::Error),
+    #[error(transparent)]
+    Api(#[from] balsa_proto::client::Error),
     #[error("volume type {0} is not supported by this node agent")]
     Unsupported(String),
+    #[error("{0}")]
+    Refused(String),
+    #[error("{call}: rpc error: code = {code:?} desc = {message}")]
+    Driver { call: &'static str, code: tonic::Code, message: String },
     #[error("{action} {}: {source}", path.display())]
     Io { action: &'static str, path: PathBuf, source: std::io::Error },
 }
@@ -59,12 +84,20 @@ pub struct Error {
     pub reason: Reason,
 }
 
-/// Host paths by volume name.
+/// The volumes of one pod, by their names in its spec.
 #[derive(Debug, Clone, Default)]
 pub struct Mounted {
     pub paths: BTreeMap<String, PathBuf>,
     /// When a token must be renewed.
     pub renew_at: Option<Timestamp>,
+    /// No container may write to these, whatever its mount says.
+    pub read_only: BTreeSet<String>,
+    /// Their paths are block devices.
+    pub blocks: BTreeSet<String>,
+    /// These need [`Volumes::refresh_csi`].
+    pub csi: BTreeSet<String>,
+    /// Groups that containers need to use the volumes.
+    pub groups: BTreeSet<i64>,
 }
 
 pub struct Volumes {
@@ -72,140 +105,90 @@ pub struct Volumes {
     link: Arc<dyn ApiLink>,
     node: NodeFacts,
     tokens: token::Tokens,
+    /// By pod uid, and by the name of a volume that pods share. A pod's lock is taken first.
+    pub(crate) locks: Locks,
+    drivers: csi::Drivers,
 }
 
 impl Volumes {
     pub fn new(paths: Paths, link: Arc<dyn ApiLink>, node: NodeFacts) -> Self {
-        Self { tokens: token::Tokens::new(link.clone()), paths, link, node }
+        let tokens = token::Tokens::new(link.clone());
+        Self { tokens, paths, link, node, locks: Locks::default(), drivers: csi::Drivers::default() }
     }
 
-    /// Makes what is missing and rewrites what changed. `pod_ips` may still be empty.
+    /// Registers CSI drivers and serves the local provisioner. Never returns.
+    pub async fn run(&self) {
+        futures::join!(csi::registration::run(self), csi::report::run(self), provisioned::run(self));
+    }
+
+    /// Sets up every volume that can be, and returns the first error. `pod_ips` may still be empty.
     pub async fn mount(&self, pod: &Pod, pod_ips: &[String]) -> Result<Mounted, Error> {
-        let mut mounted = Mounted::default();
-        for volume in facts::spec(pod).volumes.iter().flatten() {
-            let path = self.mount_one(pod, volume, pod_ips, &mut mounted.renew_at).await;
-            let path = path.map_err(|reason| Error { volume: volume.name.clone(), reason })?;
-            mounted.paths.insert(volume.name.clone(), path);
-        }
-        Ok(mounted)
+        self.set_up_where(pod, pod_ips, |_| true).await
     }
 
-    async fn mount_one(
+    /// Rewrites the files of ConfigMaps, Secrets, tokens and the pod's own fields. Returns when that is due again.
+    pub async fn refresh(&self, pod: &Pod, pod_ips: &[String]) -> Result<Option<Timestamp>, Error> {
+        Ok(self.set_up_where(pod, pod_ips, files::is_of_files).await?.renew_at)
+    }
+
+    async fn set_up_where(
         &self,
         pod: &Pod,
-        volume: &Volume,
         pod_ips: &[String],
-        renew_at: &mut Option<Timestamp>,
-    ) -> Result<PathBuf, Reason> {
-        if let Some(source) = &volume.empty_dir {
-            return self.empty_dir(pod, &volume.name, source);
+        is_wanted: fn(&Volume) -> bool,
+    ) -> Result<Mounted, Error> {
+        let held = self.locks.hold(facts::uid(pod)).await;
+        let (mut mounted, mut failure) = (Mounted::default(), None);
+        for volume in facts::spec(pod).volumes.iter().flatten() {
+            if !is_wanted(volume) {
+                continue;
+            }
+            let site = Site { volumes: self, pod, pod_ips, name: &volume.name, held: &held };
+            match set_up(&site, volume, &mut mounted).await {
+                Ok(path) => drop(mounted.paths.insert(volume.name.clone(), path)),
+                Err(reason) => failure = failure.or(Some(Error { volume: volume.name.clone(), reason })),
+            }
         }
-        if let Some(source) = &volume.host_path {
-            host_path::check(source)?;
-            return Ok(PathBuf::from(&source.path));
-        }
-        let context = payload::Context {
-            pod,
-            node: &self.node,
-            pod_ips,
-            link: self.link.as_ref(),
-            tokens: &self.tokens,
-        };
-        let Some((kind, payload)) = payload::collect(&context, volume).await? else {
-            return Err(Reason::Unsupported(kind_of(volume)));
-        };
-        if let Some(at) = payload.renew_at {
-            *renew_at = Some(renew_at.map_or(at, |earlier| earlier.min(at)));
-        }
-        let path = self.paths.volume(facts::uid(pod), kind, &volume.name);
-        make_dir(&path)?;
-        // Secrets must never reach a disk.
-        if kind != "kubernetes.io~configmap" {
-            mounts::tmpfs(&path, None).map_err(io("mount tmpfs at", &path))?;
-        }
-        let fs_group = fs_group(pod);
-        atomic::write(&path, &payload.files, fs_group).map_err(io("write", &path))?;
-        Ok(path)
-    }
-
-    fn empty_dir(&self, pod: &Pod, name: &str, source: &EmptyDirVolumeSource) -> Result<PathBuf, Reason> {
-        let path = self.paths.volume(facts::uid(pod), "kubernetes.io~empty-dir", name);
-        let is_new = !path.exists();
-        make_dir(&path)?;
-        let limit = source.size_limit.as_ref();
-        let limit = limit.and_then(|raw| balsa_proto::meta::Quantity::parse(&raw.0).ok()).map(|q| q.value());
-        match source.medium.as_deref() {
-            None | Some("") => {}
-            Some("Memory") => mounts::tmpfs(&path, limit).map_err(io("mount tmpfs at", &path))?,
-            Some(other) => return Err(Reason::Unsupported(format!("emptyDir with medium {other}"))),
-        }
-        if is_new || source.medium.as_deref() == Some("Memory") {
-            open_to_all(&path, fs_group(pod)).map_err(io("set the mode of", &path))?;
-        }
-        Ok(path)
-    }
-
-    /// A container's mounts, with subPaths resolved.
-    pub fn bind(
-        &self,
-        pod: &Pod,
-        container: &Container,
-        mounted: &Mounted,
-        environment: &BTreeMap<String, String>,
-    ) -> Result<Vec<BoundMount>, Error> {
-        let mut bound = Vec::new();
-        for (at, mount) in container.volume_mounts.iter().flatten().enumerate() {
-            let fail = |reason| Error { volume: mount.name.clone(), reason };
-            let Some(host_path) = mounted.paths.get(&mount.name) else {
-                return Err(fail(Reason::Unsupported(
-                    "volumeMounts of a volume that the pod does not have".to_owned(),
-                )));
-            };
-            let sub = match (&mount.sub_path, &mount.sub_path_expr) {
-                (Some(path), _) if !path.is_empty() => Some(path.clone()),
-                (_, Some(path)) if !path.is_empty() => Some(expand(path, environment)),
-                (_, _) => None,
-            };
-            let host_path = match sub {
-                None => host_path.clone(),
-                Some(sub) => {
-                    let target = self.paths.subpaths(facts::uid(pod));
-                    let target = target.join(&mount.name).join(&container.name).join(at.to_string());
-                    sub_path::bind(host_path, &sub, &target).map_err(|error| fail(error.into()))?;
-                    target
-                }
-            };
-            bound.push(BoundMount {
-                container_path: mount.mount_path.clone(),
-                host_path,
-                read_only: mount.read_only == Some(true) || is_written_by_us(pod, &mount.name),
-                propagation: mount.mount_propagation.clone(),
-            });
-        }
-        Ok(bound)
-    }
-
-    /// Unmounts and removes everything of a pod on this node but its logs.
-    pub fn remove(&self, uid: &str) -> std::io::Result<()> {
-        self.tokens.forget(uid);
-        if !self.paths.holds(uid) {
-            return Ok(());
-        }
-        let pod_dir = self.paths.pod(uid);
-        mounts::unmount_below(&pod_dir)?;
-        remove_tree(&pod_dir)
+        failure.map_or(Ok(mounted), Err)
     }
 }
 
-/// What a container writes there would be lost with the next change, so it cannot.
-fn is_written_by_us(pod: &Pod, name: &str) -> bool {
-    let volume = facts::spec(pod).volumes.iter().flatten().find(|volume| volume.name == name);
-    volume.is_some_and(|volume| {
-        volume.config_map.is_some()
-            || volume.secret.is_some()
-            || volume.downward_api.is_some()
-            || volume.projected.is_some()
-    })
+impl Reason {
+    fn refused(sentence: impl Into<String>) -> Self {
+        Self::Refused(sentence.into())
+    }
+}
+
+async fn set_up(site: &Site<'_>, volume: &Volume, mounted: &mut Mounted) -> Result<PathBuf, Reason> {
+    if is_read_only(volume) {
+        mounted.read_only.insert(volume.name.clone());
+    }
+    if let Some(source) = &volume.empty_dir {
+        empty_dir::set_up(site, source).await
+    } else if let Some(source) = &volume.host_path {
+        Ok(host_path::set_up(site, source).await?)
+    } else if let Some(source) = &volume.nfs {
+        nfs::set_up(site, source, &[]).await
+    } else if let Some(source) = &volume.csi {
+        csi::set_up(site, &csi::Source::inline(site.pod, site.name, source), mounted).await
+    } else if volume.image.is_some() {
+        // The image is pulled when the first container that mounts it starts.
+        Ok(site.folder(image::KIND, site.name))
+    } else if let Some(bound) = claim::resolve(site.volumes, site.pod, volume).await? {
+        claim::set_up(site, &bound, mounted).await
+    } else {
+        files::set_up(site, volume, mounted).await?.ok_or_else(|| Reason::Unsupported(kind_of(volume)))
+    }
+}
+
+fn is_read_only(volume: &Volume) -> bool {
+    let asked = [
+        volume.persistent_volume_claim.as_ref().and_then(|source| source.read_only),
+        volume.nfs.as_ref().and_then(|source| source.read_only),
+        volume.csi.as_ref().and_then(|source| source.read_only),
+    ];
+    // A container's writes to a volume of files would be lost with the next refresh.
+    asked.contains(&Some(true)) || volume.image.is_some() || files::is_of_files(volume)
 }
 
 fn fs_group(pod: &Pod) -> Option<u32> {
@@ -217,21 +200,24 @@ fn make_dir(path: &Path) -> Result<(), Reason> {
     std::fs::create_dir_all(path).map_err(io("create", path))
 }
 
-fn io(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Reason {
+/// A missing folder has no entries.
+fn entries(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+    use std::io::ErrorKind::{NotADirectory, NotFound};
+    match std::fs::read_dir(folder) {
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),
+        listing => listing?.map(|entry| Ok(entry?.path())).collect(),
+    }
+}
+
+fn io(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Reason + use<> {
     let path = path.to_path_buf();
     move |source| Reason::Io { action, path, source }
 }
 
-/// An emptyDir is everyone's in the pod; with fsGroup new files inherit the group.
-fn open_to_all(path: &Path, fs_group: Option<u32>) -> std::io::Result<()> {
-    let mode = if fs_group.is_some() { 0o2777 } else { 0o777 };
-    chown(path, None, fs_group)?;
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))
-}
-
-/// The field that is set besides the name.
-fn kind_of(volume: &Volume) -> String {
+/// The field that holds the source, in a pod's volume or in the spec of a PersistentVolume.
+fn kind_of(volume: &impl serde::Serialize) -> String {
     let value = serde_json::to_value(volume).unwrap_or_default();
-    let fields = value.as_object().into_iter().flatten().map(|(name, _)| name);
-    fields.filter(|name| *name != "name").cloned().collect::<Vec<_>>().join(", ")
+    let objects = value.as_object().into_iter().flatten().filter(|(_, field)| field.is_object());
+    let mut names = objects.map(|(name, _)| name.as_str());
+    names.find(|name| !["capacity", "claimRef", "nodeAffinity"].contains(name)).unwrap_or_default().to_owned()
 }

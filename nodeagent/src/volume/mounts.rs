@@ -38,11 +38,16 @@ pub fn unmount(path: &Path) -> io::Result<bool> {
 }
 
 pub fn is_mount_point(path: &Path) -> io::Result<bool> {
-    Ok(mount_points()?.iter().any(|point| point == path))
+    // The kernel lists paths without links. The last part is not resolved, because a dead server would hang the call.
+    let (Some(Ok(parent)), Some(name)) = (path.parent().map(Path::canonicalize), path.file_name()) else {
+        return Ok(false);
+    };
+    Ok(mount_points()?.contains(&parent.join(name)))
 }
 
 /// Everything that is mounted inside of `folder`; the folder itself may be somebody's own mount.
 pub fn unmount_below(folder: &Path) -> io::Result<()> {
+    let folder = &folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
     let mut points = mount_points()?;
     points.retain(|point| point != folder && point.starts_with(folder));
     points.sort();
@@ -56,6 +61,25 @@ pub fn unmount_below(folder: &Path) -> io::Result<()> {
         taken = Some(point);
     }
     Ok(())
+}
+
+/// Removes the folder or file that a volume was mounted on. Fails if it is still mounted or holds data.
+pub(super) fn remove_mount_point(path: &Path) -> io::Result<()> {
+    let removed = path.symlink_metadata().and_then(|found| match found.is_dir() {
+        true => std::fs::remove_dir(path),
+        false if found.is_file() && found.len() > 0 => Err(io::Error::other("the file is not empty")),
+        false => std::fs::remove_file(path),
+    });
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            let sentence = format!(
+                "{} may hold a volume's data and stays; unmount or empty it: {error}",
+                path.display()
+            );
+            Err(io::Error::new(error.kind(), sentence))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
 }
 
 /// Of this thread's mount namespace; a path is named once for each mount on it.

@@ -60,7 +60,7 @@ fn resolve(root: &Path, sub: &str) -> Result<PathBuf, Error> {
     for part in Path::new(sub).components() {
         path.push(part);
         if !path.exists() {
-            std::fs::create_dir(&path).map_err(io("create", &path))?;
+            create_like(&path, root).map_err(io("create", &path))?;
         }
         path = path.canonicalize().map_err(io("resolve", &path))?;
         if !path.starts_with(root) {
@@ -68,6 +68,18 @@ fn resolve(root: &Path, sub: &str) -> Result<PathBuf, Error> {
         }
     }
     Ok(path)
+}
+
+/// A user who may write to the volume may write to the new folder.
+fn create_like(path: &Path, root: &Path) -> std::io::Result<()> {
+    std::fs::create_dir(path)?;
+    let flags = (OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW).bits();
+    let folder = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
+    // A container may have swapped a folder above it for a link.
+    if !std::fs::read_link(format!("/proc/self/fd/{}", folder.as_raw_fd()))?.starts_with(root) {
+        return Err(std::io::Error::other("the folder has left the volume"));
+    }
+    folder.set_permissions(root.metadata()?.permissions())
 }
 
 /// An empty folder or file to mount on. Nothing may be mounted there any more when it is made: it would be the volume's own

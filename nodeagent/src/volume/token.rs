@@ -25,7 +25,7 @@ pub enum Error {
 pub struct Token {
     pub token: String,
     pub renew_at: Timestamp,
-    expires_at: Timestamp,
+    pub expires_at: Timestamp,
 }
 
 /// By pod uid, volume and path.

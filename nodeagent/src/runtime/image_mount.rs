@@ -1,0 +1,53 @@
+//! Mounts an image on the host through containerd's `ctr`. CRI has no call for it, and containerd before 2.1 no image volumes.
+
+use std::path::Path;
+
+use balsa_proto::cri::FilesystemUsage;
+use tokio::process::Command;
+use tonic::Code;
+
+use super::{Error, Result};
+use crate::command;
+
+const VERB: &str = "MountImage";
+
+pub struct ImageMounts<'a> {
+    socket: &'a Path,
+    snapshotter: String,
+}
+
+impl<'a> ImageMounts<'a> {
+    /// containerd names the folder of its images after the snapshotter that CRI uses.
+    pub fn new(socket: &'a Path, image_filesystems: &[FilesystemUsage]) -> Result<Self> {
+        let mut folders = image_filesystems.iter().filter_map(|usage| usage.fs_id.as_ref());
+        let found = folders.find_map(|id| id.mountpoint.rsplit_once("io.containerd.snapshotter.v1."));
+        Ok(Self { socket, snapshotter: found.ok_or_else(unsupported)?.1.to_owned() })
+    }
+
+    pub async fn mount(&self, image_id: &str, target: &Path) -> Result<()> {
+        self.ctr(["mount", "--snapshotter", &self.snapshotter, image_id], target).await
+    }
+
+    pub async fn unmount(&self, target: &Path) -> Result<()> {
+        self.ctr(["unmount", "--snapshotter", &self.snapshotter, "--rm"], target).await
+    }
+
+    async fn ctr(&self, arguments: [&str; 4], target: &Path) -> Result<()> {
+        let mut ctr = Command::new("ctr");
+        ctr.arg("--address")
+            .arg(self.socket)
+            .args(["--namespace", "k8s.io", "images"])
+            .args(arguments)
+            .arg(target);
+        command::run(&mut ctr).await.map_err(|error| {
+            let is_missing = error.kind() == std::io::ErrorKind::NotFound;
+            Error::new(VERB, if is_missing { Code::Unimplemented } else { Code::Unknown }, error.to_string())
+        })
+    }
+}
+
+pub fn unsupported() -> Error {
+    let sentence =
+        "this node mounts image volumes only with containerd: use it, or copy the files in an init container";
+    Error::new(VERB, Code::Unimplemented, sentence)
+}

@@ -1,0 +1,78 @@
+//! Turns a pod's volumes into one container's mounts and devices.
+
+use std::collections::BTreeMap;
+
+use balsa_proto::cri;
+use k8s_openapi::api::core::v1::{Container, Pod};
+
+use super::{Error, Mounted, Reason, Volumes, sub_path};
+use crate::pod::container_config::BoundMount;
+use crate::pod::expand::expand;
+use crate::pod::facts;
+
+impl Volumes {
+    /// A container's mounts, with subPaths resolved. Blocks.
+    pub fn bind(
+        &self,
+        pod: &Pod,
+        container: &Container,
+        mounted: &Mounted,
+        environment: &BTreeMap<String, String>,
+    ) -> Result<Vec<BoundMount>, Error> {
+        let mut bound = Vec::new();
+        for (at, mount) in container.volume_mounts.iter().flatten().enumerate() {
+            let fail = |reason| Error { volume: mount.name.clone(), reason };
+            let Some(host_path) = mounted.paths.get(&mount.name) else {
+                return Err(fail(Reason::Unsupported(
+                    "volumeMounts of a volume that the pod does not have".to_owned(),
+                )));
+            };
+            if mounted.blocks.contains(&mount.name) {
+                return Err(fail(Reason::refused(
+                    "its volumeMode is Block: name it in volumeDevices, not in volumeMounts",
+                )));
+            }
+            let sub = match (&mount.sub_path, &mount.sub_path_expr) {
+                (Some(path), _) if !path.is_empty() => Some(path.clone()),
+                (_, Some(path)) if !path.is_empty() => Some(expand(path, environment)),
+                (_, _) => None,
+            };
+            let host_path = match sub {
+                None => host_path.clone(),
+                Some(sub) => {
+                    let target = self.paths.subpaths(facts::uid(pod));
+                    let target = target.join(&mount.name).join(&container.name).join(at.to_string());
+                    sub_path::bind(host_path, &sub, &target).map_err(|error| fail(error.into()))?;
+                    target
+                }
+            };
+            bound.push(BoundMount {
+                container_path: mount.mount_path.clone(),
+                host_path,
+                read_only: mount.read_only == Some(true) || mounted.read_only.contains(&mount.name),
+                propagation: mount.mount_propagation.clone(),
+            });
+        }
+        Ok(bound)
+    }
+}
+
+impl Mounted {
+    pub fn devices_of(&self, container: &Container) -> Result<Vec<cri::Device>, Error> {
+        let devices = container.volume_devices.iter().flatten().map(|device| {
+            let Some(path) = self.paths.get(&device.name).filter(|_| self.blocks.contains(&device.name))
+            else {
+                let reason = Reason::refused(
+                    "its volumeMode is Filesystem: name it in volumeMounts, not in volumeDevices",
+                );
+                return Err(Error { volume: device.name.clone(), reason });
+            };
+            Ok(cri::Device {
+                container_path: device.device_path.clone(),
+                host_path: path.display().to_string(),
+                permissions: if self.read_only.contains(&device.name) { "r" } else { "mrw" }.to_owned(),
+            })
+        });
+        devices.collect()
+    }
+}

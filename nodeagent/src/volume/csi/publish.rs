@@ -1,0 +1,101 @@
+//! Stages and publishes a volume for a pod, and keeps it current.
+
+use std::path::PathBuf;
+
+use k8s_openapi::api::core::v1::{Pod, Volume};
+use tracing::warn;
+
+use super::record::Record;
+use super::request::Usage;
+use super::{Source, Strings, attachment, expand, report};
+use crate::volume::{Held, Mounted, Reason, Site, Volumes, claim, io, ownership};
+
+pub async fn set_up(site: &Site<'_>, source: &Source<'_>, mounted: &mut Mounted) -> Result<PathBuf, Reason> {
+    let usage = Usage::new(site.volumes, site.pod, source).await?;
+    let mut record = declare(site, usage.record()).await?;
+    let attached = attachment::wait(site.volumes, &record).await?;
+    let held = site.volumes.locks.hold(&record.unique_name()).await;
+    if !std::mem::replace(&mut record.is_called, true) {
+        record.save(site.held).await?;
+    }
+    if let Some(staging) = &record.staging_path {
+        // The driver is called for a mounted folder too: it alone knows whether the volume is healthy.
+        site.is_vacant(staging).await?;
+        let request = usage.stage_request(&record, &attached).await?;
+        usage
+            .driver
+            .call(
+                &held,
+                "NodeStageVolume",
+                request,
+                |mut to, it| async move { to.node_stage_volume(it).await },
+            )
+            .await?;
+    }
+    publish(&usage, &record, &attached, &held).await?;
+    if usage.needs_ownership() {
+        ownership::apply(site, &record.target_path).await?;
+    }
+    if let Err(error) = expand::finish(&usage, &record, &held).await {
+        warn!(volume = source.name, %error, "volume not expanded; tried again while the pod runs");
+    }
+    mounted.csi.insert(site.name.to_owned());
+    Ok(record.target_path)
+}
+
+impl Volumes {
+    /// Publishes a CSI volume again if its driver wants that, and finishes its expansion. True: it was expanded.
+    pub async fn refresh_csi(&self, pod: &Pod, volume: &Volume) -> Result<bool, Reason> {
+        let bound = claim::resolve(self, pod, volume).await?;
+        let persistent =
+            bound.as_ref().and_then(|bound| Some(Source::persistent(bound, bound.spec.csi.as_ref()?)));
+        let inline = volume.csi.as_ref().map(|source| Source::inline(pod, &volume.name, source));
+        let Some(source) = persistent.or(inline) else { return Ok(false) };
+        let usage = Usage::new(self, pod, &source).await?;
+        let wanted = usage.record();
+        let held = self.locks.hold(&wanted.unique_name()).await;
+        // The tear-down may have come first.
+        let Some(record) = Record::read(&wanted.folder)? else { return Ok(false) };
+        if usage.policy.requires_republish == Some(true) {
+            publish(&usage, &record, &attachment::wait(self, &record).await?, &held).await?;
+        }
+        expand::finish(&usage, &record, &held).await
+    }
+}
+
+/// The volume is reported as in use before its attachment is trusted, or the controller could detach it during the mount.
+async fn declare(site: &Site<'_>, wanted: Record) -> Result<Record, Reason> {
+    let record = match Record::read(&wanted.folder)? {
+        Some(old) if old.unique_name() != wanted.unique_name() => {
+            return Err(Reason::refused(
+                "an inline volume has the name of one of the pod's PersistentVolumes: rename it",
+            ));
+        }
+        Some(old) if old.is_called => old,
+        Some(_) | None => wanted.save(site.held).await.map(|()| wanted)?,
+    };
+    if record.needs_attachment {
+        report::in_use(site.volumes, None).await?;
+    }
+    Ok(record)
+}
+
+async fn publish(usage: &Usage<'_>, record: &Record, attached: &Strings, held: &Held) -> Result<(), Reason> {
+    let target = record.target_path.clone();
+    target.parent().map_or(Ok(()), crate::volume::make_dir)?;
+    let request = usage.publish_request(record, attached).await?;
+    usage
+        .driver
+        .call(
+            held,
+            "NodePublishVolume",
+            request,
+            |mut to, it| async move { to.node_publish_volume(it).await },
+        )
+        .await?;
+    // The runtime would make the missing folder, and the pod would write to the node's disk.
+    held.blocking(move || {
+        target.metadata().map(drop).map_err(io("the driver reported success without making", &target))
+    })
+    .await
+}

@@ -1,0 +1,42 @@
+//! configMap, secret, downwardAPI and projected volumes: folders that the agent fills and keeps current.
+
+use std::path::PathBuf;
+
+use k8s_openapi::api::core::v1::Volume;
+
+use super::{Mounted, Reason, Site, Volumes, atomic, io, make_dir, mounts, payload};
+
+const CONFIG_MAP: &str = "kubernetes.io~configmap";
+pub const KINDS: [&str; 4] =
+    [CONFIG_MAP, "kubernetes.io~secret", "kubernetes.io~downward-api", "kubernetes.io~projected"];
+
+pub fn is_of_files(volume: &Volume) -> bool {
+    volume.config_map.is_some()
+        || volume.secret.is_some()
+        || volume.downward_api.is_some()
+        || volume.projected.is_some()
+}
+
+/// `None`: the volume is of another type.
+pub async fn set_up(
+    site: &Site<'_>,
+    volume: &Volume,
+    mounted: &mut Mounted,
+) -> Result<Option<PathBuf>, Reason> {
+    let Volumes { node, link, tokens, .. } = site.volumes;
+    let context =
+        payload::Context { pod: site.pod, node, pod_ips: site.pod_ips, link: link.as_ref(), tokens };
+    let Some((kind, payload)) = payload::collect(&context, volume).await? else { return Ok(None) };
+    mounted.renew_at = mounted.renew_at.into_iter().chain(payload.renew_at).min();
+    let (path, group) = (site.folder(kind, site.name), site.fs_group());
+    let write = move || {
+        make_dir(&path)?;
+        // Secrets must never reach a disk.
+        if kind != CONFIG_MAP {
+            mounts::tmpfs(&path, None).map_err(io("mount tmpfs at", &path))?;
+        }
+        atomic::write(&path, &payload.files, group).map_err(io("write", &path))?;
+        Ok(Some(path))
+    };
+    site.held.blocking(write).await
+}

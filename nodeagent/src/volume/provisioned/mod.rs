@@ -1,0 +1,84 @@
+//! The node's half of the local provisioner: it offers a folder, makes volumes in it, and deletes them on request.
+//!
+//! A node may not write PersistentVolumes, so it talks to the controller `local-volume-provisioner` through annotations of
+//! its own Node object. `docs/node.md` lists them.
+
+mod pool;
+
+use std::path::Path;
+
+use k8s_openapi::api::core::v1::Node;
+use serde_json::{Map, Value, json};
+use tracing::{debug, info};
+
+use super::claim::Bound;
+use super::{Reason, Volumes, io};
+use crate::limits;
+use pool::Pool;
+
+const PROVISIONER: &str = "volumes.balsa.local";
+const OFFER: &str = "volumes.balsa.local/pool";
+/// Followed by the name of a volume.
+const RECLAIM: &str = "reclaim.volumes.balsa.local/";
+const DELETED: &str = "deleted";
+
+/// Makes the volume's folder, if it is one of the provisioner's.
+pub async fn set_up(volumes: &Volumes, bound: &Bound, path: &Path) -> Result<(), Reason> {
+    let (pool, name) = (Pool::new(&volumes.paths), bound.name.clone());
+    if bound.annotation("pv.kubernetes.io/provisioned-by") != Some(PROVISIONER) || path != pool.data(&name) {
+        return Ok(());
+    }
+    let held = volumes.locks.hold(&format!("{RECLAIM}{name}")).await;
+    held.blocking(move || pool.create(&name)).await.map_err(io("create", path))
+}
+
+/// Reads only the watched copy of the Node while there is nothing to do.
+pub async fn run(volumes: &Volumes) {
+    let pool = Pool::new(&volumes.paths);
+    let offer = json!({ "path": pool.root.to_string_lossy(), "bytes": pool.size_bytes() }).to_string();
+    loop {
+        if let Some(node) = volumes.link.followed_node(&volumes.node.node_name).await
+            && (annotation(&node, OFFER) != Some(&offer) || !requests(&node).is_empty())
+            && let Err(error) = answer(volumes, &offer).await
+        {
+            debug!(%error, "the local provisioner was not answered; tried again");
+        }
+        tokio::time::sleep(limits::LOCAL_POOL_LOOK).await;
+    }
+}
+
+pub async fn answer(volumes: &Volumes, offer: &str) -> Result<(), Reason> {
+    // The watched copy may still show a request that was withdrawn.
+    let node = volumes.link.node(&volumes.node.node_name).await?;
+    let mut answers = Map::from_iter([(OFFER.to_owned(), Value::from(offer))]);
+    for name in requests(&node) {
+        let key = format!("{RECLAIM}{name}");
+        let (pool, owned) = (Pool::new(&volumes.paths), name.to_owned());
+        let deleted = volumes.locks.hold(&key).await.blocking(move || pool.delete(&owned)).await;
+        let deleted = deleted.inspect(|()| info!(volume = name, "local volume deleted"));
+        answers.insert(
+            key,
+            deleted.map_or_else(|error| format!("failed: {error}"), |()| DELETED.to_owned()).into(),
+        );
+    }
+    answers.retain(|key, answer| annotation(&node, key) != answer.as_str());
+    if answers.is_empty() {
+        // A deletion has failed in the same way again.
+        tokio::time::sleep(limits::SANDBOX_BACKOFF.longest).await;
+        return Ok(());
+    }
+    volumes
+        .link
+        .patch_node(&volumes.node.node_name, json!({ "metadata": { "annotations": answers } }))
+        .await?;
+    Ok(())
+}
+
+fn annotation<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
+    node.metadata.annotations.as_ref()?.get(name).map(String::as_str)
+}
+
+fn requests(node: &Node) -> Vec<&str> {
+    let open = node.metadata.annotations.iter().flatten().filter(|(_, state)| *state != DELETED);
+    open.filter_map(|(key, _)| key.strip_prefix(RECLAIM)).collect()
+}
