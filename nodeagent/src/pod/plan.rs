@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!            volumes mounted ──► sandbox ready ──► init 1 … n (sidecars started, others ended 0) ──► containers
-//! deletion, deadline, everything ended ──► kill what runs (sidecars last) ──► stop sandbox ──► Finish (deletion only)
+//! deletion, deadline, everything ended ──► kill what runs (sidecars last) ──► stop sandbox ──► Release, or Finish if deleted
 //! ```
 //! The worker executes the operations in order, looks again, and plans again; a plan without operations means that the
 //! pod is where it should be until `wake_at` or the next event. Every operation changes what is observed or leaves a
@@ -15,8 +15,9 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 
 use super::backoff::BackoffTable;
 use super::ending::{end, is_over, kill, release};
+use super::facts;
 use super::observed::{Container, Observed, State};
-use super::{facts, sysctls};
+use crate::admission::REJECTED;
 use crate::limits;
 
 /// Everything a plan looks at.
@@ -31,10 +32,15 @@ pub struct World<'a> {
 #[derive(Debug, Clone)]
 pub struct Memory {
     pub volumes_mounted: bool,
+    /// The pod may have volumes or a cgroup, also from an earlier agent or a set-up that failed.
+    pub needs_release: bool,
     /// Gone from the API server (or from the static pod folder): ends without a status.
     pub is_removed: bool,
-    /// Why this node does not run the pod: a sysctl that it may not set.
+    /// Why this node does not run the pod, as a sentence and as the reason of its status.
     pub refusal: Option<String>,
+    pub refusal_reason: String,
+    /// The pod must make room for a critical one.
+    pub is_preempted: bool,
     pub started_at: Timestamp,
     pub crash_loop: BackoffTable,
     /// Steps that failed: by container name, [`VOLUMES`], [`SANDBOX`] or [`ENDING`], or the id of what was to be removed.
@@ -49,6 +55,10 @@ pub struct Memory {
     pub network_problem: Option<String>,
 }
 
+/// Reason and message of a pod that made room for a critical one.
+pub const PREEMPTING: &str = "Preempting";
+pub const PREEMPTED: &str = "Preempted in order to admit critical pod";
+
 pub const VOLUMES: &str = "";
 pub const SANDBOX: &str = "/";
 /// Stopping sandboxes and giving back what the pod held.
@@ -58,8 +68,11 @@ impl Memory {
     pub fn new(started_at: Timestamp) -> Self {
         Self {
             volumes_mounted: false,
+            needs_release: false,
             is_removed: false,
             refusal: None,
+            refusal_reason: String::new(),
+            is_preempted: false,
             started_at,
             crash_loop: BackoffTable::new(limits::CRASH_LOOP),
             holds: BTreeMap::new(),
@@ -128,6 +141,8 @@ pub enum RuntimeOp {
     RemoveContainer {
         id: String,
     },
+    /// The pod is over but not deleted: free its volumes and its cgroup.
+    Release,
     /// Nothing runs any more: unmount, tell the API server, remove.
     Finish,
 }
@@ -188,7 +203,10 @@ fn failure(world: &World<'_>) -> Option<(String, String)> {
         return None;
     }
     if let Some(sentence) = &world.memory.refusal {
-        return Some((sysctls::FORBIDDEN.to_owned(), format!("Pod was rejected: {sentence}")));
+        return Some((world.memory.refusal_reason.clone(), format!("{REJECTED}{sentence}")));
+    }
+    if world.memory.is_preempted {
+        return Some((PREEMPTING.to_owned(), PREEMPTED.to_owned()));
     }
     let is_late = deadline(world).is_some_and(|deadline| world.now >= deadline);
     is_late.then(|| {
