@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::Taint;
 
 use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
+use crate::node::cloud::CloudFlags;
 use crate::node::thresholds::Thresholds;
 use crate::pod::sysctls;
 use crate::{kubelet_config, services};
@@ -34,6 +35,8 @@ pub struct Args {
     /// Taints of this node when it registers, key=value:effect
     #[arg(long, value_delimiter = ',')]
     pub register_with_taints: Vec<String>,
+    #[command(flatten)]
+    pub cloud: CloudFlags,
     /// Whether to create the Node object
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub register_node: bool,
@@ -121,6 +124,7 @@ impl Args {
         for taint in &self.register_with_taints {
             config.taints.push(parse_taint(taint)?);
         }
+        config.cloud = self.cloud.clone();
         config.register_node &= self.register_node;
         config.max_pods = self.max_pods.unwrap_or(config.max_pods);
         config.thresholds = self.eviction_hard.unwrap_or(config.thresholds);

@@ -8,6 +8,7 @@ use balsa_proto::client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::node::capacity::Reserved;
+use crate::node::cloud::CloudFlags;
 use crate::node::info;
 use crate::node::thresholds::Thresholds;
 use crate::pod::sysctls;
@@ -31,6 +32,7 @@ pub struct Config {
     pub node_ips: Vec<IpAddr>,
     pub labels: BTreeMap<String, String>,
     pub taints: Vec<Taint>,
+    pub cloud: CloudFlags,
     pub register_node: bool,
     /// Volumes, certificates and pod files.
     pub root_dir: PathBuf,
@@ -74,6 +76,7 @@ impl Config {
             node_ips: vec![info::default_address()],
             labels: BTreeMap::new(),
             taints: Vec::new(),
+            cloud: CloudFlags::default(),
             register_node: true,
             root_dir: data_dir.join("kubelet"),
             pod_logs_dir: data_dir.join("pod-logs"),

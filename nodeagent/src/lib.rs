@@ -12,6 +12,7 @@
 //! | [`serve`] | the agent's own port: logs, exec, port-forward |
 //! | [`services`] | the next three, started together |
 //! | [`proxy`], [`dns`], [`network`] | services in nftables, cluster DNS, the pod network |
+//! | [`announce`] | ARP for load balancer addresses |
 
 pub mod args;
 pub mod config;
@@ -32,6 +33,7 @@ pub mod runtime;
 pub mod serve;
 pub mod volume;
 
+pub mod announce;
 pub mod dns;
 pub mod network;
 pub mod proxy;

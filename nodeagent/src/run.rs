@@ -263,6 +263,7 @@ fn registration(
         port: config.listen.port(),
         labels: config.labels.clone(),
         taints: config.taints.clone(),
+        cloud: config.cloud.clone(),
         max_pods: config.max_pods,
         reserved: config.reserved,
         thresholds: config.thresholds,

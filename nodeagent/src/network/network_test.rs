@@ -64,11 +64,15 @@ fn other_nodes_with_range_and_address_get_a_route() {
         }
         serde_json::from_value(value).expect("node")
     };
+    let mut refused = node("n5", Some("10.244.1.0/24"), Some("192.168.1.5"));
+    let conditions = json!([{"type": "NetworkUnavailable", "status": "True", "reason": "NoRouteCreated"}]);
+    refused.status.as_mut().unwrap().conditions = serde_json::from_value(conditions).unwrap();
     let nodes = [
         node("n1", Some("10.244.0.0/24"), Some("192.168.1.1")),
         node("n2", Some("10.244.1.0/24"), Some("192.168.1.2")),
         node("n3", None, Some("192.168.1.3")),
         node("n4", Some("10.244.3.0/24"), None),
+        refused,
     ];
     let table = routes::wanted(nodes.iter(), "n1");
     let lines: Vec<String> = table.iter().map(|(range, via)| format!("{range} via {via}")).collect();
@@ -114,10 +118,11 @@ fn routes_and_the_dns_address_reach_the_kernel() {
                 .apply(&table(&[("10.244.1.0/24", "192.168.1.2"), ("10.244.2.0/24", "192.168.1.3")]))
                 .await
                 .expect("set");
-            // A later run finds them and moves one, drops one.
+            // A later run finds them and moves one, drops one, although an earlier gateway is unreachable.
             let mut second = routes::Routes::open().expect("netlink");
             second.look().await.expect("listed");
-            second.apply(&table(&[("10.244.1.0/24", "192.168.1.4")])).await.expect("changed");
+            let wanted = table(&[("10.244.0.0/24", "192.168.9.9"), ("10.244.1.0/24", "192.168.1.4")]);
+            assert!(second.apply(&wanted).await.unwrap_err().to_string().contains("192.168.9.9"));
             super::ensure_local_address([10, 96, 0, 10].into()).await.expect("address");
             super::ensure_local_address([10, 96, 0, 10].into()).await.expect("address, again");
         });

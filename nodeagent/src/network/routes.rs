@@ -20,10 +20,10 @@ const PROTOCOL: u8 = 98;
 /// Pod range → address of its node.
 pub type RouteTable = BTreeMap<Ipv4Net, Ipv4Addr>;
 
-/// A route per other node that has both a pod range and an InternalIP.
+/// A route per other node that has both a pod range and an InternalIP, unless the route controller has refused it.
 pub fn wanted<'a>(nodes: impl Iterator<Item = &'a Node>, own_name: &str) -> RouteTable {
     nodes
-        .filter(|node| node.metadata.name.as_deref() != Some(own_name))
+        .filter(|node| node.metadata.name.as_deref() != Some(own_name) && !is_refused(node))
         .filter_map(|node| Some((pod_cidr(node)?, internal_ip(node)?)))
         .collect()
 }
@@ -32,6 +32,15 @@ pub fn pod_cidr(node: &Node) -> Option<Ipv4Net> {
     let spec = node.spec.as_ref()?;
     let all = spec.pod_cidrs.iter().flatten().chain(&spec.pod_cidr);
     all.filter_map(|text| text.parse().ok()).next()
+}
+
+fn is_refused(node: &Node) -> bool {
+    let mut conditions = node.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    conditions.any(|one| {
+        one.type_ == "NetworkUnavailable"
+            && one.status == "True"
+            && one.reason.as_deref() == Some("NoRouteCreated")
+    })
 }
 
 fn internal_ip(node: &Node) -> Option<Ipv4Addr> {
@@ -62,24 +71,31 @@ impl Routes {
         Ok(())
     }
 
-    /// Removes first, so that a range that moved to another node is never refused.
+    /// Removes first, so that a range that moved to another node is never refused. A route that fails does not stop the
+    /// others; the first error is returned.
     pub async fn apply(&mut self, wanted: &RouteTable) -> Result<(), Error> {
         let stale: Vec<Ipv4Net> =
             self.present.keys().filter(|range| !wanted.contains_key(*range)).copied().collect();
+        let mut result = Ok(());
         for destination in stale {
-            let message = RouteMessageBuilder::<Ipv4Addr>::new()
-                .destination_prefix(destination.network(), destination.prefix_len())
-                .protocol(RouteProtocol::Other(PROTOCOL))
-                .build();
-            let removed = self.handle.route().del(message).execute().await;
-            removed.map_err(|source| Error::RemoveRoute { destination, source })?;
-            self.present.remove(&destination);
+            result = result.and(self.delete(destination).await);
         }
         for (destination, gateway) in wanted {
             if self.present.get(destination) != Some(gateway) {
-                self.put(*destination, *gateway).await?;
+                result = result.and(self.put(*destination, *gateway).await);
             }
         }
+        result
+    }
+
+    async fn delete(&mut self, destination: Ipv4Net) -> Result<(), Error> {
+        let message = RouteMessageBuilder::<Ipv4Addr>::new()
+            .destination_prefix(destination.network(), destination.prefix_len())
+            .protocol(RouteProtocol::Other(PROTOCOL))
+            .build();
+        let removed = self.handle.route().del(message).execute().await;
+        removed.map_err(|source| Error::RemoveRoute { destination, source })?;
+        self.present.remove(&destination);
         Ok(())
     }
 

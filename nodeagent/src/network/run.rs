@@ -8,7 +8,7 @@ use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::Node;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
@@ -66,7 +66,11 @@ impl Network {
         loop {
             if let Err(error) = self.sync().await {
                 warn!(error = &error as &dyn std::error::Error, "pod network is not complete");
-                sleep(RETRY).await;
+                // The reflector waits while its events are not taken, and later nodes would get no route.
+                let drain = async { while self.events.recv().await.is_some() {} };
+                if timeout(RETRY, drain).await.is_ok() {
+                    return;
+                }
                 continue;
             }
             match timeout(REVISIT, self.events.recv()).await {
@@ -91,6 +95,7 @@ impl Network {
         if self.nodes.is_synced() {
             let wanted = routes::wanted(nodes.iter().map(AsRef::as_ref), &self.config.node_name);
             if self.routed.as_ref() != Some(&wanted) {
+                self.routed = None;
                 self.routes.look().await?;
                 self.routes.apply(&wanted).await?;
                 self.routed = Some(wanted);

@@ -1,6 +1,7 @@
 //! The node's own object: registered once, kept alive by a Lease, its status written when it changes.
 
 pub mod capacity;
+pub mod cloud;
 pub mod conditions;
 pub mod heartbeat;
 pub mod info;

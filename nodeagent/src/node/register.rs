@@ -9,14 +9,16 @@ use k8s_openapi::api::core::v1::{
     ContainerImage, DaemonEndpoint, Node, NodeCondition, NodeDaemonEndpoints, NodeSpec, NodeStatus,
     NodeSystemInfo, Taint,
 };
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
 use super::capacity::{Capacity, Reserved};
+use super::cloud::CloudFlags;
 use super::ready::Readiness;
 use super::thresholds::Thresholds;
 use super::{conditions, info as facts};
@@ -38,6 +40,7 @@ pub struct Registration {
     pub port: u16,
     pub labels: BTreeMap<String, String>,
     pub taints: Vec<Taint>,
+    pub cloud: CloudFlags,
     pub max_pods: u32,
     pub reserved: Reserved,
     pub paths: Paths,
@@ -68,7 +71,7 @@ impl Registration {
             if !is_due && !differs(&status, node.status.as_ref()) {
                 continue;
             }
-            match self.link.patch_node_status(&self.name, json!({ "status": status })).await {
+            match self.link.patch_node_status(&self.name, status_patch(&status, node.status.as_ref())).await {
                 Ok(written) => {
                     self.tell_changes(reported.map(|_| &node), &written);
                     ready.send_replace(is_ready(&written));
@@ -138,11 +141,13 @@ impl Registration {
     }
 
     async fn try_register(&self) -> Result<Node, balsa_proto::client::Error> {
-        let wanted = self.node().await;
+        let mut wanted = self.node().await;
+        self.cloud.prepare(&mut wanted, &self.addresses);
         match self.link.create_node(&wanted).await {
             Err(error) if error.is_already_exists() => {
-                let labels = json!({ "metadata": { "labels": wanted.metadata.labels } });
-                self.link.patch_node(&self.name, labels).await
+                let annotations = self.cloud.annotations(&self.addresses);
+                let metadata = json!({ "labels": wanted.metadata.labels, "annotations": annotations });
+                self.link.patch_node(&self.name, json!({ "metadata": metadata })).await
             }
             other => other,
         }
@@ -177,10 +182,15 @@ impl Registration {
         let now = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
         let old = previous.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
         let readiness = self.readiness.borrow().clone();
+        // With an external provider, the agent's own addresses serve only until the Node has some.
+        let has_addresses = previous.is_some_and(|status| status.addresses.iter().flatten().next().is_some());
+        let owns_addresses = !self.cloud.is_external() || !has_addresses;
+        let mut allocatable = capacity.allocatable(self.reserved).to_list();
+        allocatable.extend(previous.map(extended_resources).unwrap_or_default());
         NodeStatus {
-            addresses: Some(facts::addresses(&self.addresses, &self.hostname)),
+            addresses: owns_addresses.then(|| facts::addresses(&self.addresses, &self.hostname)),
             capacity: Some(capacity.to_list()),
-            allocatable: Some(capacity.allocatable(self.reserved).to_list()),
+            allocatable: Some(allocatable),
             conditions: Some(conditions::compute(
                 &readiness,
                 (&self.paths.root_dir, &self.thresholds),
@@ -230,6 +240,32 @@ fn is_ready(node: &Node) -> bool {
     conditions_of(node).any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
+/// Resources with a domain in their name, which others add to the capacity. All of such a resource is allocatable.
+fn extended_resources(status: &NodeStatus) -> BTreeMap<String, Quantity> {
+    status.capacity.clone().into_iter().flatten().filter(|(name, _)| name.contains('/')).collect()
+}
+
+/// Extended resources that have left the capacity and are still allocatable.
+fn withdrawn_resources(status: &NodeStatus) -> impl Iterator<Item = &String> {
+    let extended = extended_resources(status);
+    let names = status.allocatable.iter().flat_map(BTreeMap::keys);
+    names.filter(move |name| name.contains('/') && !extended.contains_key(*name))
+}
+
+fn status_patch(new: &NodeStatus, old: Option<&NodeStatus>) -> Value {
+    let mut status = json!(new);
+    for name in old.into_iter().flat_map(withdrawn_resources) {
+        status["allocatable"][name] = Value::Null;
+    }
+    json!({ "status": status })
+}
+
+fn is_part_of(part: &Option<BTreeMap<String, Quantity>>, whole: &Option<BTreeMap<String, Quantity>>) -> bool {
+    part.iter()
+        .flatten()
+        .all(|(name, amount)| whole.as_ref().and_then(|whole| whole.get(name)) == Some(amount))
+}
+
 /// Heartbeat times alone are no change.
 fn differs(new: &NodeStatus, old: Option<&NodeStatus>) -> bool {
     let Some(old) = old else { return true };
@@ -241,6 +277,28 @@ fn differs(new: &NodeStatus, old: Option<&NodeStatus>) -> bool {
     let (new, old) = (essence(new), essence(old));
     let told = |condition| old.conditions.as_ref().is_some_and(|conditions| conditions.contains(condition));
     !new.conditions.iter().flatten().all(told)
-        || (&new.addresses, &new.capacity, &new.allocatable, &new.images, &new.node_info)
-            != (&old.addresses, &old.capacity, &old.allocatable, &old.images, &old.node_info)
+        || (new.addresses.is_some() && new.addresses != old.addresses)
+        || !is_part_of(&new.capacity, &old.capacity)
+        || !is_part_of(&new.allocatable, &old.allocatable)
+        || withdrawn_resources(&old).next().is_some()
+        || (&new.images, &new.node_info) != (&old.images, &old.node_info)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_of_others_cause_no_write_until_an_extended_resource_is_withdrawn() {
+        let status = |value| serde_json::from_value::<NodeStatus>(value).unwrap();
+        let (own, all) = (json!({ "cpu": "2" }), json!({ "cpu": "2", "example.com/card": "1" }));
+        let addresses = json!([{ "type": "ExternalIP", "address": "192.0.2.1" }]);
+        let held = status(json!({ "capacity": all, "allocatable": all, "addresses": addresses }));
+        let with_card = status(json!({ "capacity": own, "allocatable": all }));
+        assert!(!differs(&with_card, Some(&held)));
+        let without = status(json!({ "capacity": own, "allocatable": own }));
+        assert!(differs(&without, Some(&with_card)));
+        let patch = status_patch(&without, Some(&with_card));
+        assert_eq!(patch["status"]["allocatable"], json!({ "cpu": "2", "example.com/card": null }));
+    }
 }

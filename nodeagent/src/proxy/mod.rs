@@ -7,11 +7,13 @@
 //! At the start, and after a transaction that failed, the table is rewritten in one transaction; everything else is
 //! a transaction of differences. Promised: the table is at every moment the complete answer to some recent state.
 //! Not promised: that established connections move when an endpoint goes, except for UDP flows, which are flushed.
-//! Not yet: healthCheckNodePort, topology hints, IPv6.
+//! Not yet: topology hints, IPv6.
 
+mod balanced;
 mod conntrack;
 mod diff;
 mod feed;
+mod health;
 mod model;
 mod nft;
 mod plan;
@@ -21,7 +23,9 @@ mod run;
 #[cfg(test)]
 mod traffic_test;
 
+pub use self::balanced::Balanced;
 pub use self::feed::{BY_ADDRESS, BY_SERVICE, Feed, service_of};
+pub use self::health::serve_health_ports;
 pub use self::model::{Model, Protocol};
 pub use self::nft::apply as apply_rules;
 pub use self::plan::{NodeView, plan};

@@ -18,6 +18,8 @@ use sha2::{Digest, Sha256};
 use super::model::{FrontIp, FrontPort, Model, Protocol, Refusal};
 
 const DEFAULT_AFFINITY_SECONDS: u32 = 10_800;
+/// The older spelling of `loadBalancerSourceRanges`.
+const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 /// RFC 4648 base32, as stock chain names have it.
 const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const HASH_CHARS: usize = 8;
@@ -52,6 +54,8 @@ struct Port<'a> {
     port: u16,
     node_port: Option<u16>,
     load_balancer_addresses: Vec<Ipv4Addr>,
+    /// The clients that may use those addresses; all may if it is `None`.
+    source_ranges: Option<Vec<Ipv4Net>>,
     /// `namespace/name/protocol/port name`
     path: String,
     backs: Backs,
@@ -97,6 +101,7 @@ impl<'a> Port<'a> {
             port: u16::try_from(port.port).ok()?,
             node_port: port.node_port.and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0),
             load_balancer_addresses: load_balancer_addresses(service),
+            source_ranges: source_ranges(service),
             path: format!("{namespace}/{name}/{protocol}/{port_name}"),
             backs: backs(slices, port_name, protocol, &node.name),
         })
@@ -183,19 +188,18 @@ impl<'a> Port<'a> {
     }
 
     fn plan_firewall(&self, model: &mut Model) {
-        let ranges: Vec<&str> = self
-            .spec
-            .load_balancer_source_ranges
-            .iter()
-            .flatten()
-            .map(|range| range.trim())
-            .filter(|range| range.parse::<Ipv4Net>().is_ok())
-            .collect();
-        if ranges.is_empty() || self.load_balancer_addresses.is_empty() {
+        let Some(ranges) = self.source_ranges.as_ref().filter(|_| !self.load_balancer_addresses.is_empty())
+        else {
             return;
-        }
+        };
+        let ranges: Vec<_> = ranges.iter().map(Ipv4Net::to_string).collect();
+        let rule = if ranges.is_empty() {
+            "drop".to_owned()
+        } else {
+            format!("ip saddr != {{ {} }} drop", ranges.join(", "))
+        };
         let chain = self.name("firewall");
-        model.chains.insert(chain.clone(), vec![format!("ip saddr != {{ {} }} drop", ranges.join(", "))]);
+        model.chains.insert(chain.clone(), vec![rule]);
         for address in &self.load_balancer_addresses {
             model.firewall_ips.insert(self.front(*address), chain.clone());
         }
@@ -256,13 +260,30 @@ fn cluster_ip(spec: &ServiceSpec) -> Option<Ipv4Addr> {
 }
 
 /// Addresses whose packets arrive here as they are; with mode `Proxy` they arrive on the NodePort.
-fn load_balancer_addresses(service: &Service) -> Vec<Ipv4Addr> {
+pub fn load_balancer_addresses(service: &Service) -> Vec<Ipv4Addr> {
     let status = service.status.as_ref().and_then(|status| status.load_balancer.as_ref());
     let ingress = status.and_then(|balancer| balancer.ingress.as_ref()).into_iter().flatten();
     ingress
         .filter(|point| point.ip_mode.as_deref() != Some("Proxy"))
         .filter_map(|point| v4(point.ip.as_deref()?))
         .collect()
+}
+
+/// A list without a valid IPv4 range admits no client. Overlapping ranges are merged, since nft may refuse them.
+fn source_ranges(service: &Service) -> Option<Vec<Ipv4Net>> {
+    let field =
+        service.spec.as_ref()?.load_balancer_source_ranges.as_ref().filter(|ranges| !ranges.is_empty());
+    let annotated = || {
+        service
+            .metadata
+            .annotations
+            .as_ref()?
+            .get(SOURCE_RANGES)
+            .filter(|list| !list.trim().is_empty())
+            .cloned()
+    };
+    let list = field.map(|ranges| ranges.join(",")).or_else(annotated)?;
+    Some(Ipv4Net::aggregate(&list.split(',').filter_map(|range| range.trim().parse().ok()).collect()))
 }
 
 fn affinity_seconds(spec: &ServiceSpec) -> Option<u32> {
@@ -314,7 +335,7 @@ fn usable(found: &[(Back, &Endpoint)]) -> Vec<Back> {
     if ready.is_empty() { pick(is_draining) } else { ready }
 }
 
-fn is_ready(endpoint: &Endpoint) -> bool {
+pub fn is_ready(endpoint: &Endpoint) -> bool {
     endpoint.conditions.as_ref().and_then(|conditions| conditions.ready).unwrap_or(true)
 }
 

@@ -288,3 +288,18 @@ fn sorted(ruleset: &str) -> Vec<String> {
     blocks.sort();
     blocks
 }
+
+#[test]
+fn source_ranges_never_admit_more_than_they_name() {
+    for (ranges, rule) in [
+        (json!([" 10.0.0.9/8", "10.1.0.0/16", "fd00::/8"]), "ip saddr != { 10.0.0.0/8 } drop"),
+        (json!(["fd00::/8", "nonsense"]), "drop"),
+        (json!([]), "ip saddr != { 192.0.2.0/24 } drop"),
+    ] {
+        let mut service = balanced("web", web(json!({"loadBalancerSourceRanges": ranges})), &["203.0.113.9"]);
+        let annotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
+        service.metadata.annotations = Some([(annotation.into(), "192.0.2.0/24".into())].into());
+        let model = world(&[service], &[]);
+        assert_eq!(model.chains[model.firewall_ips.values().next().unwrap()], [rule]);
+    }
+}

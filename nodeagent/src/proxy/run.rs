@@ -10,10 +10,12 @@ use balsa_proto::client::{Event, ObjectKey, Store};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use tokio::sync::mpsc::Receiver;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use super::balanced::{Balanced, Share};
 use super::feed::{BY_SERVICE, Feed, service_of};
 use super::model::Model;
 use super::plan::{NodeView, plan};
@@ -37,6 +39,8 @@ pub struct Proxy {
     applied: Option<Model>,
     /// Deletions that have not succeeded yet.
     cleanup: String,
+    balanced: Balanced,
+    published: watch::Sender<Balanced>,
 }
 
 impl Proxy {
@@ -54,7 +58,14 @@ impl Proxy {
             dirty: BTreeSet::new(),
             applied: None,
             cleanup: String::new(),
+            balanced: Balanced::default(),
+            published: watch::Sender::default(),
         })
+    }
+
+    /// Changes after the rules do, so that no traffic is attracted before it can be served.
+    pub fn balanced(&self) -> watch::Receiver<Balanced> {
+        self.published.subscribe()
     }
 
     /// Runs until shutdown and leaves the table in place, so that services keep working while the agent restarts.
@@ -70,10 +81,18 @@ impl Proxy {
         let mut retry = FIRST_RETRY;
         loop {
             if self.services.is_synced() && self.slices.is_synced() {
-                if let Err(error) = self.sync().await {
+                let result = self.sync().await;
+                self.balanced.are_rules_applied = result.is_ok();
+                if *self.published.borrow() != self.balanced {
+                    self.published.send_replace(self.balanced.clone());
+                }
+                if let Err(error) = result {
                     warn!(%error, retry_in = ?retry, "service rules were not applied");
                     self.applied = None;
-                    sleep(retry).await;
+                    // An event may bring the cure, and the reflectors wait while their events are not taken.
+                    if !self.gather_for(retry).await {
+                        return;
+                    }
                     retry = (retry * 2).min(LAST_RETRY);
                     continue;
                 }
@@ -89,8 +108,13 @@ impl Proxy {
     async fn gather(&mut self) -> bool {
         let Some(names) = self.next_event().await else { return false };
         self.dirty.extend(names);
-        let until = Instant::now() + GATHER;
-        while let Ok(Some(names)) = timeout_at(until, self.next_event()).await {
+        self.gather_for(GATHER).await
+    }
+
+    async fn gather_for(&mut self, time: Duration) -> bool {
+        let until = Instant::now() + time;
+        while let Ok(event) = timeout_at(until, self.next_event()).await {
+            let Some(names) = event else { return false };
             self.dirty.extend(names);
         }
         true
@@ -146,11 +170,14 @@ impl Proxy {
     fn replan(&mut self, name: String) {
         let Some((namespace, service_name)) = name.split_once('/') else { return };
         let key = ObjectKey { namespace: namespace.to_owned(), name: service_name.to_owned() };
+        self.balanced.services.remove(&key);
         let Some(service) = self.services.get(&key) else {
             self.plans.remove(&name);
             return;
         };
         let slices = self.slices.by_index(BY_SERVICE, &name);
+        let share = Share::of(&service, slices.iter().map(AsRef::as_ref), &self.node.name);
+        self.balanced.services.extend(share.map(|share| (key, share)));
         let model = plan(&service, slices.iter().map(AsRef::as_ref), &self.node);
         if model == Model::default() {
             self.plans.remove(&name);

@@ -1,0 +1,16 @@
+//! Answers ARP for the addresses that the local provider gave to Services of type LoadBalancer.
+//!
+//! In: the proxy's view of those Services. Out: ARP frames. The address is never put on an interface, since the proxy's rules
+//! take the packets that arrive for it; so an agent that dies leaves nothing behind that answers.
+//!
+//! A node is a candidate while it has a ready pod of the Service and reaches the apiserver (`contact.rs`). The candidates
+//! elect one holder among themselves, on the link (`election.rs`). Not promised: that connections survive a move.
+
+mod arp;
+mod contact;
+mod election;
+mod link;
+mod run;
+
+pub use self::contact::{Contact, parse_cutoff};
+pub use self::run::run;

@@ -1,0 +1,127 @@
+//! The task that runs one election for each address. It has no socket and no timer while this node is a candidate for none.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+use super::arp::Arp;
+use super::contact::Contact;
+use super::election::{Election, TICK};
+use super::link::{ArpSocket, Interface};
+use crate::proxy::Balanced;
+
+const RETRY: Duration = Duration::from_secs(5);
+/// Interfaces are listed anew after this time. Each pod has one, so the list is too long for every tick.
+const INTERFACES_KEPT: Duration = Duration::from_secs(2);
+
+struct Announcer {
+    socket: ArpSocket,
+    interfaces: (Vec<Interface>, Instant),
+    elections: BTreeMap<Ipv4Addr, (Interface, Election)>,
+    /// Addresses in no network of this machine, so that each is logged once.
+    off_link: BTreeSet<Ipv4Addr>,
+}
+
+pub async fn run(mut balanced: watch::Receiver<Balanced>, contact: Contact, shutdown: CancellationToken) {
+    let work = async {
+        while balanced.wait_for(|balanced| !balanced.ranks().is_empty()).await.is_ok() {
+            let result = tokio::select! {
+                result = serve(&balanced, &contact) => result,
+                never = contact.keep() => match never {},
+            };
+            if let Err(error) = result {
+                warn!(%error, "cannot answer ARP for load balancer addresses; the agent needs CAP_NET_RAW");
+                sleep(RETRY).await;
+            }
+        }
+    };
+    shutdown.run_until_cancelled(work).await;
+}
+
+/// Returns when no address is left.
+async fn serve(balanced: &watch::Receiver<Balanced>, contact: &Contact) -> io::Result<()> {
+    let mut announcer = Announcer::open()?;
+    let mut ticks = interval(TICK);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            // After a pause of the process, the cutoff is checked before any frame is answered.
+            biased;
+            _ = ticks.tick() => {
+                let ranks = balanced.borrow().ranks();
+                if contact.may_answer() { announcer.tick(&ranks)? } else { announcer.stand_down() }
+                if ranks.is_empty() {
+                    return Ok(());
+                }
+            }
+            received = announcer.socket.receive() => announcer.hear(received?),
+        }
+    }
+}
+
+impl Announcer {
+    fn open() -> io::Result<Self> {
+        let interfaces = (Interface::list()?, Instant::now());
+        Ok(Self {
+            socket: ArpSocket::open()?,
+            interfaces,
+            elections: BTreeMap::new(),
+            off_link: BTreeSet::new(),
+        })
+    }
+
+    fn tick(&mut self, ranks: &BTreeMap<Ipv4Addr, usize>) -> io::Result<()> {
+        if self.interfaces.1.elapsed() > INTERFACES_KEPT {
+            self.interfaces = (Interface::list()?, Instant::now());
+        }
+        self.off_link.retain(|address| ranks.contains_key(address));
+        let mut previous = std::mem::take(&mut self.elections);
+        for (&address, &rank) in ranks {
+            let Some(interface) = self.interface_for(address) else { continue };
+            let running = previous.remove(&address).filter(|(known, _)| *known == interface);
+            let mut election =
+                running.map_or_else(|| Election::new(interface.mac, address), |(_, election)| election);
+            if let Some(arp) = election.tick(rank) {
+                self.socket.send(&arp, &interface);
+            }
+            self.elections.insert(address, (interface, election));
+        }
+        previous
+            .keys()
+            .for_each(|address| info!(%address, "no longer a candidate for a load balancer address"));
+        Ok(())
+    }
+
+    fn interface_for(&mut self, address: Ipv4Addr) -> Option<Interface> {
+        let interface = Interface::facing(&self.interfaces.0, address);
+        if interface.is_none() && self.off_link.insert(address) {
+            warn!(%address, "no running Ethernet interface is in this address's network: check --load-balancer-range");
+        }
+        interface
+    }
+
+    fn stand_down(&mut self) {
+        if !std::mem::take(&mut self.elections).is_empty() {
+            warn!(
+                "giving up load balancer addresses: the apiserver is out of reach, or a label excludes this node"
+            );
+        }
+    }
+
+    fn hear(&mut self, (arp, index): (Arp, usize)) {
+        for address in BTreeSet::from([arp.sender.1, arp.target.1]) {
+            if let Some((interface, election)) = self.elections.get_mut(&address)
+                && interface.index() == index
+                && let Some(reply) = election.hear(&arp)
+            {
+                self.socket.send(&reply, interface);
+            }
+        }
+    }
+}

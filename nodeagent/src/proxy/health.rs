@@ -1,0 +1,98 @@
+//! Serves each Service's `healthCheckNodePort` in plain HTTP: 200 while this node has a ready pod, else 503, as kube-proxy does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use balsa_proto::client::ObjectKey;
+use http::Response;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use serde_json::json;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, warn};
+
+use super::Balanced;
+
+const RETRY: Duration = Duration::from_secs(5);
+/// A connection carries one request, and ends after this time at the latest.
+const CONNECTION_LIFETIME: Duration = Duration::from_secs(5);
+/// For each port. Further ones wait in the kernel's backlog.
+const CONNECTIONS: usize = 64;
+
+/// Opens and closes the ports until the proxy ends.
+pub async fn serve_health_ports(mut balanced: watch::Receiver<Balanced>) {
+    let mut servers = BTreeMap::new();
+    while balanced.changed().await.is_ok() {
+        let wanted = ports(&balanced.borrow());
+        servers.retain(|server, _| wanted.contains(server));
+        for server in wanted {
+            servers.entry(server).or_insert_with_key(|(port, service)| {
+                let stop = CancellationToken::new();
+                tokio::spawn(stop.clone().run_until_cancelled_owned(serve(
+                    *port,
+                    service.clone(),
+                    balanced.clone(),
+                )));
+                stop.drop_guard()
+            });
+        }
+    }
+}
+
+fn ports(balanced: &Balanced) -> BTreeSet<(u16, ObjectKey)> {
+    balanced.services.iter().filter_map(|(key, share)| Some((share.health_port?, key.clone()))).collect()
+}
+
+async fn serve(port: u16, service: ObjectKey, balanced: watch::Receiver<Balanced>) {
+    loop {
+        let Err(error) = listen(port, &service, &balanced).await;
+        warn!(%error, port, %service, "cannot serve the healthCheckNodePort; trying again");
+        sleep(RETRY).await;
+    }
+}
+
+async fn listen(
+    port: u16,
+    service: &ObjectKey,
+    balanced: &watch::Receiver<Balanced>,
+) -> std::io::Result<std::convert::Infallible> {
+    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
+    let mut connections = JoinSet::new();
+    loop {
+        if connections.len() >= CONNECTIONS {
+            connections.join_next().await;
+        }
+        let (stream, _) = listener.accept().await?;
+        connections.spawn(timeout(CONNECTION_LIFETIME, answer(stream, service.clone(), balanced.clone())));
+    }
+}
+
+async fn answer(stream: TcpStream, service: ObjectKey, balanced: watch::Receiver<Balanced>) {
+    let respond = service_fn(|_| std::future::ready(response(&service, &balanced.borrow())));
+    if let Err(error) =
+        http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond).await
+    {
+        debug!(%error, "a health check was not answered");
+    }
+}
+
+fn response(service: &ObjectKey, balanced: &Balanced) -> http::Result<Response<String>> {
+    let count = balanced.services.get(service).map_or(0, |share| share.local_endpoints);
+    let body = json!({
+        "service": { "namespace": service.namespace, "name": service.name },
+        "localEndpoints": count,
+        "serviceProxyHealthy": balanced.are_rules_applied,
+    });
+    Response::builder()
+        .status(if count > 0 && balanced.are_rules_applied { 200 } else { 503 })
+        .header("Content-Type", "application/json")
+        .header("X-Content-Type-Options", "nosniff")
+        .header("X-Load-Balancing-Endpoint-Weight", count)
+        .body(body.to_string())
+}
