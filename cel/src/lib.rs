@@ -33,6 +33,7 @@ mod library;
 mod value;
 mod variables;
 
+pub mod admission;
 pub mod device;
 
 pub mod field_path;
