@@ -4,7 +4,7 @@ pub mod webhook;
 
 use std::convert::Infallible;
 use std::io::Write as _;
-use std::net::{IpAddr, Ipv4Addr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use serde_json::Value;
 use tempfile::TempDir;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
@@ -33,6 +33,8 @@ use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity
 pub struct Cluster {
     pub port: u16,
     pub etcd_port: u16,
+    peer_port: u16,
+    _reserved_ports: [TcpSocket; 3],
     pub pki: Pki,
     etcd: Child,
     shutdown: CancellationToken,
@@ -58,8 +60,10 @@ impl Cluster {
     pub async fn start_with(flags: impl AsyncFnOnce(&Pki, &Path) -> Vec<String>) -> Option<Cluster> {
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let etcd_port = free_port();
-        let etcd = start_etcd(&directory, etcd_port)?;
+        let reserved = [(); 3].map(|()| reserve_port());
+        let [port, etcd_port, peer_port] =
+            reserved.each_ref().map(|socket| socket.local_addr().expect("it is bound").port());
+        let etcd = start_etcd(&directory, etcd_port, peer_port)?;
         let options = PkiOptions {
             host_name: "localhost".into(),
             advertise_address: IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -70,7 +74,9 @@ impl Cluster {
         let pki = Pki::ensure(&directory.path().join("pki"), &options).expect("certificates");
         let flags = flags(&pki, directory.path()).await;
         let mut cluster = Cluster {
-            port: free_port(),
+            port,
+            peer_port,
+            _reserved_ports: reserved,
             etcd_port,
             pki,
             etcd,
@@ -187,7 +193,8 @@ impl Cluster {
         std::fs::remove_dir_all(&data).expect("its data goes");
         let (data, snapshot) = (data.display().to_string(), snapshot.display().to_string());
         self.etcdctl(&["snapshot", "restore", &snapshot, "--data-dir", &data], b"");
-        self.etcd = start_etcd(&self.directory, self.etcd_port).expect("etcd was there before");
+        self.etcd =
+            start_etcd(&self.directory, self.etcd_port, self.peer_port).expect("etcd was there before");
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -218,8 +225,7 @@ impl Drop for Cluster {
     }
 }
 
-fn start_etcd(directory: &TempDir, port: u16) -> Option<Child> {
-    let peer = free_port();
+fn start_etcd(directory: &TempDir, port: u16, peer: u16) -> Option<Child> {
     let client_url = format!("http://127.0.0.1:{port}");
     let peer_url = format!("http://127.0.0.1:{peer}");
     let spawned = Command::new("etcd")
@@ -242,9 +248,13 @@ fn start_etcd(directory: &TempDir, port: u16) -> Option<Child> {
     }
 }
 
-fn free_port() -> u16 {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-    listener.local_addr().expect("its address").port()
+/// Binds a port without listening. The kernel then picks it for no other socket, while a server that names it and sets
+/// `SO_REUSEADDR` can listen on it, also after a restart.
+fn reserve_port() -> TcpSocket {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).expect("an option of every socket");
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).expect("a free port");
+    socket
 }
 
 /// One TLS connection per request: simple, and every test exercises the handshake.
