@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::compile::{Compiled, NAMESPACE, Policy, REQUEST, Validation};
+use super::compile::{Compiled, Policy, Validation};
 use super::{Binding, Findings};
 use crate::admission::request::Request;
+use crate::cel::admission::{NAMESPACE, REQUEST};
 use crate::cel::{Asked, Cost, EvalError, Question, Value, Variables, limits};
 
 pub(super) const OUT_OF_BUDGET: &str =

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-pub use compile::{Compiled, complaints, condition_complaints, environment};
+pub use compile::{Compiled, complaints, condition_complaints};
 pub use evaluate::conditions_of_webhook;
 pub use follow::FollowedPolicies;
 pub use mutate::FollowedMutations;

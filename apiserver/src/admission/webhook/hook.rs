@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::admission::policy::{Compiled, condition_complaints, environment};
+use crate::admission::policy::{Compiled, condition_complaints};
 use crate::cel::Type;
+use crate::cel::admission::environment;
 use crate::error::FieldError;
 use crate::kinds::walk::{int, items, text};
 use crate::remote::Logins;
