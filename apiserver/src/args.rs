@@ -12,7 +12,7 @@ use crate::audit::AuditArgs;
 use crate::authn::AuthnArgs;
 use crate::authz::AuthzArgs;
 use crate::encryption::EncryptionArgs;
-use crate::flags::{Refused, Timing};
+use crate::flags::{Refused, Timing, runtime_config};
 use crate::flowcontrol::FlowControlArgs;
 use crate::trace::TracingArgs;
 
@@ -26,6 +26,9 @@ pub struct Args {
     /// Gates of stock: NAME=true|false,…
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
+    /// Alpha and beta APIs to serve: GROUP/VERSION[/RESOURCE]=true|false, api/alpha, api/beta or api/all, comma separated
+    #[arg(long, value_delimiter = ',', value_parser = runtime_config::parse)]
+    pub runtime_config: Vec<runtime_config::Setting>,
     /// etcd servers to connect to (http://host:2379), comma separated
     #[arg(long, value_delimiter = ',', default_value = "http://127.0.0.1:2379")]
     pub etcd_servers: Vec<String>,

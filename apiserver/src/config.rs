@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use balsa_proto::flags::kubernetes::ServingFlags;
+use balsa_proto::flags::kubernetes::{Features, ServingFlags};
 use http::uri::Authority;
 use ipnet::IpNet;
 
@@ -16,8 +16,9 @@ use crate::audit::AuditConfig;
 use crate::authn::{AuthnConfig, Identities};
 use crate::authz::AuthzConfig;
 use crate::encryption::EncryptionConfig;
-use crate::flags::Timing;
+use crate::flags::{Timing, runtime_config};
 use crate::flowcontrol::FlowControlConfig;
+use crate::kinds::Kinds;
 use crate::pki::{CertKey, Pki, PkiError, PkiOptions, ServingFiles};
 use crate::storage::{EtcdConfig, EtcdTls};
 use crate::trace::TracingConfig;
@@ -27,6 +28,9 @@ const CLUSTER_DOMAIN: &str = "cluster.local";
 /// What `run` needs; holds secrets, so it has no Debug.
 pub struct Config {
     pub etcd: EtcdConfig,
+    pub features: Features,
+    /// The built-in kinds that are served.
+    pub kinds: Kinds,
     pub bind: SocketAddr,
     pub advertise_address: IpAddr,
     pub external_hostname: Option<Authority>,
@@ -88,6 +92,7 @@ impl Args {
         )
         .map_err(ConfigError::Admission)?;
         admission.refuses_privileged = !self.allow_privileged;
+        admission.routes_to_endpoints = self.aggregation.enable_aggregator_routing;
         admission.toleration_seconds = TolerationSeconds {
             not_ready: self.default_not_ready_toleration_seconds,
             unreachable: self.default_unreachable_toleration_seconds,
@@ -134,7 +139,10 @@ impl Args {
             };
         let aggregation = self.aggregation.config(own.get())?;
         authn.request_headers.clone_from(&aggregation.request_headers);
+        let features = Features::of(&self.feature_gates);
         Ok(Config {
+            features,
+            kinds: runtime_config::served(&self.runtime_config, features),
             etcd: self.etcd()?,
             bind: SocketAddr::new(self.bind_address, self.secure_port),
             advertise_address,
@@ -217,7 +225,7 @@ fn pair(cert: Option<&Path>, key: Option<&Path>) -> Result<Option<CertKey>, Conf
     }
 }
 
-fn host_name() -> String {
+pub(crate) fn host_name() -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     name.trim().to_lowercase()
 }

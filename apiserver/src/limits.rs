@@ -217,6 +217,15 @@ pub const UPSTREAM_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 pub const PROXIED_PAGE_BYTES: usize = 4 * 1024 * 1024;
 /// What a client may send on a WebSocket that only tells it logs: control frames.
 pub const WEBSOCKET_CONTROL_BYTES: usize = 125;
+/// Between two looks at the identity lease, the storage versions and the ConfigMap of token tracking.
+pub const RECORDS_INTERVAL: Duration = Duration::from_secs(60);
+/// The identity lease of a server lasts this long; stock value.
+pub const IDENTITY_LEASE_SECONDS: i64 = 3600;
+/// It is renewed at this age, which leaves fifty attempts and keeps an idle store quiet.
+pub const IDENTITY_RENEWAL_SECONDS: i64 = 600;
+/// Between two rounds of labelling used token Secrets: a label that is refused would be tried again at each request.
+pub const TOKEN_LABEL_PAUSE: Duration = Duration::from_secs(1);
+
 /// Between two writes to what tells API servers whom to believe.
 pub const TRUST_PAUSE: Duration = Duration::from_secs(1);
 /// Until a changed `--client-ca-file` is looked for.

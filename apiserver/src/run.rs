@@ -20,12 +20,11 @@ use crate::authn::{Authenticator, AuthnFiles, CaError};
 use crate::authz::ConfigFile as AuthzFile;
 use crate::bootstrap::{self, Facts};
 use crate::cache::{Cache, Reader, Reflector};
-use crate::config::{Config, ConfigError, first_address};
+use crate::config::{Config, ConfigError, first_address, host_name};
 use crate::flowcontrol::{self, FlowControl};
 use crate::http::front::Front;
 use crate::http::serve::serve;
 use crate::http::tls::{TlsError, server_config};
-use crate::kinds;
 use crate::limits;
 use crate::metrics::Metrics;
 use crate::pipeline::{Api, SharedApi};
@@ -69,7 +68,7 @@ pub async fn run(
         let (encryption, reloads) = encryption.start().await;
         (store, reloader) = (store.encrypted(encryption), reloads);
     }
-    let cache = Cache::new(kinds::all());
+    let cache = Cache::new(config.kinds.all());
     let acceptor = TlsAcceptor::from(server_config(config.serving.clone(), &config.port)?);
     let listener =
         config.port.listen(config.bind).map_err(|source| Error::Listen { address: config.bind, source })?;
@@ -85,6 +84,7 @@ pub async fn run(
         advertised,
         keeps_endpoints: config.keeps_endpoints,
         service_range: config.service_range,
+        identity: bootstrap::Identity::of_host(host_name()),
         request_headers: config.authn.request_headers.clone(),
     };
     let identity = identity(&config.aggregation)?;
@@ -193,7 +193,8 @@ pub(crate) fn api(
         admission: config.admission,
         store,
         cache,
-        registry: registry::Current::new(Registry::builtin()),
+        registry: registry::Current::new(Registry::of(config.kinds)),
+        features: config.features,
         kubelets,
         aggregation: config.aggregation,
         auditor,

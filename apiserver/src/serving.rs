@@ -15,6 +15,9 @@ struct Serving {
     span: RefCell<Option<OpenSpan>>,
     /// Of a call of gRPC, whose address does not tell it.
     subject: RefCell<Option<Subject>>,
+    /// Authentication leaves these two before the request has an answer or an audit event.
+    warning: Cell<Option<&'static str>>,
+    annotations: RefCell<Vec<(&'static str, String)>>,
 }
 
 tokio::task_local! {
@@ -41,6 +44,24 @@ pub fn is_about(subject: Subject) {
 
 pub fn subject() -> Option<Subject> {
     SERVING.try_with(|serving| serving.subject.take()).ok().flatten()
+}
+
+/// Warns the client about its credential.
+pub fn warn(text: &'static str) {
+    let _ = SERVING.try_with(|serving| serving.warning.set(Some(text)));
+}
+
+pub fn warning() -> Option<&'static str> {
+    SERVING.try_with(|serving| serving.warning.get()).ok().flatten()
+}
+
+/// Leaves an annotation for the audit event that begins after authentication.
+pub fn annotate(key: &'static str, value: String) {
+    let _ = SERVING.try_with(|serving| serving.annotations.borrow_mut().push((key, value)));
+}
+
+pub fn take_annotations() -> Vec<(&'static str, String)> {
+    SERVING.try_with(|serving| serving.annotations.take()).unwrap_or_default()
 }
 
 pub fn begin_span(span: OpenSpan) {

@@ -34,6 +34,7 @@ const HTTPS_PORT: u16 = 443;
 pub struct Webhook {
     server: Server,
     path: String,
+    routes_to_endpoints: bool,
     /// The error says why the certificates in `caBundle` are none.
     tls: Result<Arc<ClientConfig>, String>,
     login: Option<Arc<Login>>,
@@ -74,7 +75,19 @@ impl Webhook {
             (Server::Host { name, port, authority }, url.path().to_owned())
         };
         let path = if path.starts_with('/') { path } else { format!("/{path}") };
-        Webhook { server, path, tls: tls(text(config, "/caBundle")), login: None, idle: Mutex::default() }
+        Webhook {
+            server,
+            path,
+            routes_to_endpoints: false,
+            tls: tls(text(config, "/caBundle")),
+            login: None,
+            idle: Mutex::default(),
+        }
+    }
+
+    /// With `to_endpoints`, a Service is reached at one of its ready endpoints and not at its own address.
+    pub fn routed(self, to_endpoints: bool) -> Webhook {
+        Webhook { routes_to_endpoints: to_endpoints, ..self }
     }
 
     /// Authenticates to the server with the credentials that are meant for it, if there are any.
@@ -177,7 +190,7 @@ impl Webhook {
             Server::Host { name, port, .. } => (name.clone(), (name.clone(), *port)),
             Server::Service { namespace, name, port } => {
                 let service = ServicePort { namespace: namespace.clone(), name: name.clone(), port: *port };
-                (format!("{name}.{namespace}.svc"), service.address(services, false)?)
+                (format!("{name}.{namespace}.svc"), service.address(services, self.routes_to_endpoints)?)
             }
         };
         let tls = TlsConnector::from(self.tls.clone()?);

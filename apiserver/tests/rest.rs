@@ -12,6 +12,7 @@ mod identity;
 mod kinds;
 mod lagging;
 mod objects;
+mod optional;
 mod proxied;
 mod recorded;
 mod stored;

@@ -25,6 +25,8 @@ pub struct AdmissionConfig {
     pub toleration_seconds: TolerationSeconds,
     /// Set by `--allow-privileged=false`.
     pub refuses_privileged: bool,
+    /// Set by `--enable-aggregator-routing`.
+    pub routes_to_endpoints: bool,
 }
 
 /// `AdmissionConfiguration` of `apiserver.config.k8s.io/v1`.

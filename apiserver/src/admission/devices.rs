@@ -15,11 +15,21 @@ const ADMIN_LABEL: &str = "resource.kubernetes.io/admin-access";
 /// The label may have been set a moment ago.
 const PATIENCE: Patience = Patience { attempts: 5, interval: Duration::from_millis(20) };
 
-/// Gives each taint the time from which tolerations count.
-pub(super) fn admit(ctx: &AdmissionContext<'_>, slice: &mut Value) {
+/// Gives each taint the time from which tolerations count. The count restarts when a rule changes its effect.
+pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &mut Value, old: Option<&Value>) {
     if ctx.is(GROUP, "resourceslices") {
         let now = format_time(Timestamp::now());
-        each_mut(slice, "spec.devices[].taints[]", &mut |taint| set_absent(taint, "timeAdded", now.as_str()));
+        each_mut(object, "spec.devices[].taints[]", &mut |taint| {
+            set_absent(taint, "timeAdded", now.as_str())
+        });
+    } else if ctx.is(GROUP, "devicetaintrules") {
+        let before = &old.unwrap_or(&Value::Null)["spec"]["taint"];
+        each_mut(object, "spec.taint", &mut |taint| {
+            let restarts = taint["effect"] != before["effect"] && taint["timeAdded"] == before["timeAdded"];
+            if restarts || taint["timeAdded"].is_null() {
+                taint["timeAdded"] = format_time(Timestamp::now()).into();
+            }
+        });
     }
 }
 

@@ -20,6 +20,8 @@ mod opt_in;
 mod options;
 mod passes;
 mod plugin;
+mod pod_certificate;
+mod pod_group;
 mod pod_security;
 mod policy;
 mod priority;
@@ -181,7 +183,10 @@ pub async fn admit(
     if runs(Plugin::RuntimeClass) {
         runtime_class::admit(ctx, object).await?;
     }
-    devices::admit(ctx, object);
+    if runs(Plugin::PodGroupProtection) {
+        pod_group::protect(ctx, object);
+    }
+    devices::admit(ctx, object, old);
     signing_request::admit(ctx, object);
     if runs(Plugin::PodTopologyLabels) {
         topology_labels::admit(ctx, object);
@@ -215,6 +220,13 @@ pub async fn validate(
     if runs(Plugin::CertificateSubjectRestriction) {
         signing_request::restrict_subject(ctx, object)?;
     }
+    if runs(Plugin::PodGroupWorkloadExists) {
+        pod_group::require_template(ctx, object).await?;
+    }
+    if runs(Plugin::JobValidation) {
+        pod_group::keep_gang_size(ctx, object, old)?;
+    }
+    pod_certificate::require_fresh(ctx, object, old)?;
     opt_in::validate(ctx, object, old)
 }
 

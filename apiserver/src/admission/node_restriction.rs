@@ -11,7 +11,7 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::Value;
 use x509_parser::prelude::{FromDer, X509CertificationRequest};
 
-use super::{AdmissionContext, Operation};
+use super::{AdmissionContext, Operation, pod_certificate};
 use crate::authz::{Authorizer, api_reference};
 use crate::error::{ApiError, GroupResource};
 use crate::kinds::walk::{entries, flag, items, remove, text};
@@ -19,7 +19,7 @@ use crate::request::{RequestInfo, User};
 
 const NODE_USER: &str = "system:node:";
 const NODES_GROUP: &str = "system:nodes";
-const MIRROR: &str = "kubernetes.io/config.mirror";
+pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 const LEASE_NAMESPACE: &str = "kube-node-lease";
 /// Of the labels that belong to Kubernetes, those that a node may give itself…
 const NODE_LABELS: &[&str] = &[
@@ -57,6 +57,9 @@ pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &Value, old: Option<&Val
         }
         ("resource.k8s.io", "resourceslices") => slice(ctx, node, object, old),
         ("certificates.k8s.io", "certificatesigningrequests") => signing_request(ctx, node, object),
+        ("certificates.k8s.io", "podcertificaterequests") => {
+            return pod_certificate::restrict_node(ctx, node, object);
+        }
         _ => None,
     };
     refusal.map_or(Ok(()), |why| Err(ctx.forbidden(&why)))

@@ -14,15 +14,7 @@ use crate::kinds::walk::{each, flag, text};
 const HOST_PROCESS: &str = "/securityContext/windowsOptions/hostProcess";
 
 pub(super) fn validate(ctx: &AdmissionContext<'_>, new: &Value, old: Option<&Value>) -> Result<(), ApiError> {
-    let at = match (&*ctx.kind.group, &*ctx.kind.plural) {
-        ("", "pods") => "spec",
-        ("", "podtemplates") => "template.spec",
-        ("", "replicationcontrollers")
-        | ("apps", "deployments" | "replicasets" | "statefulsets" | "daemonsets")
-        | ("batch", "jobs") => "spec.template.spec",
-        ("batch", "cronjobs") => "spec.jobTemplate.spec.template.spec",
-        _ => return Ok(()),
-    };
+    let Some(at) = ctx.kind.pod_spec_path() else { return Ok(()) };
     let stored = old.map(|old| privileges(old, at)).unwrap_or_default();
     let stored: HashSet<_> = stored.into_iter().map(|(name, error)| (name, error.field)).collect();
     let added = privileges(new, at)

@@ -20,6 +20,10 @@ pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &mut Value) {
     let Some((_, _, finalizer)) = FINALIZERS.iter().find(|(group, plural, _)| ctx.is(group, plural)) else {
         return;
     };
+    add_finalizer(object, finalizer);
+}
+
+pub(super) fn add_finalizer(object: &mut Value, finalizer: &str) {
     let mut finalizers = items(object, "/metadata/finalizers").to_vec();
     if !finalizers.iter().any(|known| known == finalizer) {
         finalizers.push(json!(finalizer));

@@ -109,7 +109,8 @@ impl Aggregator {
             return std::mem::replace(&mut known.spec, spec) != known.spec;
         }
         let (group, version) = group_version(&value["spec"]);
-        let backend = match priority::is_builtin(&group, &version) {
+        let is_switched_on = self.api.registry.load().builtin.has_version(&group, &version);
+        let backend = match is_switched_on || priority::is_builtin(&group, &version) {
             true => None,
             false => Backend::new(&value, self.identity.clone()).map(Arc::new),
         };

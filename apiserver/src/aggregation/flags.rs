@@ -34,7 +34,7 @@ pub struct AggregationArgs {
     /// What the names of headers with more about the user begin with
     #[arg(long, value_delimiter = ',', requires = "requestheader_client_ca_file")]
     pub requestheader_extra_headers_prefix: Vec<String>,
-    /// Whether API servers behind this one are reached at the addresses of their pods, not at that of their Service
+    /// Whether webhooks and API servers behind this one are reached at the addresses of their pods, not at that of their Service
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     pub enable_aggregator_routing: bool,
     /// Whether redirects of API servers behind this one are kept from clients

@@ -31,6 +31,16 @@ pub const BUILTIN: &[(&str, &str, Priority)] = &[
     ("flowcontrol.apiserver.k8s.io", "v1", of(16_100, 21)),
     ("resource.k8s.io", "v1", of(15_900, 15)),
 ];
+/// The versions that `--runtime-config` can add. Each ranks below the stable version of its group.
+pub const OPTIONAL: &[(&str, &str, Priority)] = &[
+    ("certificates.k8s.io", "v1beta1", of(17_300, 9)),
+    ("certificates.k8s.io", "v1alpha1", of(17_300, 1)),
+    ("scheduling.k8s.io", "v1alpha2", of(16_600, 2)),
+    ("internal.apiserver.k8s.io", "v1alpha1", of(16_000, 9)),
+    ("resource.k8s.io", "v1beta2", of(15_900, 9)),
+    ("resource.k8s.io", "v1alpha3", of(15_900, 1)),
+    ("storagemigration.k8s.io", "v1beta1", of(15_800, 9)),
+];
 /// The aggregator's own group has no API service, and comes first.
 const OWN: Priority = of(20_000, 1_000);
 /// Of custom resources.
@@ -45,7 +55,7 @@ pub fn local(group: &str, version: &str) -> Priority {
     if group == "apiregistration.k8s.io" {
         return OWN;
     }
-    BUILTIN.iter().find(|row| row.0 == group && row.1 == version).map_or(CUSTOM, |row| row.2)
+    BUILTIN.iter().chain(OPTIONAL).find(|row| row.0 == group && row.1 == version).map_or(CUSTOM, |row| row.2)
 }
 
 /// Whether the version is one of this server's own, which no other server can take over.

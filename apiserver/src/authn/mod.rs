@@ -23,6 +23,7 @@ mod secret_token;
 mod token;
 mod token_file;
 mod token_request;
+pub(crate) mod token_use;
 mod webhook;
 mod websocket_token;
 mod x509;
@@ -52,6 +53,7 @@ use self::jwt::{AnonymousConfig, JwtAuthenticator};
 use self::request_header::RequestHeaderAuthenticator;
 use self::token::TokenVerifier;
 use self::token_file::StaticTokens;
+use self::token_use::UsedSecrets;
 use self::webhook::TokenWebhook;
 use self::x509::CertificateVerifier;
 use crate::cache::Reader;
@@ -74,6 +76,7 @@ struct Inner {
     certificates: ArcSwap<CertificateVerifier>,
     static_tokens: ArcSwapOption<StaticTokens>,
     tokens: TokenVerifier,
+    used_secrets: UsedSecrets,
     longest_token_life: Option<Duration>,
     jwks_uri: Option<String>,
     bootstrap_tokens: bool,
@@ -99,6 +102,7 @@ impl Authenticator {
             client_ca_pem: ArcSwap::from_pointee(client_ca_pem),
             static_tokens: ArcSwapOption::new(config.static_tokens.map(Arc::new)),
             tokens: TokenVerifier { keys: ArcSwap::from_pointee(token_keys), issuers, api_audiences, reader },
+            used_secrets: UsedSecrets::default(),
             longest_token_life: config.longest_token_life,
             jwks_uri: config.jwks_uri,
             bootstrap_tokens: config.bootstrap_tokens,
@@ -112,6 +116,10 @@ impl Authenticator {
     /// The certificates that client certificates must end in now.
     pub fn client_ca_pem(&self) -> Arc<String> {
         self.inner.client_ca_pem.load_full()
+    }
+
+    pub(crate) fn used_secrets(&self) -> &UsedSecrets {
+        &self.inner.used_secrets
     }
 
     /// `peer` is the chain of the TLS client, its own certificate first; empty if it sent none.
@@ -161,7 +169,7 @@ impl Authenticator {
         if let Some(identity) = inner.tokens.authenticate_for(token, audiences) {
             return Ok(identity);
         }
-        if let Some(user) = secret_token::user_of(&inner.tokens, token)
+        if let Some(user) = secret_token::user_of(&inner.tokens, &inner.used_secrets, token)?
             && let Some(identity) = self.for_this_server(user, audiences)
         {
             return Ok(identity);

@@ -43,7 +43,7 @@ pub use self::flags::{AuthzArgs, AuthzConfig, ConfigFile};
 pub use self::node_graph::api_reference;
 pub use self::rbac::service_account_user;
 pub use self::rule::Rule;
-pub use self::signer::check_signer;
+pub use self::signer::{check_attester, check_pod_signer, check_signer};
 
 use self::chain::{Chain, Opinions, Progress, Step};
 use self::index::Index;

@@ -17,6 +17,7 @@ use crate::request::{RequestInfo, User};
 const NODE_USER_PREFIX: &str = "system:node:";
 const NODE_GROUP: &str = "system:nodes";
 const LEASE_NAMESPACE: &str = "kube-node-lease";
+const CERTIFICATE_REQUESTS: (&str, &str) = ("certificates.k8s.io", "podcertificaterequests");
 
 static NODE_RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| bootstrap::rules_of_cluster_role("system:node"));
 
@@ -50,6 +51,7 @@ pub fn check(authorizer: &Authorizer, node: &str, request: &RequestInfo) -> Resu
             ("", "nodes") => return own_node(node, request),
             ("", "pods") => return own_pod(authorizer, node, request),
             ("resource.k8s.io", "resourceslices") => return own_slice(authorizer, node, request),
+            CERTIFICATE_REQUESTS => return own_certificate_request(authorizer, node, request),
             _ => {}
         }
     }
@@ -251,6 +253,24 @@ fn own_slice(authorizer: &Authorizer, node: &str, request: &RequestInfo) -> Resu
     }
 }
 
+fn own_certificate_request(authorizer: &Authorizer, node: &str, request: &RequestInfo) -> Result<(), String> {
+    if !request.subresource.is_empty() {
+        return Err("nodes may not access the status subresource of PodCertificateRequests".into());
+    }
+    match request.verb.as_str() {
+        "create" => Ok(()),
+        "list" | "watch" if selects_node(node, request) => Ok(()),
+        "list" | "watch" => {
+            Err("can only list/watch podcertificaterequests with nodeName field selector".into())
+        }
+        "get" => match read(authorizer, CERTIFICATE_REQUESTS, &request.namespace, &request.name) {
+            Some(found) if found["spec"]["nodeName"] == node => Ok(()),
+            _ => Err(no_relation(node)),
+        },
+        verb => Err(format!("nodes may not {verb} podcertificaterequests")),
+    }
+}
+
 fn selects_node(node: &str, request: &RequestInfo) -> bool {
     request.selected("spec.nodeName").is_some_and(|selected| selected == node)
 }
@@ -261,6 +281,6 @@ fn read(
     namespace: &str,
     name: &str,
 ) -> Option<Value> {
-    let kind = kinds::lookup(group, "v1", plural)?;
+    let kind = kinds::lookup_resource(group, plural)?;
     Some(authorizer.reader.get(kind, namespace, name)?.value())
 }

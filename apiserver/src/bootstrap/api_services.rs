@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::{ensure, target};
-use crate::aggregation::priority::{self, BUILTIN, Priority};
+use crate::aggregation::priority::{self, BUILTIN, OPTIONAL, Priority};
 use crate::cache::CachedObject;
 use crate::error::ApiError;
 use crate::limits;
@@ -20,12 +20,28 @@ use crate::verbs::update;
 const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 /// The label's value for versions that come from definitions.
 const ALWAYS: &str = "true";
+/// Its value for built-in versions.
+const ON_START: &str = "onstart";
 
 pub(super) async fn ensure_all(api: &Api) -> Result<(), ApiError> {
-    for (group, version, priority) in BUILTIN {
-        make(api, object(group, version, *priority, "onstart")).await?;
+    let served = api.registry.load().builtin.clone();
+    for (group, version, priority) in BUILTIN.iter().chain(OPTIONAL) {
+        if served.has_version(group, version) {
+            make(api, object(group, version, *priority, ON_START)).await?;
+        } else if let Err(error) = withdraw(api, format!("{version}.{group}")).await {
+            tracing::warn!(%error, "the API service of a version that is switched off remains");
+        }
     }
     Ok(())
+}
+
+/// Removes the entry of a version that is switched off. This happens only at the start: another server may still serve it.
+async fn withdraw(api: &Api, name: String) -> Result<(), ApiError> {
+    let found = api.guess(&target("apiregistration.k8s.io", "v1", "apiservices", "", &name)?).await?;
+    match found.filter(|object| object.labels.get(LABEL).is_some_and(|value| value == ON_START)) {
+        Some(object) => act(api, Action::Delete(name, object.uid.to_string())).await,
+        None => Ok(()),
+    }
 }
 
 /// Goes on until `shutdown`. All definitions must be served when it starts.
@@ -69,7 +85,7 @@ fn wanted(api: &Api) -> Objects {
         .into_iter()
         .flat_map(|group| kinds.versions(group).into_iter().map(move |version| (group, version)));
     let own = versions.filter(|(group, _)| *group != "apiregistration.k8s.io").map(|(group, version)| {
-        let syncs = if priority::is_builtin(group, version) { "onstart" } else { ALWAYS };
+        let syncs = if registry.builtin.has_version(group, version) { ON_START } else { ALWAYS };
         let object = object(group, version, priority::local(group, version), syncs);
         (format!("{version}.{group}"), object)
     });
@@ -157,12 +173,13 @@ mod tests {
     /// The aggregator does not list its own group, and neither do we.
     #[test]
     fn every_served_version_has_an_entry() {
-        let served = kinds::all().iter().filter(|kind| kind.group != "apiregistration.k8s.io");
+        let served = kinds::known().all().iter().filter(|kind| kind.group != "apiregistration.k8s.io");
         let mut served: Vec<(&str, &str)> =
             served.map(|kind| (kind.group.as_str(), kind.version.as_str())).collect();
         served.sort_unstable();
         served.dedup();
-        let mut listed: Vec<(&str, &str)> = BUILTIN.iter().map(|row| (row.0, row.1)).collect();
+        let mut listed: Vec<(&str, &str)> =
+            BUILTIN.iter().chain(OPTIONAL).map(|row| (row.0, row.1)).collect();
         listed.sort_unstable();
         assert_eq!(listed, served);
     }

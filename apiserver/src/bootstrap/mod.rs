@@ -8,7 +8,10 @@ mod api_services;
 mod authentication_trust;
 mod cluster_info;
 mod flow_control;
+mod identity;
 mod kubernetes_service;
+mod storage_versions;
+mod token_tracking;
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -22,9 +25,14 @@ use crate::error::ApiError;
 use crate::kinds;
 use crate::limits;
 use crate::pipeline::{Api, Target, Writer};
+use crate::schema::FieldValidation;
+use crate::verbs::patch::{Patch, PatchType, patch};
 use crate::verbs::{create, update};
 
+pub use identity::Identity;
+
 pub struct Facts {
+    pub identity: Identity,
     /// ClusterIP of the `kubernetes` Service.
     pub service_address: IpAddr,
     /// Where clients reach this server.
@@ -41,7 +49,10 @@ pub struct Facts {
 pub async fn run(api: &Api, facts: &Facts) {
     loop {
         match make_all(api, facts).await {
-            Ok(()) => return api.set_bootstrapped(),
+            Ok(()) => {
+                refresh_records(api, facts).await;
+                return api.set_bootstrapped();
+            }
             Err(error) => {
                 tracing::warn!(%error, "bootstrap objects are not complete yet; trying again");
                 tokio::time::sleep(limits::RECONNECT_DELAY).await;
@@ -57,7 +68,32 @@ pub async fn keep(api: &Api, facts: &Facts, shutdown: &CancellationToken) {
         flow_control::keep(api, shutdown),
         authentication_trust::keep(api, facts, shutdown),
         api_services::keep(api, shutdown),
+        shutdown.run_until_cancelled(token_tracking::label_used_secrets(api)),
+        shutdown.run_until_cancelled(keep_records(api, facts)),
     );
+}
+
+async fn keep_records(api: &Api, facts: &Facts) {
+    loop {
+        tokio::time::sleep(limits::RECORDS_INTERVAL).await;
+        refresh_records(api, facts).await;
+    }
+}
+
+/// Writes the records that this server keeps for controllers. A policy or a quota may refuse them, so readiness does not
+/// depend on them.
+async fn refresh_records(api: &Api, facts: &Facts) {
+    if let Err(error) = token_tracking::note_start(api).await {
+        tracing::warn!(%error, "cannot note since when the use of legacy tokens is tracked");
+    }
+    // The lease comes first: a controller removes the storage versions of servers without one.
+    let announced = async {
+        identity::refresh(api, &facts.identity).await?;
+        storage_versions::publish(api, &facts.identity.name).await
+    };
+    if let Err(error) = Box::pin(announced).await {
+        tracing::warn!(%error, "cannot announce the identity of this server");
+    }
 }
 
 async fn make_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {
@@ -73,7 +109,7 @@ async fn make_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {
         ensure(api, &target("scheduling.k8s.io", "v1", "priorityclasses", "", &name)?, class).await?;
     }
     flow_control::ensure_all(api).await?;
-    for object in rbac::objects() {
+    for object in rbac::objects_with(api.features) {
         let place =
             target("rbac.authorization.k8s.io", "v1", object.plural, &object.namespace, &object.name)?;
         ensure_rbac(api, &place, object.object).await?;
@@ -102,6 +138,14 @@ async fn ensure(api: &Api, target: &Target, object: Value) -> Result<bool, ApiEr
         Err(error) if error.is_already_exists() => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+/// Applies a merge patch.
+async fn amend(api: &Api, target: &Target, changes: &Value) -> Result<(), ApiError> {
+    let body = changes.to_string();
+    let changes =
+        Patch { patch_type: PatchType::Merge, body: body.as_bytes(), validation: FieldValidation::Ignore };
+    Box::pin(patch(api, target, &Writer::apiserver(), &changes)).await.map(drop)
 }
 
 async fn ensure_rbac(api: &Api, target: &Target, wanted: Value) -> Result<(), ApiError> {

@@ -84,8 +84,12 @@ impl Cache {
     pub fn new(kinds: &[Arc<Kind>]) -> Cache {
         let mut resources = Resources::new();
         for kind in kinds {
-            // Of versions that share a prefix, the one in whose form objects are stored.
-            let Some(prefix) = kind.prefix().filter(|_| kind.is_working_form()) else { continue };
+            let Some(prefix) = kind.prefix() else { continue };
+            // Versions that share a prefix are cached in the stored one, which need not be served.
+            let hub = kind
+                .conversion
+                .and_then(|to| crate::kinds::lookup(to.hub_group, to.hub_version, &kind.plural));
+            let kind = hub.unwrap_or(kind);
             resources.insert(SmolStr::new(prefix), Arc::new(ResourceCache::new(prefix, kind.clone())));
         }
         let (revision, _) = watch::channel(0);

@@ -32,6 +32,8 @@ pub struct CachedObject {
     pub name: SmolStr,
     pub uid: SmolStr,
     pub labels: BTreeMap<String, String>,
+    /// The store holds other bytes than `bytes`: protobuf, another version, or a form without today's defaults.
+    pub has_stale_encoding: bool,
     /// Selectable fields other than name and namespace.
     fields: Box<[(SmolStr, SmolStr)]>,
     /// Where the members of `metadata` begin in `bytes`.
@@ -44,10 +46,12 @@ impl CachedObject {
     /// Parses stored bytes once, whoever stored them; the parsed form is dropped again. Objects that an older version stored in
     /// another than the canonical form are held and served in that.
     pub fn decode(kind: &Kind, bytes: Bytes, revision: u64) -> Result<CachedObject, DecodeError> {
+        let in_store = bytes.clone();
         let (mut value, bytes) = stored::read(kind, bytes)?;
         let is_changed = kind.custom.is_none() && canonicalize(kind, &mut value);
         let bytes = if is_changed { encode::stored(&value) } else { bytes };
-        Self::with_value(kind, &value, bytes, revision)
+        let has_stale_encoding = bytes != in_store;
+        Ok(CachedObject { has_stale_encoding, ..Self::with_value(kind, &value, bytes, revision)? })
     }
 
     /// As `decode`, for a caller that holds the parsed form already.
@@ -67,6 +71,7 @@ impl CachedObject {
             name: text("name"),
             uid: text("uid"),
             labels: labels_of(metadata),
+            has_stale_encoding: false,
             fields: fields_of(kind, value),
             item_bytes: OnceLock::new(),
         })

@@ -171,7 +171,7 @@ impl Rules {
 /// Of resources that more than one group shows, the group that the stock server stores them by.
 fn resources() -> HashMap<&'static str, GroupResource> {
     let mut found: HashMap<&'static str, GroupResource> = HashMap::new();
-    for kind in kinds::all() {
+    for kind in kinds::known().all() {
         let Some(prefix) = kind.prefix() else { continue };
         let resource = GroupResource::new(&kind.group, &kind.plural);
         if kind.group.is_empty() {

@@ -46,6 +46,10 @@ fn every_flag_of_stock_acts_or_is_refused() {
 #[test]
 fn values_that_cannot_work_are_refused() {
     for (flag, why) in [
+        ("--runtime-config=apps/v1=false", "always served"),
+        ("--runtime-config=api/all=false", "always served"),
+        ("--runtime-config=api/beta=maybe", "true or false"),
+        ("--runtime-config=coordination.k8s.io/v1beta1", "can be switched on: certificates"),
         ("--request-timeout=0s", "longer than 0"),
         ("--min-request-timeout=0", "is not in 1.."),
         ("--etcd-compaction-interval=1ms", "0, or at least 1s"),

@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod flags_test;
 pub mod refused;
+pub mod runtime_config;
 mod timing;
 
 pub use refused::Refused;

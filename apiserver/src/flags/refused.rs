@@ -78,11 +78,6 @@ const REFUSALS: &[Refusal] = &[
     no("peer-advertise-ip", &[""], PEERS),
     no("peer-advertise-port", &[""], PEERS),
     no("peer-ca-file", &[""], PEERS),
-    no(
-        "runtime-config",
-        &["", "api/ga=true", "api/beta=false", "api/alpha=false"],
-        "all stable APIs are served, and no alpha or beta ones; keep users from an API with RBAC",
-    ),
     no("runtime-config-emulation-forward-compatible", OFF, "there is one API level, 1.36"),
     no(
         "service-account-extend-token-expiration",

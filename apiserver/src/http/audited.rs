@@ -21,6 +21,7 @@ use crate::audit::{Arrival, AuditContext, Auditor, Level, Stage};
 use crate::error::{ApiError, Status};
 use crate::limits;
 use crate::request::{RequestInfo, User};
+use crate::serving;
 
 /// The events of a request, as soon as its caller is known.
 pub type Begun = OnceLock<AuditContext>;
@@ -67,6 +68,7 @@ pub async fn unauthenticated<B>(
 ) {
     let Some(arrival) = request.extensions().get::<Arc<Arrival>>() else { return };
     let audit = auditor.begin(None, info, arrival);
+    annotate_credential(&audit);
     let scheme =
         request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let scheme = scheme.split_once(' ').map_or("", |(scheme, _)| scheme).to_lowercase();
@@ -97,7 +99,12 @@ pub async fn begin<B>(
         return Ok(());
     }
     let begun = auditor.begin_for(Some(caller), info, arrival).await?;
+    annotate_credential(&begun);
     audit.set(begun).map_err(|_| ApiError::internal("a request has one sender"))
+}
+
+fn annotate_credential(audit: &AuditContext) {
+    serving::take_annotations().into_iter().for_each(|(key, value)| audit.annotate(key, value));
 }
 
 /// Notes the body of a request.

@@ -20,7 +20,7 @@ use super::measure::{self, Measure};
 use super::negotiate::{self, Encoding, accepts_gzip};
 use super::query::{Query, decode};
 use super::serve::PeerCertificates;
-use super::{health, indent, reading, render, resource};
+use super::{health, indent, reading, render, resource, writing};
 use crate::aggregation;
 use crate::authn;
 use crate::error::ApiError;
@@ -111,6 +111,9 @@ impl Front {
         }
         if is_indented {
             answer = indent::answer(answer);
+        }
+        if let Some(text) = serving::warning() {
+            writing::warn(&mut answer, text);
         }
         answer = measure.end(answer, &audit_id);
         let headers = answer.headers_mut();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{all, lookup_kind};
+use super::{all, builtin};
 use crate::openapi::types::KIND_TYPES;
 
 /// Kinds that are bodies of subresources; the table has them as such.
@@ -18,7 +18,7 @@ fn is_off_by_default(version: &str) -> bool {
 fn every_kind_of_the_crate_is_served_or_has_a_reason_not_to_be() {
     let bodies: BTreeSet<_> = all().iter().flat_map(|kind| kind.subresources).map(|sub| sub.kind).collect();
     for kind in KIND_TYPES {
-        let is_served = lookup_kind(kind.group, kind.version, kind.kind).is_some();
+        let is_served = builtin().lookup_kind(kind.group, kind.version, kind.kind).is_some();
         let name = format!("{}/{} {}", kind.group, kind.version, kind.kind);
         if BODIES.contains(&(kind.group, kind.kind)) {
             assert!(bodies.contains(kind.kind), "no subresource takes {name}");

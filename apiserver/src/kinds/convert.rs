@@ -34,6 +34,24 @@ pub(super) const AUTOSCALER: Conversion = Conversion {
     fields: &[],
 };
 
+/// The alpha version of DeviceTaintRule has the fields of the beta version, which is the stored one.
+pub(super) const TAINT_RULE: Conversion = Conversion {
+    hub_group: "resource.k8s.io",
+    hub_version: "v1beta2",
+    to_hub: |rule| set(rule, "apiVersion", "resource.k8s.io/v1beta2"),
+    from_hub: |rule| set(rule, "apiVersion", "resource.k8s.io/v1alpha3"),
+    fields: &[],
+};
+
+/// The same holds for ClusterTrustBundle.
+pub(super) const TRUST_BUNDLE: Conversion = Conversion {
+    hub_group: "certificates.k8s.io",
+    hub_version: "v1beta1",
+    to_hub: |bundle| set(bundle, "apiVersion", "certificates.k8s.io/v1beta1"),
+    from_hub: |bundle| set(bundle, "apiVersion", "certificates.k8s.io/v1alpha1"),
+    fields: &[],
+};
+
 /// `(events.k8s.io, core)`.
 const EVENT_FIELDS: &[(&str, &str)] = &[
     ("regarding", "involvedObject"),

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::check::{Errors, IMMUTABLE, NOT_NEGATIVE};
 use super::names;
 use super::walk::join;
-use crate::error::FieldError;
+use crate::error::{FieldError, FieldErrorKind};
 
 /// Returns the complaints about a name; see [`names`].
 pub(super) type NameRule = fn(&str) -> Vec<String>;
@@ -155,6 +155,14 @@ impl Cursor<'_> {
         self.report(FieldError::invalid(self.path(), shown, detail));
     }
 
+    /// Reports the field without its value.
+    pub fn invalid_whole(&self, detail: &str) {
+        self.report(FieldError {
+            kind: FieldErrorKind::InvalidWhole,
+            ..FieldError::required(self.path(), detail)
+        });
+    }
+
     pub fn duplicate(&self, shown: impl Into<Value>) {
         self.report(FieldError::duplicate(self.path(), shown));
     }
@@ -245,6 +253,12 @@ impl Cursor<'_> {
     pub fn positive_amount(&self, detail: &str) {
         if self.quantity().is_some_and(|amount| amount.is_negative() || amount.is_zero()) {
             self.invalid(detail);
+        }
+    }
+
+    pub fn at_least(&self, limit: i64) {
+        if self.is_set() && self.int() < limit {
+            self.invalid(format!("must be greater than or equal to {limit}"));
         }
     }
 

@@ -7,8 +7,17 @@ use super::Kind;
 use super::walk::text;
 
 /// Kinds whose refusal of an unknown field has the short stock text.
-const SHORT_REFUSAL: &[&str] =
-    &["pods", "nodes", "replicationcontrollers", "events", "namespaces", "secrets", "services"];
+const SHORT_REFUSAL: &[&str] = &[
+    "pods",
+    "nodes",
+    "replicationcontrollers",
+    "events",
+    "namespaces",
+    "secrets",
+    "services",
+    "clustertrustbundles",
+    "podcertificaterequests",
+];
 
 pub(super) fn of(kind: &Kind, object: &Value) -> Vec<(SmolStr, String)> {
     let own = SmolStr::new_static;

@@ -40,6 +40,10 @@ impl Kinds {
         self.by_plural.get(plural)?.iter().find(|kind| kind.group == group)
     }
 
+    pub fn has_version(&self, group: &str, version: &str) -> bool {
+        self.all.iter().any(|kind| kind.group == group && kind.version == version)
+    }
+
     /// In discovery order, the core group first.
     pub fn groups(&self) -> Vec<&str> {
         let mut groups: Vec<&str> = Vec::new();

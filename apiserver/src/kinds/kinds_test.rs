@@ -113,11 +113,12 @@ fn prepared(mut object: Value) -> Value {
 #[test]
 fn the_table_has_no_doubles_and_every_row_fits_its_columns() {
     let now = jiff::Timestamp::UNIX_EPOCH;
-    for (index, kind) in all().iter().enumerate() {
+    let all = super::known().all();
+    for (index, kind) in all.iter().enumerate() {
         let same = |other: &std::sync::Arc<Kind>| {
             (&other.group, &other.version, &other.plural) == (&kind.group, &kind.version, &kind.plural)
         };
-        assert!(!all()[..index].iter().any(same), "{} is there twice", kind.plural);
+        assert!(!all[..index].iter().any(same), "{} is there twice", kind.plural);
         let cells = kind.row(&serde_json::json!({"metadata": {"name": "x"}}), now);
         assert_eq!(cells.len(), kind.printer.columns.len(), "columns of {}", kind.plural);
         let has_status = kind.subresource("status").is_some();

@@ -66,6 +66,13 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
     set_generation(new, int(old, "/metadata/generation"));
 }
 
+/// The `prepare_status` hook of kinds whose status writers may not change metadata either.
+pub(super) fn keep_metadata(new: &mut Value, old: &Value) {
+    for member in ["labels", "annotations", "finalizers"] {
+        keep(&mut new["metadata"], &old["metadata"], member);
+    }
+}
+
 fn set_generation(object: &mut Value, generation: Option<i64>) {
     let Some(metadata) = object.get_mut("metadata") else { return };
     match generation {

@@ -13,8 +13,10 @@ mod admission_webhook;
 mod amounts;
 mod autoscaler;
 mod bounds;
+mod certificate;
 pub mod check;
 pub(crate) mod client_config;
+mod conditions;
 mod convert;
 mod cursor;
 mod custom;
@@ -25,6 +27,7 @@ mod event;
 mod extension;
 mod fields;
 mod flow_control;
+mod gated_fields;
 mod index;
 mod ingress;
 mod job;
@@ -32,11 +35,15 @@ mod job_policy;
 mod lease;
 mod lifecycle;
 mod limit_range;
+mod load_balancer;
+mod migration;
 mod namespace;
 mod network;
 mod node;
 mod node_selector;
+mod optional;
 pub mod pod;
+mod pod_group;
 mod policy;
 mod quota;
 mod rbac;
@@ -47,12 +54,14 @@ pub mod selector;
 pub(crate) mod service;
 mod signing_request;
 mod storage;
+mod storage_version;
 pub mod table;
 pub(crate) mod walk;
 mod workload;
 
 use std::sync::{Arc, LazyLock};
 
+use balsa_proto::flags::kubernetes::Feature;
 use jiff::Timestamp;
 use serde_json::Value;
 use smol_str::SmolStr;
@@ -62,8 +71,10 @@ use crate::table::Printer;
 
 pub use balsa_proto::meta::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
+pub(crate) use gated_fields::drop_gated_fields;
 pub use index::Kinds;
 pub use lifecycle::validate_metadata;
+pub(crate) use storage_version::common_encoding;
 
 /// One served resource of one version. Requests hold it by an [`Arc`]: it may go while they last.
 pub struct Kind {
@@ -138,6 +149,8 @@ pub struct Traits {
     pub ratchets: bool,
     /// Objects vanish by themselves after this time (etcd lease).
     pub ttl_seconds: Option<i64>,
+    /// The kind is served only while this feature gate is on.
+    pub gate: Option<Feature>,
 }
 
 /// How a version that is not the stored one is read and written.
@@ -192,30 +205,38 @@ impl Hooks {
     };
 }
 
-/// The kinds that are compiled in.
+/// The stable kinds, which every server serves.
 pub fn builtin() -> &'static Kinds {
     static BUILTIN: LazyLock<Kinds> = LazyLock::new(|| Kinds::new(table::all()));
     &BUILTIN
 }
 
-/// Every built-in kind: groups in discovery order, versions preferred first, resources by name.
+/// Every kind that is compiled in: the stable ones, then those that `--runtime-config` switches on.
+pub fn known() -> &'static Kinds {
+    static KNOWN: LazyLock<Kinds> = LazyLock::new(|| {
+        Kinds::new(all().iter().cloned().chain(optional::rows().into_iter().map(Arc::new)).collect())
+    });
+    &KNOWN
+}
+
+/// Every stable kind: groups in discovery order, versions preferred first, resources by name.
 pub fn all() -> &'static [Arc<Kind>] {
     builtin().all()
 }
 
-/// A built-in kind.
+/// A built-in kind, served or not.
 pub fn lookup(group: &str, version: &str, plural: &str) -> Option<&'static Arc<Kind>> {
-    builtin().lookup(group, version, plural)
+    known().lookup(group, version, plural)
 }
 
-/// A built-in kind.
+/// A built-in kind, served or not.
 pub fn lookup_kind(group: &str, version: &str, kind: &str) -> Option<&'static Arc<Kind>> {
-    builtin().lookup_kind(group, version, kind)
+    known().lookup_kind(group, version, kind)
 }
 
 /// The built-in kind of this resource in the group's preferred version.
 pub fn lookup_resource(group: &str, plural: &str) -> Option<&'static Arc<Kind>> {
-    builtin().lookup_resource(group, plural)
+    known().lookup_resource(group, plural)
 }
 
 impl Subresource {
@@ -244,6 +265,19 @@ impl Kind {
     /// Whether this is a version of the resource.
     pub fn is(&self, group: &str, plural: &str) -> bool {
         self.plural == plural && self.group == group
+    }
+
+    /// The dotted path of the pod spec in objects of this kind, if they have one.
+    pub fn pod_spec_path(&self) -> Option<&'static str> {
+        match (&*self.group, &*self.plural) {
+            ("", "pods") => Some("spec"),
+            ("", "podtemplates") => Some("template.spec"),
+            ("", "replicationcontrollers")
+            | ("apps", "deployments" | "replicasets" | "statefulsets" | "daemonsets")
+            | ("batch", "jobs") => Some("spec.template.spec"),
+            ("batch", "cronjobs") => Some("spec.jobTemplate.spec.template.spec"),
+            _ => None,
+        }
     }
 
     /// The storage prefix, `None` for kinds that are never stored.

@@ -1,5 +1,6 @@
 //! How a row of the table is written: start with where the kind lives, then say where it differs.
 
+use balsa_proto::flags::kubernetes::Feature;
 use smol_str::SmolStr;
 
 use super::{Conversion, Hooks, Kind, Part, StorageClass, Subresource, Traits};
@@ -27,6 +28,7 @@ pub(super) const PLAIN: Traits = Traits {
     orphans_by_default: false,
     ratchets: false,
     ttl_seconds: None,
+    gate: None,
 };
 
 pub(super) const fn subresource(
@@ -161,6 +163,9 @@ impl Kind {
     /// One hour, as a stock server keeps events.
     pub(super) fn expires_after_an_hour(self) -> Kind {
         Kind { traits: Traits { ttl_seconds: Some(3600), ..self.traits }, ..self }
+    }
+    pub(super) fn behind(self, gate: Feature) -> Kind {
+        Kind { traits: Traits { gate: Some(gate), ..self.traits }, ..self }
     }
     pub(super) fn deprecated(self, warning: &'static str) -> Kind {
         Kind { deprecation: Some(SmolStr::new_static(warning)), ..self }

@@ -6,6 +6,7 @@
 //! update {…}          applies a merge patch to the last object that was accepted
 //! status {…}          does the same through the status subresource
 //! show /pointer       prints a part of that object
+//! row                 prints its row of a table, on 2 January 2026
 //! > …                 is an answer: an error, or what is shown
 //! ```
 
@@ -47,6 +48,10 @@ fn run(step: &str, stored: &mut Value) -> Vec<String> {
     let words: Vec<&str> = head.split_whitespace().collect();
     let mut new = match words[..] {
         ["show", pointer] => return vec![stored.pointer(pointer).unwrap_or(&Value::Null).to_string()],
+        ["row"] => {
+            let cells = kind_of(stored).row(stored, "2026-01-02T00:00:00Z".parse().unwrap());
+            return vec![Value::from(cells).to_string()];
+        }
         ["create" | "stored", version, kind] => {
             json!({"apiVersion": version, "kind": kind, "metadata": {"name": "x", "uid": "u"}})
         }

@@ -9,7 +9,7 @@ use super::check::{Errors, one_of, port, value_named};
 use super::default_rules::{Constant::*, Rule, fill};
 use super::fields::mirror;
 use super::walk::{each_mut, flag, int, items, join, keep, remove, set, set_absent, text};
-use super::{Hooks, lifecycle, names};
+use super::{Hooks, lifecycle, load_balancer, names};
 use crate::error::FieldError;
 
 pub(super) const HOOKS: Hooks = Hooks {
@@ -17,7 +17,9 @@ pub(super) const HOOKS: Hooks = Hooks {
     prepare_create: |service| set(service, "status", json!({"loadBalancer": {}})),
     prepare_update,
     validate,
-    validate_update,
+    validate_update: |new, old| {
+        [validate_update(new, old), load_balancer::validate_update(new, old)].concat()
+    },
     fields: |service| {
         vec![mirror(service, "spec.clusterIP", "/spec/clusterIP"), mirror(service, "spec.type", "/spec/type")]
     },
@@ -102,6 +104,7 @@ fn prepare_update(new: &mut Value, old: &Value) {
         keep_node_ports(&mut new["spec"], before);
     }
     drop_unused(new, old);
+    load_balancer::prepare_update(new, old);
 }
 
 fn keep_addresses(spec: &mut Value, before: &Value) {
@@ -151,13 +154,10 @@ fn drop_unused(new: &mut Value, old: &Value) {
             }
         });
     }
-    if !matches!(text(new, "/spec/type"), "NodePort" | "LoadBalancer") {
-        if unchanged(new, "/spec/externalTrafficPolicy") {
-            remove(&mut new["spec"], "externalTrafficPolicy");
-        }
-        if unchanged(new, "/spec/allocateLoadBalancerNodePorts") {
-            remove(&mut new["spec"], "allocateLoadBalancerNodePorts");
-        }
+    if !matches!(text(new, "/spec/type"), "NodePort" | "LoadBalancer")
+        && unchanged(new, "/spec/externalTrafficPolicy")
+    {
+        remove(&mut new["spec"], "externalTrafficPolicy");
     }
 }
 
@@ -179,6 +179,7 @@ fn validate(service: &Value) -> Errors {
     affinity(spec, &mut errors);
     addresses(spec, &mut errors);
     policies(spec, &mut errors);
+    errors.extend(load_balancer::validate(service));
     errors
 }
 

@@ -1,4 +1,4 @@
-//! The table of every kind the API serves, grouped and ordered as discovery lists them.
+//! The table of the stable kinds, grouped and ordered as discovery lists them.
 //!
 //! Groups stand in the aggregator's priority order, versions preferred first, resources by plural name.
 //! Names, verbs, subresources and storage prefixes are those of a stock server, since both clients and

@@ -39,7 +39,7 @@ const SECONDS: Buckets = Buckets(&[
 
 /// Group and plural by the prefix of their keys.
 static RESOURCES: LazyLock<HashMap<SmolStr, (SmolStr, SmolStr)>> = LazyLock::new(|| {
-    let stored = kinds::all().iter().filter_map(|kind| Some((kind.prefix()?, kind)));
+    let stored = kinds::known().all().iter().filter_map(|kind| Some((kind.prefix()?, kind)));
     stored.map(|(prefix, kind)| (prefix.into(), (kind.group.clone(), kind.plural.clone()))).collect()
 });
 

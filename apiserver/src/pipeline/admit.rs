@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::{Api, Target, Writer};
 use crate::admission::{self, AdmissionContext, Operation, Passes, Plugin, Write};
+use crate::authz::{check_attester, check_pod_signer};
 use crate::error::ApiError;
 use crate::metrics::Step;
 
@@ -79,6 +80,26 @@ impl Api {
             self.webhooks.change(ctx, &self.authorizer, &registry, object, old, passes).await?;
         }
         Ok(())
+    }
+
+    /// Trust bundles and pod certificates take a right on their signer, besides the right to write them.
+    pub(super) async fn require_signer_rights(
+        &self,
+        ctx: &AdmissionContext<'_>,
+        new: &Value,
+        old: Option<&Value>,
+    ) -> Result<(), ApiError> {
+        match (ctx.kind.group.as_str(), ctx.kind.plural.as_str(), old) {
+            ("certificates.k8s.io", "clustertrustbundles", _)
+                if ctx.config.runs(Plugin::ClusterTrustBundleAttest) =>
+            {
+                Box::pin(check_attester(&self.authorizer, ctx.user, new, old)).await
+            }
+            ("certificates.k8s.io", "podcertificaterequests", Some(old)) => {
+                Box::pin(check_pod_signer(&self.authorizer, ctx.user, new, old)).await
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Measures one step of admission.

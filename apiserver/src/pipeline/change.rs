@@ -15,7 +15,7 @@ use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
 use crate::authz::{check_escalation, check_signer};
 use crate::cache::{CachedObject, encode};
 use crate::error::ApiError;
-use crate::kinds::Part;
+use crate::kinds::{Part, drop_gated_fields};
 use crate::limits;
 use crate::metrics::Step;
 use crate::schema::canonicalize;
@@ -127,14 +127,14 @@ impl Change<'_> {
 
     async fn prepare(&self, api: &Api, old: &Value, mut new: Value) -> Result<Prepared, ApiError> {
         let hub = self.target.kind.working();
-        self.settle(&mut new, old);
+        self.settle(api, &mut new, old);
         let context = api.admission_context(Operation::Update, self.target, self.writer);
         let admitted = async {
             admission::admit(&context, &mut new, Some(old)).await?;
             self.let_change(api, &context, &mut new, old).await
         };
         if api.step(Step::Admit, &context, admitted).await? {
-            self.settle(&mut new, old);
+            self.settle(api, &mut new, old);
         }
         let request = self.target.info("update");
         check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
@@ -161,6 +161,7 @@ impl Change<'_> {
         }
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;
+        api.require_signer_rights(&context, &new, Some(old)).await?;
         match self.seen {
             Seen::Object => api.judge(&context, Some(&new), Some(old)).await?,
             Seen::Through(face) => {
@@ -180,8 +181,9 @@ impl Change<'_> {
     }
 
     /// Takes back what this sort of change may not touch.
-    fn settle(&self, new: &mut Value, old: &Value) {
+    fn settle(&self, api: &Api, new: &mut Value, old: &Value) {
         let hub = self.target.kind.working();
+        drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
         match self.aspect {
             Aspect::Object => hub.prepare_update(new, old),
             Aspect::Status => hub.prepare_status(new, old),
@@ -223,7 +225,8 @@ impl Change<'_> {
         let bytes = encode::stored(new);
         let prefix = self.target.kind.prefix().unwrap_or_default();
         let key = api.store.key(prefix, &self.target.namespace, &self.target.name);
-        let is_same = bytes == base.bytes && !nothing_left_to_wait_for(new);
+        // A write that changes nothing still renews an old encoding or key: storage migration relies on that.
+        let is_same = bytes == base.bytes && !base.has_stale_encoding && !nothing_left_to_wait_for(new);
         if is_same && (self.writer.dry_run || !api.store.is_stale(&key).await?) {
             return Ok(base.clone());
         }

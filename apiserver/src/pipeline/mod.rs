@@ -16,6 +16,7 @@ pub mod versions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use balsa_proto::flags::kubernetes::Features;
 use serde_json::Value;
 
 use crate::admission::{
@@ -46,6 +47,7 @@ pub struct Api {
     pub cache: Cache,
     /// What is served now.
     pub registry: registry::Current,
+    pub features: Features,
     pub authenticator: Authenticator,
     pub authorizer: Authorizer,
     pub allocator: crate::alloc::Allocator,

@@ -9,6 +9,7 @@ use super::{Api, Target, Writer, check_nesting};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
 use crate::error::ApiError;
+use crate::kinds::drop_gated_fields;
 use crate::metrics::Step;
 use crate::schema::{canonicalize, managed_fields};
 
@@ -74,6 +75,7 @@ pub async fn make(
     let hub = target.kind.working();
     set_system_fields(object);
     hub.prepare_create(object);
+    drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     let context = api.admission_context(Operation::Create, target, writer);
     let admitted = async {
         admission::admit(&context, object, None).await?;
@@ -82,6 +84,7 @@ pub async fn make(
     if api.step(Step::Admit, &context, admitted).await? {
         set_system_fields(object);
         hub.prepare_create(object);
+        drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     }
     check_escalation(&api.authorizer, &writer.user, &target.info("create"), object, None).await?;
     hub.default(object);
@@ -90,6 +93,7 @@ pub async fn make(
         return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
     }
     admission::validate(&context, object, None).await?;
+    api.require_signer_rights(&context, object, None).await?;
     api.judge(&context, Some(object), None).await?;
     canonicalize(hub, object);
     if !applied {

@@ -32,7 +32,7 @@ fn stock_objects() -> Vec<Vec<u8>> {
 
 #[test]
 fn every_kind_that_is_served_has_its_message() {
-    for kind in kinds::all() {
+    for kind in kinds::known().all() {
         assert!(
             message_of(&kind.api_version(), &kind.kind).is_some(),
             "{} {}",
@@ -40,7 +40,7 @@ fn every_kind_that_is_served_has_its_message() {
             kind.kind
         );
     }
-    for subresource in kinds::all().iter().flat_map(|kind| kind.subresources) {
+    for subresource in kinds::known().all().iter().flat_map(|kind| kind.subresources) {
         if !subresource.group.is_empty() {
             let api_version = format!("{}/{}", subresource.group, subresource.version);
             assert!(message_of(&api_version, subresource.kind).is_some(), "{}", subresource.kind);
@@ -67,7 +67,7 @@ fn every_field_of_every_kind_is_read_from_stock_bytes() {
         read.push((api_version, kind));
     }
     assert_eq!(problems, Vec::<String>::new());
-    for kind in kinds::all() {
+    for kind in kinds::known().all() {
         let wanted = (kind.api_version(), kind.kind.to_string());
         assert!(read.contains(&wanted), "{wanted:?} is not among the stock objects");
     }

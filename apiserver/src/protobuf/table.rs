@@ -113,7 +113,10 @@ pub fn is_same_as_served(api_version: &str, kind: &str) -> bool {
 /// also has the kinds that all share, such as `Status` and `DeleteOptions`. None if there is no such message.
 pub fn message_of(api_version: &str, kind: &str) -> Option<&'static Message> {
     let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
-    let group = group.split('.').next().unwrap_or_default();
+    let group = match group {
+        "internal.apiserver.k8s.io" => "apiserverinternal",
+        _ => group.split('.').next().unwrap_or_default(),
+    };
     let version = if is_same_as_served(api_version, kind) { "v1" } else { version };
     named(&format!("{group}.{version}.{kind}")).or_else(|| named(&format!("meta.v1.{kind}")))
 }

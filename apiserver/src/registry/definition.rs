@@ -25,33 +25,45 @@ pub struct Defined {
 
 /// Compiles a definition whose names have been accepted; None if it has no storage version.
 pub fn compile(definition: &Value) -> Option<Defined> {
+    compile_routed(definition, false)
+}
+
+/// As [`compile`]; `to_endpoints` says how the Service of a conversion webhook is reached.
+pub(super) fn compile_routed(definition: &Value, to_endpoints: bool) -> Option<Defined> {
+    let webhook = webhook(definition, to_endpoints);
     let versions = items(definition, "/spec/versions");
     let name = storage_version(definition)?;
     let entry = versions.iter().find(|version| text(version, "/name") == name)?;
     let document = Arc::new(Document::new(definition.to_string().as_bytes()));
-    let storage = Arc::new(kind(definition, entry, None, &document));
+    let storage = Arc::new(kind(definition, entry, None, &document, webhook.clone()));
     let is_served = |version: &&Value| flag(version, "/served");
     let others = versions.iter().filter(|version| text(version, "/name") != name);
     let mut served: Vec<Arc<Kind>> = others
         .filter(is_served)
-        .map(|version| Arc::new(kind(definition, version, Some(storage.clone()), &document)))
+        .map(|version| Arc::new(kind(definition, version, Some(storage.clone()), &document, webhook.clone())))
         .collect();
     served.extend(is_served(&entry).then(|| storage.clone()));
     Some(Defined { storage, served })
 }
 
-fn webhook(definition: &Value) -> Option<Arc<ConversionWebhook>> {
+fn webhook(definition: &Value, to_endpoints: bool) -> Option<Arc<ConversionWebhook>> {
     let conversion = &definition["spec"]["conversion"];
     let offered = items(conversion, "/webhook/conversionReviewVersions").iter().filter_map(Value::as_str);
     let known = |offered: &str| REVIEWS.into_iter().find(|known| *known == offered);
     let review_version = offered.filter_map(known).next().unwrap_or(REVIEWS[0]);
     (text(conversion, "/strategy") == "Webhook").then(|| {
-        let server = Webhook::new(&conversion["webhook"]["clientConfig"]);
+        let server = Webhook::new(&conversion["webhook"]["clientConfig"]).routed(to_endpoints);
         Arc::new(ConversionWebhook { server, review_version })
     })
 }
 
-fn kind(definition: &Value, version: &Value, storage: Option<Arc<Kind>>, document: &Arc<Document>) -> Kind {
+fn kind(
+    definition: &Value,
+    version: &Value,
+    storage: Option<Arc<Kind>>,
+    document: &Arc<Document>,
+    webhook: Option<Arc<ConversionWebhook>>,
+) -> Kind {
     let spec = &definition["spec"];
     let names = &definition["status"]["acceptedNames"];
     let word = |pointer: &str| SmolStr::new(text(names, pointer));
@@ -71,7 +83,7 @@ fn kind(definition: &Value, version: &Value, storage: Option<Arc<Kind>>, documen
         has_status,
         scale: Scale::compile(version),
         storage,
-        webhook: webhook(definition),
+        webhook,
         readable: items(spec, "/versions").iter().map(|version| text(version, "/name").into()).collect(),
     };
     let names = CustomNames {

@@ -22,7 +22,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::definition::{Defined, compile};
+use super::definition::{Defined, compile_routed};
 use super::{Registry, emptying};
 use crate::aggregation::Aggregated;
 use crate::cache::{CachedObject, ResourceCache};
@@ -174,9 +174,10 @@ impl Keeper {
         let taken = self.taken(&object.name, text(&definition, "/spec/group"));
         let status = definition::status(&definition, &taken, false, Timestamp::now());
         // What a stock server once established may have become a built-in kind: its objects are stored at the same place.
-        let is_builtin =
-            kinds::lookup_resource(text(&definition, "/spec/group"), text(&definition, "/spec/names/plural"))
-                .is_some();
+        let builtin = &self.api.registry.load().builtin;
+        let is_builtin = builtin
+            .lookup_resource(text(&definition, "/spec/group"), text(&definition, "/spec/names/plural"))
+            .is_some();
         let is_accepted = !is_builtin && (is_true(&status, "NamesAccepted") || is_established(&definition));
         definition["status"] = status;
         let digest = digest(&definition);
@@ -187,7 +188,12 @@ impl Keeper {
         let was_deleting = served.as_ref().is_some_and(|served| !served.defined.storage.serves("create"));
         let is_new = served.as_ref().is_none_or(|served| served.digest != digest);
         let loading = if is_accepted && (is_new || is_deleting != was_deleting) {
-            compile(&definition).map(|defined| Loading { name: object.name.clone(), digest, defined, is_new })
+            compile_routed(&definition, self.api.aggregation.routes_to_endpoints).map(|defined| Loading {
+                name: object.name.clone(),
+                digest,
+                defined,
+                is_new,
+            })
         } else {
             None
         };
@@ -211,7 +217,7 @@ impl Keeper {
     /// The names of a group that others have.
     fn taken(&self, name: &str, group: &str) -> TakenNames {
         let mut taken = TakenNames::default();
-        for kind in kinds::all().iter().filter(|kind| kind.group == group) {
+        for kind in self.api.registry.load().builtin.all().iter().filter(|kind| kind.group == group) {
             taken.add(&json!({
                 "plural": kind.plural, "singular": kind.singular, "shortNames": kind.short_names,
                 "kind": kind.kind, "listKind": kind.list_kind(),

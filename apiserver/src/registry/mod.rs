@@ -23,6 +23,8 @@ pub use keeper::Keeper;
 
 pub struct Registry {
     pub kinds: Kinds,
+    /// The part of `kinds` that is compiled in; the same for the life of a server.
+    pub builtin: Arc<Kinds>,
     pub discovery: Discovery,
     pub openapi: OpenApi,
     /// What other servers answer.
@@ -30,13 +32,29 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// The built-in kinds alone.
+    /// The stable kinds alone.
     pub fn builtin() -> Registry {
         Registry::with(Vec::new(), Arc::default(), None)
     }
 
-    /// The built-in kinds and others. Documents that stay the same are taken from the previous registry.
+    /// These built-in kinds alone.
+    pub fn of(builtin: Kinds) -> Registry {
+        Registry::new(Arc::new(builtin), Vec::new(), Arc::default(), None)
+    }
+
+    /// The built-in kinds of the previous registry, and others. Documents that stay the same are taken from it.
     pub fn with(
+        custom: Vec<Arc<Kind>>,
+        aggregated: Arc<Aggregated>,
+        previous: Option<&Registry>,
+    ) -> Registry {
+        let stable = || Arc::new(Kinds::new(kinds::all().to_vec()));
+        let builtin = previous.map_or_else(stable, |registry| registry.builtin.clone());
+        Registry::new(builtin, custom, aggregated, previous)
+    }
+
+    fn new(
+        builtin: Arc<Kinds>,
         mut custom: Vec<Arc<Kind>>,
         aggregated: Arc<Aggregated>,
         previous: Option<&Registry>,
@@ -46,11 +64,12 @@ impl Registry {
         custom.sort_by_cached_key(|kind| {
             (kind.group.clone(), definition::rank(&kind.version), kind.plural.clone())
         });
-        let kinds = Kinds::new(kinds::all().iter().cloned().chain(custom).collect());
+        let kinds = Kinds::new(builtin.all().iter().cloned().chain(custom).collect());
         Registry {
             discovery: Discovery::new(&kinds, &aggregated),
             openapi: OpenApi::new(&kinds, aggregated.clone(), previous.map(|registry| &registry.openapi)),
             kinds,
+            builtin,
             aggregated,
         }
     }

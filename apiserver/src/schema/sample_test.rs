@@ -116,7 +116,7 @@ fn applies_and_updates_rest_at_their_fixpoint() {
 /// A patch that changes nothing goes through decoding and defaulting, and must give the same object again.
 #[test]
 fn decoding_and_defaulting_rest_at_their_fixpoint() {
-    for kind in kinds::all().iter().filter(|kind| kind.storage != StorageClass::Virtual) {
+    for kind in kinds::known().all().iter().filter(|kind| kind.storage != StorageClass::Virtual) {
         let bare = json!({"metadata": {"name": "x"}, "spec": {}});
         let bare = decode::patched(kind, bare, FieldValidation::Ignore).expect("a valid object").object;
         for mut object in [bare, sample(Gvk::from(kind))] {

@@ -16,7 +16,7 @@ fn every_kind_has_a_schema() {
 
 #[test]
 fn every_served_kind_has_a_schema() {
-    for kind in kinds::all() {
+    for kind in kinds::known().all() {
         assert!(Gvk::from(kind).typed().is_some(), "no schema for {} {}", kind.version, kind.kind);
     }
 }

@@ -39,6 +39,7 @@ pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) ->
     }
     meta::metadata_mut(&mut object).insert("name".into(), target.name.clone().into());
     let may_create = target.subresource.is_empty() && meta::text(&object, "resourceVersion").is_empty();
+    let uid = if target.subresource.is_empty() { meta::text(&object, "uid") } else { "" };
     let change = Change {
         target,
         writer,
@@ -49,6 +50,12 @@ pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) ->
     for _ in 0..limits::CONFLICT_ATTEMPTS {
         let changed = change.run(api, |base, old| merged(target, writer, &object, force, base, old)).await;
         match changed {
+            // Stock's storage migrator takes this conflict to mean that the object was deleted meanwhile.
+            Err(error) if error.is_not_found() && !uid.is_empty() => {
+                return Err(target.conflict(&format!(
+                    "uid mismatch: the provided object specified UID {uid}, and no existing object was found"
+                )));
+            }
             Err(error) if may_create && error.is_not_found() => {}
             outcome => return outcome.map(|object| Written { object, created: false }),
         }

@@ -228,3 +228,36 @@ async fn a_broken_webhook_for_everything_can_be_removed() {
         admin.delete(&format!("{all}/all"), &json!({})).await.ok();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_aggregator_routing_a_webhook_is_called_at_an_endpoint() {
+    let Some(cluster) = Cluster::start_with(async |_, _| vec!["--enable-aggregator-routing".into()]).await
+    else {
+        return;
+    };
+    let (admin, webhook) = (cluster.admin(), Webhook::serve(&cluster, answer).await);
+    // The webhook's certificate is for the Service `kubernetes`. The API takes no loopback endpoints, so etcd gets them.
+    let metadata = json!({ "name": "kubernetes", "namespace": "default", "labels": { "kubernetes.io/service-name": "kubernetes" } });
+    let service = json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": metadata,
+        "spec": { "type": "ClusterIP", "clusterIP": "None", "ports": [{ "port": 443 }] },
+    });
+    let slice = json!({
+        "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": metadata, "addressType": "IPv4",
+        "endpoints": [{ "addresses": ["127.0.0.1"] }], "ports": [{ "port": webhook.port }],
+    });
+    for (prefix, object) in [("services/specs", service), ("endpointslices", slice)] {
+        cluster.etcdctl(
+            &["put", &format!("/registry/{prefix}/default/kubernetes")],
+            object.to_string().as_bytes(),
+        );
+    }
+    let place = json!({ "namespace": "default", "name": "kubernetes", "path": "/warn" });
+    let client = json!({ "service": place, "caBundle": webhook.at("")["caBundle"] });
+    let hooks =
+        json!([hook("warn", client, ["", "v1", "configmaps", "CREATE"], json!({ "timeoutSeconds": 30 }))]);
+    configure(&admin, "validatingwebhookconfigurations", "routed", hooks).await;
+    let reply = admin.post(MAPS, &json!({ "metadata": { "name": "a" } })).await;
+    reply.ok();
+    assert_eq!(reply.headers["warning"], r#"299 - "think twice""#);
+}

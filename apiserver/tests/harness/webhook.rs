@@ -22,7 +22,7 @@ use tokio_rustls::TlsAcceptor;
 use super::Cluster;
 
 pub struct Webhook {
-    port: u16,
+    pub port: u16,
     ca: String,
 }
 

@@ -1,5 +1,6 @@
 //! Tokens and rights that others decide on: issuers of OpenID Connect and webhooks, over TLS, beside the server's own.
 
+mod legacy_tokens;
 mod remote;
 
 use std::path::Path;

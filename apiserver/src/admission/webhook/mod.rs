@@ -38,9 +38,11 @@ pub struct Webhooks {
 
 impl Webhooks {
     pub fn new(metrics: AdmissionMetrics, config: &AdmissionConfig) -> Webhooks {
+        let to_endpoints = config.routes_to_endpoints;
         let hooks = |logins: Logins| {
             move |[configurations]: [Vec<Value>; 1]| {
-                configurations.iter().flat_map(|one| Hook::all(one, &logins)).collect()
+                let hooks = configurations.iter().flat_map(|one| Hook::all(one, &logins));
+                hooks.map(|hook| Hook { server: hook.server.routed(to_endpoints), ..hook }).collect()
             }
         };
         Webhooks {

@@ -9,6 +9,7 @@ mod parse;
 
 use std::sync::LazyLock;
 
+use balsa_proto::flags::kubernetes::Features;
 use serde_json::{Map, Value, json};
 
 use self::parse::{Binding, Policy, Role};
@@ -19,7 +20,9 @@ const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 const API_GROUP: &str = "rbac.authorization.k8s.io";
 const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 
-static POLICY: LazyLock<Policy> = LazyLock::new(|| parse::parse(include_str!("policy.txt")));
+const TEXT: &str = include_str!("policy.txt");
+
+static POLICY: LazyLock<Policy> = LazyLock::new(|| parse::parse(TEXT, Features::default()));
 
 /// One object to create, with the words its path needs. Group and version are always RBAC's v1.
 pub struct BootstrapObject {
@@ -32,8 +35,14 @@ pub struct BootstrapObject {
 
 /// Roles first, so that no binding ever refers to a missing one.
 pub fn objects() -> Vec<BootstrapObject> {
-    let roles = POLICY.roles.iter().map(role_object);
-    roles.chain(POLICY.bindings.iter().map(binding_object)).collect()
+    objects_with(Features::default())
+}
+
+/// As [`objects`], with the roles and rules of these feature gates.
+pub fn objects_with(features: Features) -> Vec<BootstrapObject> {
+    let policy = parse::parse(TEXT, features);
+    let roles = policy.roles.iter().map(role_object);
+    roles.chain(policy.bindings.iter().map(binding_object)).collect()
 }
 
 /// The rules of a bootstrap ClusterRole, aggregation included; empty for an unknown name.

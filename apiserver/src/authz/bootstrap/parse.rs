@@ -3,9 +3,21 @@
 
 use std::collections::BTreeMap;
 
+use balsa_proto::flags::kubernetes::{Feature, Features};
 use smol_str::SmolStr;
 
 use crate::authz::rule::Rule;
+
+/// The gates that lines may depend on.
+const GATES: &[Feature] = &[
+    Feature::ClusterTrustBundle,
+    Feature::DraDeviceTaintRules,
+    Feature::DraResourcePoolStatus,
+    Feature::GenericWorkload,
+    Feature::PodCertificateRequest,
+    Feature::StorageVersionApi,
+    Feature::StorageVersionMigrator,
+];
 
 #[derive(Debug, Default)]
 pub struct Policy {
@@ -41,10 +53,21 @@ pub struct Subject {
     pub name: String,
 }
 
-pub fn parse(text: &str) -> Policy {
+pub fn parse(text: &str, features: Features) -> Policy {
+    let mut is_head_on = true;
     let mut policy = Policy::default();
     for (index, line) in text.lines().enumerate() {
         if line.trim().is_empty() || line.starts_with('#') {
+            continue;
+        }
+        let (line, is_on) = match line.split_once(" if ") {
+            Some((line, gate)) => (line, features.has(feature(gate))),
+            None => (line, true),
+        };
+        if !line.starts_with(' ') {
+            is_head_on = is_on;
+        }
+        if !is_on || !is_head_on {
             continue;
         }
         let understood = match line.strip_prefix("  ") {
@@ -55,6 +78,11 @@ pub fn parse(text: &str) -> Policy {
     }
     aggregate(&mut policy.roles);
     policy
+}
+
+fn feature(name: &str) -> Feature {
+    let found = GATES.iter().find(|feature| feature.name() == name);
+    *found.unwrap_or_else(|| panic!("policy.txt names the unknown gate {name}"))
 }
 
 fn add_head(policy: &mut Policy, line: &str) -> Option<()> {

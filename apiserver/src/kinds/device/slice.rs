@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{TAINT_EFFECTS, capacity, naming};
+use super::{capacity, naming, taint};
 use crate::kinds::check::all_immutable;
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::fields::mirror;
@@ -127,13 +127,7 @@ fn device(device: Cursor) {
             value.forbid_all(&["requestPolicy"], "allowMultipleAllocations must be true");
         }
     }
-    device.at("taints").list(TAINTS, |taint| {
-        taint.at("key").name(names::qualified);
-        taint.at("value").name(names::label_value);
-        if taint.at("effect").required() {
-            taint.at("effect").one_of(TAINT_EFFECTS);
-        }
-    });
+    device.at("taints").list(TAINTS, taint::validate);
     counter_sets(device.at("consumesCounters"), CONSUMED_SETS, "counterSet");
     naming::binding_conditions(device);
 }

@@ -6,7 +6,7 @@ use super::super::check::{Errors, named, one_of, range, ratchet, value_named};
 use super::super::cursor::{Cursor, judge_at};
 use super::super::network::ADDRESS;
 use super::super::walk::{entries, items, join, text};
-use super::super::{lifecycle, names, selector};
+use super::super::{lifecycle, names, pod_group, selector};
 use super::{container, mount, resources, scheduling, security, sysctl, volume};
 use crate::error::FieldError;
 
@@ -37,6 +37,7 @@ pub(super) fn spec(spec: &Value, path: &str, errors: &mut Errors) {
         resources::validate(spec);
         security::validate(spec);
         resolver(spec.at("dnsConfig"));
+        spec.at("schedulingGroup").if_set(pod_group::membership);
         spec.at("readinessGates").items().for_each(|gate| gate.at("conditionType").name(names::qualified));
         spec.at("preemptionPolicy").optional_one_of(&["PreemptLowerPriority", "Never"]);
     }));

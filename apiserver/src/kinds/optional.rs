@@ -1,0 +1,72 @@
+//! The table of alpha and beta kinds. None is served unless `--runtime-config` asks for it; most need a feature gate too.
+//!
+//! The stored version of a resource stands before its other versions.
+
+use balsa_proto::flags::kubernetes::Feature;
+
+use super::row::{Words, cluster, namespaced, status};
+use super::{Kind, certificate, convert, device, migration, pod_group, storage_version};
+use crate::table as print;
+
+const CERTIFICATES: &str = "certificates.k8s.io";
+const RESOURCE: &str = "resource.k8s.io";
+const SCHEDULING: &str = "scheduling.k8s.io";
+
+pub(super) fn rows() -> Vec<Kind> {
+    vec![
+        trust_bundle("v1beta1"),
+        namespaced(CERTIFICATES, "v1beta1", Words("PodCertificateRequest", "podcertificaterequests", "podcertificaterequest"))
+            .behind(Feature::PodCertificateRequest)
+            .with_status(const { &[status("PodCertificateRequest")] })
+            .needs_resource_version()
+            .hooks(certificate::pod_request::HOOKS)
+            .prints(print::POD_CERTIFICATE_REQUEST),
+        trust_bundle("v1alpha1")
+            .deprecated("certificates.k8s.io/v1alpha1 ClusterTrustBundle is deprecated in v1.34+, unavailable in v1.37+")
+            .converts(convert::TRUST_BUNDLE),
+        namespaced(SCHEDULING, "v1alpha2", Words("PodGroup", "podgroups", "podgroup"))
+            .behind(Feature::GenericWorkload)
+            .with_status(const { &[status("PodGroup")] })
+            .hooks(pod_group::HOOKS)
+            .prints(print::POD_GROUP),
+        namespaced(SCHEDULING, "v1alpha2", Words("Workload", "workloads", "workload"))
+            .behind(Feature::GenericWorkload)
+            .hooks(pod_group::WORKLOAD),
+        taint_rule("v1beta2"),
+        taint_rule("v1alpha3")
+            .deprecated("resource.k8s.io/v1alpha3 DeviceTaintRule is deprecated in v1.36+, unavailable in v1.39+")
+            .converts(convert::TAINT_RULE),
+        cluster(RESOURCE, "v1alpha3", Words("ResourcePoolStatusRequest", "resourcepoolstatusrequests", "resourcepoolstatusrequest"))
+            .with_status(const { &[status("ResourcePoolStatusRequest")] })
+            .needs_resource_version()
+            .hooks(device::pool_status::HOOKS)
+            .prints(print::POOL_STATUS_REQUEST),
+        cluster("internal.apiserver.k8s.io", "v1alpha1", Words("StorageVersion", "storageversions", "storageversion"))
+            .with_status(const { &[status("StorageVersion")] })
+            .needs_resource_version()
+            .hooks(storage_version::HOOKS)
+            .prints(print::STORAGE_VERSION),
+        cluster("storagemigration.k8s.io", "v1beta1", Words("StorageVersionMigration", "storageversionmigrations", "storageversionmigration"))
+            .behind(Feature::StorageVersionMigrator)
+            .with_status(const { &[status("StorageVersionMigration")] })
+            .needs_resource_version()
+            .hooks(migration::HOOKS)
+            .prints(print::MIGRATION),
+    ]
+}
+
+fn trust_bundle(version: &'static str) -> Kind {
+    cluster(CERTIFICATES, version, Words("ClusterTrustBundle", "clustertrustbundles", "clustertrustbundle"))
+        .behind(Feature::ClusterTrustBundle)
+        .needs_resource_version()
+        .hooks(certificate::trust_bundle::HOOKS)
+        .prints(print::TRUST_BUNDLE)
+}
+
+fn taint_rule(version: &'static str) -> Kind {
+    cluster(RESOURCE, version, Words("DeviceTaintRule", "devicetaintrules", "devicetaintrule"))
+        .with_status(const { &[status("DeviceTaintRule")] })
+        .counts_generations()
+        .hooks(device::taint::RULE)
+        .prints(print::TAINT_RULE)
+}
