@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 use balsa_proto::client::{
-    Client, DeleteOptions, Discovery, Error, ListOptions, PartialObject, ResourceType, SubresourceRef,
+    Client, DeleteOptions, Discovery, Error, ListOptions, ObjectKey, ObjectRef, PartialObject, Patch,
+    ResourceType, SubresourceRef,
 };
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
 use k8s_openapi::api::core::v1::Pod;
@@ -45,6 +46,16 @@ impl Outside for Client {
         options: &DeleteOptions,
     ) -> Result<(), Error> {
         self.delete_untyped(ty, namespace_of(&object.metadata), name_of(&object.metadata), options).await
+    }
+
+    async fn merge_patch(&self, ty: &ResourceType, key: &ObjectKey, patch: Value) -> Result<(), Error> {
+        self.patch_untyped(ty, &ObjectRef::new(&key.namespace, &key.name), &Patch::Merge(patch))
+            .await
+            .map(drop)
+    }
+
+    async fn replace_subresource(&self, address: &SubresourceRef, body: &Value) -> Result<(), Error> {
+        self.update_subresource::<_, Value>(address, body).await.map(drop)
     }
 
     async fn read(&self, path: &[&str], query: &[(&str, &str)]) -> Result<Value, Error> {

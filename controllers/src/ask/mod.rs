@@ -11,7 +11,9 @@ mod owner;
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::{DeleteOptions, Discovery, Error, PartialObject, ResourceType, SubresourceRef};
+use balsa_proto::client::{
+    DeleteOptions, Discovery, Error, ObjectKey, PartialObject, ResourceType, SubresourceRef,
+};
 use jiff::Timestamp;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
@@ -31,7 +33,7 @@ pub trait Question: fmt::Display + Send + Sync {
     async fn ask(self: Box<Self>, outside: &dyn Outside, world: &World, now: Timestamp) -> Answer;
 }
 
-/// Live requests, which bypass every cache.
+/// Live requests, which bypass every cache. A question writes only where a refusal must end up in a status.
 #[async_trait]
 pub trait Outside: Sync {
     async fn discovery(&self) -> Result<Discovery, Error>;
@@ -46,6 +48,8 @@ pub trait Outside: Sync {
         object: &PartialObject,
         options: &DeleteOptions,
     ) -> Result<(), Error>;
+    async fn merge_patch(&self, ty: &ResourceType, key: &ObjectKey, patch: Value) -> Result<(), Error>;
+    async fn replace_subresource(&self, address: &SubresourceRef, body: &Value) -> Result<(), Error>;
     /// Reads a REST path, such as that of a metric.
     async fn read(&self, path: &[&str], query: &[(&str, &str)]) -> Result<Value, Error>;
     async fn allows(&self, review: SubjectAccessReviewSpec) -> Result<bool, Error>;

@@ -1,7 +1,7 @@
 //! horizontal-pod-autoscaler: sets a workload's replicas by its metrics.
 //!
 //! Metrics cannot be watched, so each autoscaler has a round every sync period (`round.rs`): it reads the scale and the metrics
-//! (`measure.rs`), turns each into replicas (`replicas.rs`), and damps the highest (`behavior.rs`).
+//! (`measure.rs`), turns each into replicas (`replicas.rs`), damps the highest (`behavior.rs`), and writes it (`rescale.rs`).
 //! Source: the Kubernetes documentation, "Horizontal Pod Autoscaling", algorithm details; KEP-853.
 
 mod behavior;
@@ -9,6 +9,7 @@ mod flags;
 mod measure;
 mod replicas;
 mod report;
+mod rescale;
 mod round;
 
 use balsa_proto::client::ObjectKey;

@@ -10,22 +10,23 @@ use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::Scale;
 use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscaler, MetricStatus};
 use k8s_openapi::api::core::v1::Pod;
-use serde_json::json;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 
 use super::behavior::{Behavior, History};
 use super::measure::{Meter, resource_of};
 use super::replicas::Workload;
 use super::report::{ABLE, ACTIVE, Report};
-use crate::action::{Action, Announce, Target};
+use super::rescale::Rescale;
+use crate::action::{Action, Target};
 use crate::ask::{Answer, Outside, Question};
-use crate::object::{api_time, key_of, label, name_of, namespace_of, reference_to, uid_of};
+use crate::object::{key_of, label, name_of, namespace_of, uid_of};
 use crate::remote::kind_of;
 use crate::world::World;
 
 pub struct Round(pub Arc<HorizontalPodAutoscaler>);
 
 /// Replicas, and the reason that the event gives.
-type Wish = (i32, String);
+pub type Wish = (i32, String);
 
 #[async_trait]
 impl Question for Round {
@@ -44,13 +45,25 @@ impl Question for Round {
                     .memory
                     .recall(&*self.0)
                     .map_or_else(|| History::new(current, now), Arc::unwrap_or_clone);
-                if let Some(wish) = decide(outside, world, &mut report, &scale, &mut history).await {
-                    // The proposal counts even if the write fails; the change counts only after it.
-                    report.actions.push(Action::remember(&*self.0, history.clone()));
-                    history.scaled(wish.0 - current, now);
-                    rescale(&mut report, target, scale, wish);
+                let wish = decide(outside, world, &mut report, &scale, &mut history).await;
+                // The proposal counts even if the write fails.
+                report.actions.push(Action::remember(&*self.0, history.clone()));
+                match wish {
+                    Some(wish) if wish.0 != current => {
+                        let Report { status, mut actions, .. } = report;
+                        actions.push(Action::ask(Rescale {
+                            autoscaler: self.0,
+                            status,
+                            history,
+                            target,
+                            scale,
+                            wish,
+                        }));
+                        return Ok(actions);
+                    }
+                    Some(_) => report.status.desired_replicas = current,
+                    None => {}
                 }
-                report.actions.push(Action::remember(&*self.0, history));
             }
         }
         Ok(report.finish())
@@ -121,7 +134,7 @@ fn select(world: &World, report: &mut Report<'_>, selector: &str) -> Option<Vec<
     };
     let meta = &report.autoscaler.metadata;
     let selects = |selector: &Selector, pod: &Pod| selector.matches_with(|name| label(&pod.metadata, name));
-    let mut pods = world.pods.in_namespace(namespace_of(meta));
+    let mut pods = world.pods.selected(namespace_of(meta), &structured(&selector));
     pods.retain(|pod| selects(&selector, pod));
     report.actions.push(Action::remember(report.autoscaler, selector));
     let rival = world.autoscalers.in_namespace(namespace_of(meta)).into_iter().find(|other| {
@@ -137,6 +150,16 @@ fn select(world: &World, report: &mut Report<'_>, selector: &str) -> Option<Vec<
         return None;
     }
     Some(pods)
+}
+
+/// The form that the label index takes. It lacks comparisons of numbers, so it may select more.
+fn structured(selector: &Selector) -> LabelSelector {
+    let rules = selector.expressions().map(|(key, operator, values)| LabelSelectorRequirement {
+        key: key.to_owned(),
+        operator: operator.to_owned(),
+        values: Some(values.to_vec()),
+    });
+    LabelSelector { match_expressions: Some(rules.collect()), match_labels: None }
 }
 
 /// The highest proposal and its metric. While a metric is unreadable the workload may grow, but not shrink.
@@ -167,23 +190,7 @@ async fn propose(meter: &Meter<'_>, report: &mut Report<'_>) -> Option<Wish> {
     highest
 }
 
-fn rescale(report: &mut Report<'_>, target: Target, mut scale: Scale, (replicas, reason): Wish) {
-    report.status.desired_replicas = replicas;
-    if replicas == replicas_of(&scale) {
-        return;
-    }
-    scale.spec.get_or_insert_default().replicas = Some(replicas);
-    let announce = Some(Announce {
-        regarding: reference_to(report.autoscaler),
-        success: ("SuccessfulRescale", format!("New size: {replicas}; reason: {reason}; target: ")),
-        failure: ("FailedRescale", format!("New size: {replicas}; reason: {reason}; error: ")),
-    });
-    report.actions.push(Action::Replace { target, subresource: "scale", body: json!(scale), announce });
-    report.set(ABLE, "True", "SucceededRescale", format!("the target was scaled to {replicas}"));
-    report.status.last_scale_time = Some(api_time(report.now));
-}
-
-fn replicas_of(scale: &Scale) -> i32 {
+pub fn replicas_of(scale: &Scale) -> i32 {
     scale.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(0)
 }
 

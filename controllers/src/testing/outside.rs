@@ -1,4 +1,6 @@
 //! The cluster in memory as the [`Outside`] of questions. What is not an object comes from a script's `answer` commands.
+//!
+//! `answer write RESOURCE KEY` with a Status refuses the writes of questions to that object.
 
 use async_trait::async_trait;
 use balsa_proto::client::{
@@ -19,11 +21,23 @@ use crate::object::key_of;
 pub struct FakeOutside<'a>(pub Mutex<&'a mut Cluster>);
 
 impl FakeOutside<'_> {
+    fn write(&self, resource: &str, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
+        let mut cluster = self.0.lock();
+        if let Some(status) =
+            cluster.answers.get(&format!("write {resource} {key}")).filter(|status| status.is_object())
+        {
+            return Err(Error::Api(from_value(status.clone()).unwrap()));
+        }
+        let found = cluster.all().map(id_of).find(|id| plural_of(&id.0) == resource && id.1 == *key);
+        cluster.patch(&found.ok_or_else(|| not_found(&key.name))?.0, key, patch);
+        Ok(())
+    }
+
     fn list<T: DeserializeOwned>(&self, kind: &str, namespace: &str) -> Vec<T> {
         let cluster = self.0.lock();
-        let found = cluster
-            .all()
-            .filter(|object| object["kind"] == kind && object["metadata"]["namespace"] == namespace);
+        let found = cluster.all().filter(|object| {
+            object["kind"] == kind && (namespace.is_empty() || object["metadata"]["namespace"] == namespace)
+        });
         found.map(|object| from_value(object.clone()).unwrap()).collect()
     }
 }
@@ -74,6 +88,18 @@ impl Outside for FakeOutside<'_> {
         Ok(())
     }
 
+    async fn merge_patch(&self, ty: &ResourceType, key: &ObjectKey, patch: Value) -> Result<(), Error> {
+        self.write(&ty.resource, key, &patch)
+    }
+
+    async fn replace_subresource(&self, address: &SubresourceRef, body: &Value) -> Result<(), Error> {
+        self.write(
+            &address.resource,
+            &ObjectKey::new(&address.namespace, &address.name),
+            &json!({ "spec": body["spec"] }),
+        )
+    }
+
     async fn read(&self, path: &[&str], _: &[(&str, &str)]) -> Result<Value, Error> {
         let path = path.join("/");
         self.0.lock().answers.get(&path).cloned().ok_or_else(|| not_found(&path))
@@ -96,7 +122,7 @@ fn resource(group: &str, kind: &str) -> ResourceType {
         resource: plural_of(kind),
         kind: kind.to_owned(),
         namespaced: !CLUSTER_SCOPED.contains(&kind),
-        verbs: ["list", "delete"].map(str::to_owned).into(),
+        verbs: ["list", "delete", "patch", "update"].map(str::to_owned).into(),
     }
 }
 
