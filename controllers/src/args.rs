@@ -4,6 +4,8 @@
 
 #[cfg(test)]
 mod args_test;
+mod config_fields;
+mod config_file;
 mod election;
 mod refused;
 mod workers;
@@ -13,11 +15,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::client::ClientConfig;
-use balsa_proto::flags::kubernetes::{LogFlags, gates};
+use balsa_proto::flags::kubernetes::{Features, LogFlags, gates};
 use balsa_proto::flags::{Refused, duration, value};
 use clap::{ArgAction, Args};
 use ipnet::IpNet;
+use tracing::warn;
 
+use self::config_file::ConfigFile;
 pub use self::election::ElectionArgs;
 use self::refused::KubeControllerManager;
 use self::workers::Workers;
@@ -42,6 +46,8 @@ pub const SCHEDULER_PORT: u16 = 10259;
 pub struct ControllersArgs {
     #[command(flatten)]
     _refused: Refused<KubeControllerManager>,
+    #[command(flatten)]
+    file: ConfigFile,
     /// File that says how to reach the apiserver, and as whom
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
@@ -65,8 +71,11 @@ pub struct ControllersArgs {
     /// Networks of all pods, at most one of each family
     #[arg(long, value_delimiter = ',', value_name = "CIDR")]
     pub cluster_cidr: Vec<IpNet>,
+    /// Prefix length of a node's network; of the IPv4 one if --cluster-cidr has both families
+    #[arg(long, overrides_with = "node_cidr_mask_size_ipv4")]
+    pub node_cidr_mask_size: Option<u8>,
     /// Prefix length of a node's IPv4 network
-    #[arg(long, visible_alias = "node-cidr-mask-size", default_value_t = 24)]
+    #[arg(long, default_value_t = 24)]
     pub node_cidr_mask_size_ipv4: u8,
     /// Prefix length of a node's IPv6 network
     #[arg(long, default_value_t = 64)]
@@ -107,6 +116,9 @@ pub struct ControllersArgs {
     /// Key that signs the tokens in service account token Secrets
     #[arg(long, value_name = "FILE", default_value = "")]
     pub service_account_private_key_file: String,
+    /// A generated token Secret is invalidated after this time without use, and deleted after twice this time
+    #[arg(long, default_value = "8760h", value_parser = period)]
+    pub legacy_service_account_token_clean_up_period: Duration,
     /// Let each controller write as its own service account
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
@@ -131,7 +143,7 @@ pub struct ControllersArgs {
     pub workers: Workers,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Gates of Kubernetes 1.36; each is taken at the value that it has here
+    /// Gates of Kubernetes 1.36; some switch controllers on, the others are taken at the value that they have here
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }
@@ -150,7 +162,15 @@ pub struct ControllersConfig {
 }
 
 impl ControllersArgs {
-    pub fn into_config(self) -> Result<ControllersConfig, Error> {
+    pub fn into_config(mut self) -> Result<ControllersConfig, Error> {
+        if let Some(merged) = self.file.merged()? {
+            self = merged;
+        }
+        match (self.node_cidr_mask_size, &self.cluster_cidr[..]) {
+            (Some(mask), [IpNet::V6(_)]) => self.node_cidr_mask_size_ipv6 = mask,
+            (Some(mask), _) => self.node_cidr_mask_size_ipv4 = mask,
+            (None, _) => {}
+        }
         let mut client = client_config(self.kubeconfig.as_ref(), "kube-controller-manager")?;
         if !self.master.is_empty() {
             client.server.clone_from(&self.master);
@@ -186,6 +206,8 @@ impl ControllersArgs {
             node_startup_grace_period: self.node_startup_grace_period,
             service_cidrs: self.service_cluster_ip_range.clone(),
             token_key: self.token_key()?,
+            legacy_token_clean_up_period: self.legacy_service_account_token_clean_up_period,
+            features: Features::of(&self.feature_gates),
             provisions_volumes: self.enable_dynamic_provisioning,
             forces_detach: !self.disable_force_detach_on_timeout,
             signing: self.signing.settings()?,
@@ -215,7 +237,11 @@ impl ControllersArgs {
     fn selected_controllers(&self) -> Vec<Controller> {
         let first = if self.enable_garbage_collector { "" } else { "-garbagecollector," };
         let list = format!("{first}{}", self.controllers.join(","));
-        let selected = catalog::PRESENT.iter().filter(|entry| entry.is_selected(&list));
+        let features = Features::of(&self.feature_gates);
+        catalog::skipped(&list, features).iter().for_each(|line| warn!("{line}"));
+        let selected = catalog::PRESENT
+            .iter()
+            .filter(|entry| entry.is_selected(&list) && entry.closed_gate(features).is_none());
         selected.map(|entry| self.workers.applied_to(entry)).collect()
     }
 

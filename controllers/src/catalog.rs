@@ -1,12 +1,16 @@
-//! The controllers that kube-controller-manager 1.36 names: those that exist here, and what to do about the others.
+//! The controllers that kube-controller-manager 1.36 names, and which of them `--controllers` and `--feature-gates` select.
+
+use balsa_proto::flags::kubernetes::{Feature, Features};
 
 use crate::driver::Controller;
 use crate::world::Source::{self, *};
 use crate::{
     attach_detach, autoscaler, bootstrap_token, certificates, cluster_role_aggregation, cronjob, daemonset,
-    deployment, disruption, endpoints, endpointslice, endpointslice_mirroring, ephemeral_volume, garbage,
-    job, namespace, node_ipam, node_lifecycle, node_ttl, pod_garbage, replicaset, resourceclaim,
-    resourcequota, root_ca, service_cidr, serviceaccount, statefulset, taint_eviction, token_secret,
+    deployment, device_taint_eviction, disruption, endpoints, endpointslice, endpointslice_mirroring,
+    ephemeral_volume, garbage, job, legacy_token, namespace, node_ipam, node_lifecycle, node_ttl,
+    pod_certificate_cleaner, pod_garbage, podgroup_protection, policy_status, pool_status, replicaset,
+    resourceclaim, resourcequota, root_ca, selinux_warning, service_cidr, serviceaccount, statefulset,
+    storage_migration, storage_version_garbage, taint_eviction, token_secret, trust_bundle,
     ttl_after_finished, volume_binder, volume_expander, volume_protection,
 };
 
@@ -97,6 +101,26 @@ pub const PRESENT: &[Entry] = &[
         ["disruption", "disruption-controller", "disruption", ""]),
     entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, Graph],
         ["resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"]),
+    entry(policy_status::CONTROLLER, &[ValidatingAdmissionPolicy],
+        ["", "validatingadmissionpolicy-status-controller", "validatingadmissionpolicy-status", "concurrent-validating-admission-policy-status-syncs"]),
+    entry(legacy_token::CONTROLLER, &[Secret, ServiceAccount, ConfigMap, Pod],
+        ["legacy-service-account-token-cleaner", "legacy-service-account-token-cleaner", "legacy_token_cleaner", ""]),
+    entry(trust_bundle::CONTROLLER, &[ClusterTrustBundle, Namespace],
+        ["", "kube-apiserver-serving-clustertrustbundle-publisher", "ca_cert_publisher_cluster_trust_bundles", ""]),
+    entry(pod_certificate_cleaner::CONTROLLER, &[PodCertificateRequest],
+        ["", "podcertificaterequestcleaner", "podcertificaterequest_cleaner", ""]),
+    entry(storage_migration::CONTROLLER, &[StorageVersionMigration],
+        ["svm", "storage-version-migrator-controller", "storage-version-migrator-controller", ""]),
+    entry(storage_version_garbage::CONTROLLER, &[StorageVersion, Lease],
+        ["storage-version-gc", "storage-version-garbage-collector", "storage_version_garbage_collector_storageversions", ""]),
+    entry(podgroup_protection::CONTROLLER, &[PodGroup, Pod],
+        ["", "podgroup-protection-controller", "podgroupprotection", ""]),
+    entry(device_taint_eviction::CONTROLLER, &[ResourceClaim, ResourceSlice, DeviceTaintRule, Pod],
+        ["", "device-taint-eviction-controller", "device-taint-eviction-controller", "concurrent-device-taint-eviction-syncs"]),
+    entry(pool_status::CONTROLLER, &[ResourcePoolStatusRequest, ResourceSlice, ResourceClaim],
+        ["", "resourcepoolstatusrequest-controller", "resourcepoolstatusrequest", ""]),
+    entry(selinux_warning::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, CSIDriver, Pod],
+        ["", "selinux-warning-controller", "selinux_warning", ""]),
     entry(resourceclaim::CONTROLLER, &[ResourceClaim, ResourceClaimTemplate, Pod],
         ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
     entry(volume_binder::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass],
@@ -116,28 +140,25 @@ pub const PRESENT: &[Entry] = &[
 ];
 
 /// `*` does not include these.
-const OFF_BY_DEFAULT: [&str; 2] = [bootstrap_token::SIGNER.name, bootstrap_token::CLEANER.name];
+const OFF_BY_DEFAULT: [&str; 3] =
+    [bootstrap_token::SIGNER.name, bootstrap_token::CLEANER.name, selinux_warning::CONTROLLER.name];
 
-const CLOUD: &str = "run your provider's cloud-controller-manager";
-const NO_API: &str = "the feature that it serves is missing too, so leave the name out";
-const BESIDE: &str =
-    "leave the name out, or run a kube-controller-manager with only this controller and a lease of its own";
+/// These run only while their gate is on.
+const GATED: [(&str, Feature); 7] = [
+    (device_taint_eviction::CONTROLLER.name, Feature::DraDeviceTaints),
+    (pod_certificate_cleaner::CONTROLLER.name, Feature::PodCertificateRequest),
+    (podgroup_protection::CONTROLLER.name, Feature::GenericWorkload),
+    (pool_status::CONTROLLER.name, Feature::DraResourcePoolStatus),
+    (storage_migration::CONTROLLER.name, Feature::StorageVersionMigrator),
+    (storage_version_garbage::CONTROLLER.name, Feature::StorageVersionApi),
+    (trust_bundle::CONTROLLER.name, Feature::ClusterTrustBundle),
+];
 
-/// Name, alias and remedy.
-const ABSENT: &[(&str, &str, &str)] = &[
-    ("service-lb-controller", "service", CLOUD),
-    ("node-route-controller", "route", CLOUD),
-    ("cloud-node-lifecycle-controller", "cloud-node-lifecycle", CLOUD),
-    ("device-taint-eviction-controller", "", NO_API),
-    ("kube-apiserver-serving-clustertrustbundle-publisher-controller", "", NO_API),
-    ("podcertificaterequest-cleaner-controller", "", NO_API),
-    ("podgroup-protection-controller", "", NO_API),
-    ("resourcepoolstatusrequest-controller", "", NO_API),
-    ("storage-version-migrator-controller", "svm", NO_API),
-    ("storageversion-garbage-collector-controller", "storage-version-gc", NO_API),
-    ("legacy-serviceaccount-token-cleaner-controller", "legacy-service-account-token-cleaner", NO_API),
-    ("selinux-warning-controller", "", BESIDE),
-    ("validatingadmissionpolicy-status-controller", "", BESIDE),
+/// Name and alias. As in stock, `--controllers` takes them, but another program runs them.
+const CLOUD: [[&str; 2]; 3] = [
+    ["service-lb-controller", "service"],
+    ["node-route-controller", "route"],
+    ["cloud-node-lifecycle-controller", "cloud-node-lifecycle"],
 ];
 
 /// By name or alias.
@@ -158,18 +179,36 @@ pub fn check(list: &str) -> Result<String, String> {
 
 fn mistake(word: &str) -> Option<String> {
     let name = word.strip_prefix('-').unwrap_or(word);
-    if matches!(name, "*" | "") || find(name).is_some() {
+    if matches!(name, "*" | "") || PRESENT.iter().any(|entry| entry.is_called(name)) {
         return None;
     }
-    match ABSENT.iter().find(|(long, alias, _)| name == *long || name == *alias) {
-        Some((.., remedy)) => (name == word).then(|| format!("Balsa has no {name}: {remedy}")),
-        None => Some(format!(
-            "\"{name}\" is not in the list of known controllers: use kube-controller-manager's names"
-        )),
-    }
+    (!CLOUD.as_flattened().contains(&name)).then(|| {
+        format!("\"{name}\" is not in the list of known controllers: use kube-controller-manager's names")
+    })
+}
+
+/// One line for each controller that `list` asks for by name and that will not run.
+pub fn skipped(list: &str, features: Features) -> Vec<String> {
+    let line = |name| {
+        if CLOUD.as_flattened().contains(&name) {
+            return Some(format!("{name} is skipped: `balsa cloud-controllers` runs it"));
+        }
+        Some(format!(
+            "{name} is skipped: it needs --feature-gates={}=true",
+            find(name)?.closed_gate(features)?.name()
+        ))
+    };
+    list.split(',').filter_map(line).collect()
 }
 
 impl Entry {
+    /// The gate that keeps the controller from running, if any.
+    pub fn closed_gate(&self, features: Features) -> Option<Feature> {
+        GATED
+            .into_iter()
+            .find_map(|(name, gate)| (name == self.controller.name && !features.has(gate)).then_some(gate))
+    }
+
     /// The first word that names the controller decides; without one, `*` does.
     pub fn is_selected(&self, list: &str) -> bool {
         match list.split(',').find(|word| self.is_called(word.trim_start_matches('-'))) {
@@ -193,15 +232,20 @@ mod tests {
     fn names_decide_before_the_star() {
         let count = |list| PRESENT.iter().filter(|entry| entry.is_selected(list)).count();
         assert_eq!(count("deployment"), 1);
-        assert_eq!(count("*"), PRESENT.len() - 2);
-        assert_eq!(count("*,tokencleaner,bootstrapsigner,-nodeipam"), PRESENT.len() - 1);
+        assert_eq!(count("*"), PRESENT.len() - 3);
+        assert_eq!(count("*,tokencleaner,bootstrapsigner,-nodeipam"), PRESENT.len() - 2);
     }
 
     #[test]
-    fn an_absent_controller_is_refused_only_when_it_is_asked_for() {
-        assert_eq!(PRESENT.len() + ABSENT.len(), 52);
-        assert!(check("*,-route,-selinux-warning-controller").is_ok());
-        let refusal = check("route,-nonsense").unwrap_err();
-        assert!(refusal.contains(CLOUD) && refusal.contains("nonsense"), "{refusal}");
+    fn a_known_name_that_cannot_run_is_taken_with_a_remedy() {
+        assert_eq!(PRESENT.len() + CLOUD.len(), 52);
+        assert!(check("*,route,-service,svm").is_ok());
+        assert!(check("route,-nonsense").unwrap_err().contains("nonsense"));
+        let lines = [
+            "route is skipped: `balsa cloud-controllers` runs it",
+            "svm is skipped: it needs --feature-gates=StorageVersionMigrator=true",
+        ];
+        assert_eq!(skipped("*,route,-service,svm,job", Features::default()), lines);
+        assert!(skipped("*,svm", Features::of("StorageVersionMigrator=true")).is_empty());
     }
 }

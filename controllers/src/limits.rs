@@ -72,6 +72,39 @@ pub const OWNERS_OF_ONE_UID: usize = 16;
 /// Wait before the scale of a pod's owner is asked for again when it could not be told.
 pub const SCALE_RETRY: Duration = Duration::from_secs(30);
 
+/// Size of `--config`. A file with every field has 5 kB.
+pub const CONFIG_FILE_BYTES: u64 = 1 << 20;
+
+/// Kinds against which one admission policy is type checked (stock: the same).
+pub const POLICY_KINDS_CHECKED: usize = 10;
+
+/// Number and length of the warnings in a policy's status. Together they stay below the size of a request.
+pub const POLICY_WARNINGS: usize = 64;
+pub const POLICY_WARNING_CHARACTERS: usize = 4096;
+
+/// Size and depth of a schema with its references resolved; fields beyond are not type checked. A CronJob has about 1,500 nodes.
+pub const SCHEMA_NODES: usize = 50_000;
+pub const SCHEMA_DEPTH: usize = 48;
+
+/// Pause before the pods are searched again for an unused token that one of them named (stock: the same).
+pub const MOUNTED_TOKEN_RECHECK: Duration = Duration::from_secs(24 * 3600);
+
+/// Shortest time between two progress reports of a DeviceTaintRule (stock: the same).
+pub const TAINT_RULE_STATUS_SECONDS: i64 = 10;
+
+/// How long a migration waits for its resource to appear in discovery (stock: the same), and how often it asks.
+pub const MIGRATION_DISCOVERY_SECONDS: i64 = 60;
+pub const MIGRATION_DISCOVERY_RETRY: Duration = Duration::from_secs(5);
+
+/// Rewrites of one migration in flight. It is background work, and must leave room for other clients.
+pub const MIGRATION_WRITES_IN_FLIGHT: usize = 8;
+
+/// Length of the server's refusal in a migration's condition, whose message may have 32 kB.
+pub const MIGRATION_REFUSAL_CHARACTERS: usize = 4096;
+
+/// SELinux conflicts reported for one pod. All pairs of pods on a volume would be quadratic in events and metric series.
+pub const SELINUX_CONFLICTS_OF_POD: usize = 16;
+
 /// A client of the health port that has not finished its TLS handshake by then is dropped.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use balsa_proto::client::QueueEvent;
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -13,6 +14,8 @@ pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; cha
 
 static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::new);
 
+pub type Labels = Vec<(&'static str, String)>;
+type SeriesReader = Box<dyn Fn() -> Vec<Labels> + Send>;
 type Named<M> = Family<[(&'static str, String); 1], M>;
 
 struct Metrics {
@@ -23,6 +26,8 @@ struct Metrics {
     work: Named<Histogram>,
     leader: Named<Gauge>,
     cluster: Named<Gauge>,
+    selinux_conflicts: Family<Labels, Gauge>,
+    selinux_reader: Mutex<Option<SeriesReader>>,
     registry: Registry,
 }
 
@@ -45,6 +50,13 @@ impl Metrics {
             work: add(to, "workqueue_work_duration_seconds", "Time spent on a key", seconds()),
             leader: add(to, "leader_election_master_status", "1 while the lease is held", Named::default()),
             cluster: add(to, "balsa_cluster_info", "The value of --cluster-name", Named::default()),
+            selinux_conflicts: add(
+                to,
+                "selinux_warning_controller_selinux_volume_conflict",
+                "1 while two pods want one volume with different SELinux settings",
+                Family::default(),
+            ),
+            selinux_reader: Mutex::default(),
             registry,
         }
     }
@@ -77,12 +89,28 @@ pub fn name_cluster(name: &str) {
     of(&METRICS.cluster, name).set(1);
 }
 
+/// `read` is called at each scrape.
+pub fn read_selinux_conflicts_from(read: impl Fn() -> Vec<Labels> + Send + 'static) {
+    *METRICS.selinux_reader.lock() = Some(Box::new(read));
+}
+
 pub fn text() -> String {
+    // The lock is held to the end, so that another scrape cannot clear the series meanwhile.
+    let reader = METRICS.selinux_reader.lock();
+    METRICS.selinux_conflicts.clear();
+    for labels in reader.iter().flat_map(|read| read()) {
+        let labels = labels.iter().map(|(name, value)| (*name, label_value(value))).collect();
+        METRICS.selinux_conflicts.get_or_create(&labels).set(1);
+    }
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &METRICS.registry).expect("a string takes all");
     text
 }
 
 fn of<M: Clone>(family: &Named<M>, name: &str) -> M {
-    family.get_or_create(&[("name", name.replace(['"', '\\', '\n'], "_"))]).clone()
+    family.get_or_create(&[("name", label_value(name))]).clone()
+}
+
+fn label_value(text: &str) -> String {
+    text.replace(['"', '\\', '\n'], "_")
 }

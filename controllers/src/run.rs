@@ -103,6 +103,7 @@ pub(crate) async fn run_with(
     let world = Arc::new(World::new(config.settings));
     let sources: Vec<Source> =
         config.controllers.iter().flat_map(|controller| catalog::sources(controller.name)).copied().collect();
+    crate::selinux_warning::export_metric(&world, &config.controllers);
     let driver = Arc::new(Driver::new(world.clone(), config.controllers));
     let (changes, inbox) = mpsc::channel(CHANGES_QUEUED);
     let dispatcher = tokio::spawn({

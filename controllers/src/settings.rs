@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_proto::flags::kubernetes::Features;
 use ipnet::IpNet;
 
 use crate::autoscaler::AutoscalerFlags;
@@ -38,6 +39,9 @@ pub struct Settings {
     pub service_cidrs: Vec<IpNet>,
     /// Token Secrets are left alone without it (`--service-account-private-key-file`).
     pub token_key: Option<Arc<TokenKey>>,
+    /// An unused token is invalidated, and then deleted, after this long (`--legacy-service-account-token-clean-up-period`).
+    pub legacy_token_clean_up_period: Duration,
+    pub features: Features,
     /// Whether claims are handed to provisioners (`--enable-dynamic-provisioning`).
     pub provisions_volumes: bool,
     /// Whether a mounted volume is detached from a failed node after a time (`--disable-force-detach-on-timeout`).
@@ -63,6 +67,8 @@ impl Default for Settings {
             node_startup_grace_period: Duration::from_secs(60),
             service_cidrs: Vec::new(),
             token_key: None,
+            legacy_token_clean_up_period: Duration::from_secs(365 * 24 * 3600),
+            features: Features::default(),
             provisions_volumes: true,
             forces_detach: true,
             signing: Signing::default(),

@@ -3,6 +3,7 @@
 use balsa_proto::flags::Table;
 use tokio_util::sync::CancellationToken;
 
+use super::config_fields::{Field, flatten};
 use super::*;
 use crate::testing::pki::{TestCa, parse_flags};
 
@@ -40,6 +41,13 @@ impl Machine {
         parse_flags(&line.replace('@', &self.ca.path("")))
     }
 
+    fn configured(&self, fields: &str, line: &str) -> Result<ControllersConfig, String> {
+        let head = "apiVersion: kubecontrollermanager.config.k8s.io/v1alpha1\nkind: KubeControllerManagerConfiguration";
+        self.ca.write("config", &format!("{head}\n{}", fields.replace('@', &self.ca.path(""))));
+        let args: ControllersArgs = self.parse(&format!("--config=@config {line}"))?;
+        args.into_config().map_err(|error| error.to_string())
+    }
+
     fn controllers(&self, more: &str) -> Result<ControllersConfig, String> {
         let args: ControllersArgs = self.parse(&format!("{CONTROLLER_MANAGER} {more}"))?;
         args.into_config().map_err(|error| error.to_string())
@@ -50,7 +58,11 @@ impl Machine {
 async fn kubeadms_command_lines_start_both_components() {
     let machine = Machine::new();
     let controllers = machine.controllers("").unwrap();
-    assert_eq!(controllers.controllers.len(), catalog::PRESENT.len());
+    assert_eq!(
+        controllers.controllers.len(),
+        catalog::PRESENT.len() - 7,
+        "six gates are off, and selinux-warning"
+    );
     assert_eq!(controllers.settings.signing.authorities.len(), 4);
     assert!(controllers.uses_service_accounts && controllers.settings.token_key.is_some());
     let scheduler = machine.parse::<SchedulerArgs>(SCHEDULER).unwrap().into_config().unwrap();
@@ -83,8 +95,8 @@ fn mistakes_are_named_together() {
     let machine = Machine::new();
     for (more, expected) in [
         (
-            "--controllers=route --cloud-provider=aws --kube-api-qps=5 --nosuch",
-            &["no route", "=aws", "FlowSchema", "nosuch"][..],
+            "--controllers=rout --cloud-provider=aws --kube-api-qps=5 --nosuch",
+            &["known controllers", "=aws", "FlowSchema", "nosuch"][..],
         ),
         ("--leader-elect-renew-deadline=20s", &["two replicas"]),
         ("--leader-elect-retry-period=0", &["100ms"]),
@@ -109,4 +121,67 @@ fn every_stock_flag_acts_or_is_refused_with_a_reason() {
     let line: Vec<_> = refusals.clone().map(|refusal| format!("--{}=surprise", refusal.flag)).collect();
     let error = parse_flags::<ControllersArgs>(&line.join(" ")).unwrap_err();
     assert_eq!(error.matches("is not supported").count(), refusals.count(), "{error}");
+}
+
+#[test]
+fn stocks_configz_loads_and_has_the_fields_of_the_table() {
+    let (machine, text) = (Machine::new(), include_str!("stock-configz.json"));
+    machine.ca.write("configz", text);
+    let config = machine.controllers("--config=@configz").unwrap();
+    assert_eq!(config.settings.node_monitor_grace_period.as_secs(), 50);
+    let document: serde_json::Value = serde_json::from_str(text).unwrap();
+    let stock = flatten("", document["kubecontrollermanager.config.k8s.io"].as_object().unwrap());
+    let command = ControllersArgs::augment_args(clap::Command::new("balsa"));
+    for Field { path, flag, .. } in Field::all() {
+        assert!(stock.iter().any(|(known, _)| known == path), "{path}");
+        assert!(flag.is_empty() || command.get_arguments().any(|arg| arg.get_long() == Some(flag)), "{flag}");
+    }
+    // The command line is spelled out again as `--flag=value`.
+    assert!(command.get_arguments().all(|arg| arg.get_long().is_some() && arg.get_action().takes_values()));
+}
+
+#[test]
+fn fields_act_in_either_case_and_flags_win() {
+    let fields = "
+generic: { clientConnection: { kubeconfig: '@conf' }, controllers: [job, svm], leaderElection: { leaseDuration: 1m } }
+JobController: { ConcurrentJobSyncs: 9 }
+kubeCloudShared: { clusterName: file, allocateNodeCIDRs: true, clusterCIDR: 'fd00::/64' }
+nodeIPAMController: { serviceCIDR: 10.96.0.0/12, secondaryServiceCIDR: 'fd01::/112', nodeCIDRMaskSize: 80 }
+legacySATokenCleaner: { cleanUpPeriod: 1h }";
+    let machine = Machine::new();
+    let ControllersConfig { settings, controllers, cluster_name, .. } =
+        machine.configured(fields, "").unwrap();
+    assert_eq!((controllers.len(), controllers[0].workers, &*cluster_name), (1, 9, "file"));
+    assert_eq!((settings.service_cidrs.len(), settings.node_cidr_mask_size_ipv6), (2, 80));
+    assert_eq!(settings.legacy_token_clean_up_period.as_secs(), 3600);
+    let line = "--cluster-name=kubernetes --leader-elect-renew-deadline=30s --service-cluster-ip-range=10.0.0.0/16 \
+                --feature-gates=StorageVersionMigrator=true --use-service-account-credentials -v 2";
+    let config = machine.configured(fields, line).unwrap();
+    assert_eq!((config.controllers.len(), &*config.cluster_name), (2, "kubernetes"));
+    assert!(config.settings.service_cidrs.len() == 1 && config.uses_service_accounts);
+    assert_eq!(config.leader_election.unwrap().timing.renew_deadline.as_secs(), 30);
+}
+
+#[test]
+fn wrong_fields_are_named_together() {
+    let machine = Machine::new();
+    for (fields, expected) in [
+        (
+            "Generic: { ClientConnection: { qps: 5 }, Prot: 1, Port: many }",
+            &[
+                "Generic.ClientConnection.qps",
+                "FlowSchema",
+                "Generic.Prot: there is no",
+                "Generic.Port: invalid",
+            ][..],
+        ),
+        ("NodeLifecycleController: { PodEvictionTimeout: 1m }", &["tolerationSeconds"]),
+        ("Generic: { Port: 1, port: 2 }", &["twice"]),
+        ("Generic: { LeaderElection: { renewDeadline: 1m } }", &["two replicas"]),
+        ("[", &["YAML"]),
+    ] {
+        let error = machine.configured(fields, "--kubeconfig=@conf").err().expect(fields);
+        assert!(expected.iter().all(|part| error.contains(part)), "{fields}: {error}");
+    }
+    assert!(machine.controllers("--config=@conf").err().unwrap().contains("apiVersion must be"));
 }

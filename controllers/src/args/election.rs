@@ -7,6 +7,7 @@ use balsa_proto::flags::value;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
+use super::config_file::ConfigFile;
 use crate::run::LeaderElection;
 
 #[derive(Args, Clone, Debug)]
@@ -67,7 +68,9 @@ impl FromArgMatches for Timing {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let [lease_duration, renew_deadline, retry_period] =
             DURATIONS.map(|(flag, ..)| *matches.get_one::<Duration>(flag).expect("it has a default"));
-        if lease_duration <= renew_deadline || renew_deadline <= retry_period {
+        // A file may set the other durations; the check runs again when it has been read.
+        let is_complete = ConfigFile::path(matches).is_none();
+        if is_complete && (lease_duration <= renew_deadline || renew_deadline <= retry_period) {
             let message = "--leader-elect-lease-duration must be longer than --leader-elect-renew-deadline, \
                            and that longer than --leader-elect-retry-period, or two replicas could lead\n";
             return Err(clap::Error::raw(ErrorKind::ValueValidation, message));

@@ -14,10 +14,9 @@ const ZERO: &[&str] = &["0", "0s"];
 
 const BATCH: &str =
     "changes are written at once, and batched only while a write is in flight; leave the flag out";
-const CLOUD: &str = "there is no cloud code here; give the flag to your provider's cloud-controller-manager";
+const CLOUD: &str = "cloud controllers run apart; use `balsa cloud-controllers`, or your provider's program";
 const CSI: &str = "there are no in-tree volume plugins; use a CSI driver";
 const MIGRATION: &str = "switch controllers off here with --controllers=*,-NAME before they start elsewhere";
-const MISSING: &str = "Balsa does not have this controller; leave the flag out";
 const PERIOD: &str = "nothing polls: watches and deadlines wake the controllers; leave the flag out";
 const RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
 const RECYCLE: &str = "volumes are not recycled; use the reclaim policy Retain, or Delete with a provisioner";
@@ -29,9 +28,7 @@ const REFUSALS: &[Refusal] = &[
     no("cidr-allocator-type", &["RangeAllocator"], CLOUD),
     no("cloud-config", &[""], CLOUD),
     no("cloud-provider", &["", "external"], CLOUD),
-    no("concurrent-device-taint-eviction-syncs", &[], MISSING),
     no("concurrent-service-syncs", &["1"], CLOUD),
-    no("concurrent-validating-admission-policy-status-syncs", &[], MISSING),
     no("configure-cloud-routes", OFF, CLOUD),
     no(
         "controller-start-interval",
@@ -54,7 +51,6 @@ const REFUSALS: &[Refusal] = &[
     no("kube-api-content-type", &["application/json", ""], "objects travel as JSON; leave the flag out"),
     no("kube-api-qps", &["-1"], RATE),
     no("leader-migration-config", &[""], MIGRATION),
-    no("legacy-service-account-token-clean-up-period", &[], MISSING),
     no("min-resync-period", &["12h", "12h0m0s"], PERIOD),
     no("mirroring-endpointslice-updates-batch-period", ZERO, BATCH),
     no(

@@ -71,6 +71,16 @@ pub(crate) fn consumers(claim: &ResourceClaim) -> &[ResourceClaimConsumerReferen
     claim.status.as_ref().and_then(|status| status.reserved_for.as_deref()).unwrap_or_default()
 }
 
+/// The claims that the pod names, and those that were generated for it.
+pub(crate) fn claim_names(pod: &Pod) -> impl Iterator<Item = &String> {
+    let generated = pod.status.iter().flat_map(|status| status.resource_claim_statuses.iter().flatten());
+    let extended = pod.status.as_ref().and_then(|status| status.extended_resource_claim_status.as_ref());
+    let named = wishes(pod).iter().filter_map(|wish| wish.resource_claim_name.as_ref());
+    named
+        .chain(generated.filter_map(|status| status.resource_claim_name.as_ref()))
+        .chain(extended.map(|status| &status.resource_claim_name))
+}
+
 fn wishes(pod: &Pod) -> &[PodResourceClaim] {
     pod.spec.as_ref().and_then(|spec| spec.resource_claims.as_deref()).unwrap_or_default()
 }

@@ -3,9 +3,10 @@
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim, PodResourceClaimStatus};
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimConsumerReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::json;
 
 use super::{consumers, wishes};
-use crate::action::{Action, Severity};
+use crate::action::{Action, Severity, Target};
 use crate::object::{annotate, annotation, controller_reference, is_deleting, name_of, namespace_of, uid_of};
 use crate::pod::{is_active, node_name};
 use crate::world::{OWNER, World, owned_by};
@@ -44,9 +45,8 @@ pub fn plan(world: &World, pod: &Pod) -> Vec<Action> {
         }
     }
     if statuses != before {
-        let mut pod = pod.clone();
-        pod.status.get_or_insert_default().resource_claim_statuses = Some(statuses);
-        actions.push(Action::update_status(pod));
+        let patch = json!({ "status": { "resourceClaimStatuses": statuses } });
+        actions.push(Action::Patch { target: Target::exactly(pod), subresource: "status", patch });
     }
     actions
 }

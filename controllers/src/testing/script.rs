@@ -173,6 +173,7 @@ impl Session {
                 settings.signing = parse_flags::<SigningFlags>(&line).unwrap().settings().unwrap();
                 settings.token_key = TokenKey::from_pem(&self.ca.issuer.key().serialize_pem()).map(Arc::new);
             }
+            "feature-gates" => settings.features = balsa_proto::flags::kubernetes::Features::of(value),
             "root-ca" => settings.root_ca_pem = Some(value.to_owned()),
             "max-endpoints-per-slice" => settings.max_endpoints_per_slice = value.parse().expect("a number"),
             "node-monitor-grace-period" => {

@@ -17,10 +17,13 @@ mod trim;
 use std::sync::Arc;
 
 use balsa_proto::client::{ObjectKey, Resource, ResourceType, Scope};
+use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
+use k8s_openapi::api::apiserverinternal::v1alpha1::StorageVersion;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
+use k8s_openapi::api::certificates::v1beta1::{ClusterTrustBundle, PodCertificateRequest};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
     ConfigMap, Endpoints, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod,
@@ -30,8 +33,12 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
-use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate};
+use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate, ResourceSlice};
+use k8s_openapi::api::resource::v1alpha3::ResourcePoolStatusRequest;
+use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
+use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment, VolumeAttributesClass};
+use k8s_openapi::api::storagemigration::v1beta1::StorageVersionMigration;
 use tokio::sync::futures::Notified;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -64,6 +71,12 @@ pub const SELECTS: &str = "selects";
 pub const VOLUME: &str = "volume";
 /// Index: the uid of each pod that a resource claim is reserved for.
 pub const CONSUMER: &str = "consumer";
+/// Index: `driver/pool` of a resource slice, and of each device that is allocated to a resource claim.
+pub const POOL: &str = "pool";
+/// Index: `namespace/name` of a pod's PodGroup.
+pub const POD_GROUP: &str = "pod group";
+/// Index: the storage behind a volume, and behind each inline volume of a pod.
+pub const DISK: &str = "disk";
 
 /// What one object was and is. Both missing never happens.
 #[derive(Clone, Debug)]
@@ -213,6 +226,7 @@ macro_rules! tables {
         impl crate::testing::Cluster {
             pub fn show_in_tables(&mut self, object: &serde_json::Value, removed: bool) {
                 $(if object["kind"] == stringify!($kind) {
+                    self.world.$field.mark_whole();
                     self.show_in_table::<$kind>(object, removed);
                 })*
             }
@@ -246,7 +260,8 @@ macro_rules! tables {
 }
 
 tables! {
-    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, ENDED: ended, LABEL: labels] trim pod;
+    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, ENDED: ended, LABEL: labels,
+        POD_GROUP: pod_group, DISK: inline_disks] trim pod;
     Node nodes [UNREADY: unready];
     Namespace namespaces [];
     Deployment deployments [];
@@ -262,11 +277,11 @@ tables! {
     EndpointSlice endpoint_slices [SERVICE: service];
     ServiceAccount service_accounts [];
     PersistentVolumeClaim volume_claims [VOLUME: claimed_volume];
-    PersistentVolume volumes [CLAIM: reserving_claim];
+    PersistentVolume volumes [CLAIM: reserving_claim, DISK: disk];
     StorageClass storage_classes [];
     CSIDriver csi_drivers [];
     VolumeAttachment attachments [NODE: attached_node, VOLUME: attached_volume];
-    ResourceClaim resource_claims [OWNER: owner, CONSUMER: consumers];
+    ResourceClaim resource_claims [OWNER: owner, CONSUMER: consumers, POOL: allocated_pools];
     ResourceClaimTemplate resource_claim_templates [];
     HorizontalPodAutoscaler autoscalers [];
     ServiceCIDR service_cidrs [];
@@ -275,9 +290,18 @@ tables! {
     ResourceQuota resource_quotas [];
     ClusterRole cluster_roles [];
     PodDisruptionBudget disruption_budgets [];
+    PodGroup pod_groups [];
+    ResourceSlice resource_slices [POOL: pool];
+    DeviceTaintRule device_taint_rules [];
+    ResourcePoolStatusRequest pool_status_requests [];
+    ValidatingAdmissionPolicy admission_policies [];
+    ClusterTrustBundle trust_bundles [];
+    PodCertificateRequest pod_certificate_requests [];
+    StorageVersion storage_versions [];
+    StorageVersionMigration migrations [];
     Secret secrets [] scopes [crate::token_secret::SECRET_TYPE, crate::bootstrap_token::SECRET_TYPE].map(typed);
-    ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info"].map(named);
-    Lease leases [] scopes [within("kube-node-lease")];
+    ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info", crate::legacy_token::TRACKING].map(named);
+    Lease leases [] scopes [within("kube-node-lease"), apiserver_identities()];
 }
 
 fn named(name: &str) -> Scope {
@@ -290,6 +314,13 @@ fn typed(type_: &str) -> Scope {
 
 fn within(namespace: &str) -> Scope {
     Scope { namespace: namespace.to_owned(), ..Scope::default() }
+}
+
+fn apiserver_identities() -> Scope {
+    Scope {
+        label_selector: "apiserver.kubernetes.io/identity=kube-apiserver".to_owned(),
+        ..within("kube-system")
+    }
 }
 
 fn owner<K: Resource>(object: &K) -> Vec<String> {
@@ -367,4 +398,25 @@ fn attached_volume(attachment: &VolumeAttachment) -> Vec<String> {
 
 fn consumers(claim: &ResourceClaim) -> Vec<String> {
     crate::resourceclaim::consumers(claim).iter().map(|consumer| consumer.uid.clone()).collect()
+}
+
+fn pool(slice: &ResourceSlice) -> Vec<String> {
+    vec![crate::device::pool_of_slice(slice)]
+}
+
+fn allocated_pools(claim: &ResourceClaim) -> Vec<String> {
+    crate::device::allocated(claim).iter().map(crate::device::pool_of_device).collect()
+}
+
+fn pod_group(pod: &Pod) -> Vec<String> {
+    crate::podgroup_protection::group_of(pod).iter().map(ToString::to_string).collect()
+}
+
+fn disk(volume: &PersistentVolume) -> Vec<String> {
+    crate::selinux_warning::disk::of_volume(volume).into_iter().collect()
+}
+
+fn inline_disks(pod: &Pod) -> Vec<String> {
+    let volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
+    volumes.filter_map(crate::selinux_warning::disk::of_inline_volume).collect()
 }

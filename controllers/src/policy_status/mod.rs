@@ -1,0 +1,30 @@
+//! validatingadmissionpolicy-status: warns in a policy's status of expressions that do not fit the kinds that it matches.
+//!
+//! Each generation is checked once, against the server's OpenAPI v3 schemas. Warnings never affect admission. Source: KEP-3488.
+
+mod check;
+mod schema;
+
+use balsa_proto::client::ObjectKey;
+use jiff::Timestamp;
+
+use crate::action::Action;
+use crate::driver::Controller;
+use crate::object::key_of;
+use crate::world::{Change, World};
+
+pub const CONTROLLER: Controller =
+    Controller { name: "validatingadmissionpolicy-status-controller", workers: 5, keys, plan };
+
+fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
+    let Change::ValidatingAdmissionPolicy(delta) = change else { return Vec::new() };
+    vec![key_of(&delta.latest().metadata)]
+}
+
+fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
+    let Some(policy) = world.admission_policies.find(key) else { return Vec::new() };
+    if policy.status.as_ref().and_then(|status| status.observed_generation) >= policy.metadata.generation {
+        return Vec::new();
+    }
+    vec![Action::ask(check::TypeCheck(policy))]
+}
