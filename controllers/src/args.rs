@@ -210,6 +210,7 @@ impl ControllersArgs {
             features: Features::of(&self.feature_gates),
             provisions_volumes: self.enable_dynamic_provisioning,
             forces_detach: !self.disable_force_detach_on_timeout,
+            cloud: crate::cloud::Cloud::default(),
             signing: self.signing.settings()?,
             autoscaler: self.autoscaler.clone(),
         })

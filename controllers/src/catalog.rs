@@ -29,7 +29,7 @@ pub struct Entry {
     pub workers_flag: &'static str,
 }
 
-const fn entry(
+pub(crate) const fn entry(
     controller: Controller,
     sources: &'static [Source],
     [alias, account, queue, workers_flag]: [&'static str; 4],
@@ -161,9 +161,9 @@ const CLOUD: [[&str; 2]; 3] = [
     ["cloud-node-lifecycle-controller", "cloud-node-lifecycle"],
 ];
 
-/// By name or alias.
+/// By name or alias. The cloud controllers are found too.
 pub fn find(name: &str) -> Option<&'static Entry> {
-    PRESENT.iter().find(|entry| entry.is_called(name))
+    PRESENT.iter().chain(crate::cloud::ENTRIES).find(|entry| entry.is_called(name))
 }
 
 /// A controller that the catalog does not know may look at everything.

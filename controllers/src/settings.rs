@@ -8,6 +8,7 @@ use ipnet::IpNet;
 
 use crate::autoscaler::AutoscalerFlags;
 use crate::certificates::Signing;
+use crate::cloud::Cloud;
 use crate::token_secret::TokenKey;
 
 #[derive(Clone, Debug)]
@@ -46,6 +47,7 @@ pub struct Settings {
     pub provisions_volumes: bool,
     /// Whether a mounted volume is detached from a failed node after a time (`--disable-force-detach-on-timeout`).
     pub forces_detach: bool,
+    pub cloud: Cloud,
     pub signing: Signing,
     pub autoscaler: AutoscalerFlags,
 }
@@ -71,6 +73,7 @@ impl Default for Settings {
             features: Features::default(),
             provisions_volumes: true,
             forces_detach: true,
+            cloud: Cloud::default(),
             signing: Signing::default(),
             autoscaler: AutoscalerFlags::default(),
         }
