@@ -177,8 +177,8 @@ impl Actor {
             Action::Delete { target, options, announce } => {
                 self.delete(&target, &options, announce.as_ref()).await?
             }
-            Action::Replace { target, subresource, body, announce } => {
-                self.replace(&target, subresource, &body, announce.as_ref()).await?
+            Action::Replace { target, subresource, body } => {
+                self.replace(&target, subresource, &body).await?
             }
             Action::Apart(_) => unreachable!("its lanes are a step of their own"),
             Action::Ask(question) => {

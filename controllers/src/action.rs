@@ -39,8 +39,8 @@ pub enum Action {
     Apart(Vec<Vec<Action>>),
     /// Tells the users about an object.
     Note(Note),
-    /// Replaces a subresource other than the status, such as `approval` or `scale`.
-    Replace { target: Target, subresource: &'static str, body: Value, announce: Option<Announce> },
+    /// Replaces a subresource other than the status, such as `approval`.
+    Replace { target: Target, subresource: &'static str, body: Value },
     /// Asks what no watch tells. The actions of the answer run before the rest of the plan.
     Ask(Box<dyn Question>),
     /// Keeps a value for later plans, until the object with this uid is gone.

@@ -39,15 +39,8 @@ impl Actor {
         written(object, "update", object.update_status(&self.client).await)
     }
 
-    pub(super) async fn replace(
-        &self,
-        target: &Target,
-        subresource: &str,
-        body: &Value,
-        announce: Option<&Announce>,
-    ) -> Wrote {
+    pub(super) async fn replace(&self, target: &Target, subresource: &str, body: &Value) -> Wrote {
         let result = self.client.update_subresource(&address(target, subresource), body).await;
-        self.announce(announce, result.as_ref().map(|_| &target.key));
         let object: Value =
             result.map_err(|error| ActError::new(format!("update {target}/{subresource}"), error))?;
         Ok(Some(revision_of_kind(&target.kind, revision_in(&object))))

@@ -53,12 +53,7 @@ impl Question for Review {
         };
         let message = format!("Auto approving {whose} client certificate after SubjectAccessReview.");
         let body = json!(with_condition(csr, "Approved", "AutoApproved", message, now));
-        Ok(vec![Action::Replace {
-            target: Target::exactly(csr),
-            subresource: "approval",
-            body,
-            announce: None,
-        }])
+        Ok(vec![Action::Replace { target: Target::exactly(csr), subresource: "approval", body }])
     }
 }
 
