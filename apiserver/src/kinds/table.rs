@@ -364,8 +364,7 @@ fn rows() -> Vec<Kind> {
         )
         .short(&["vac"])
         .hooks(storage::class::ATTRIBUTES)
-        .prints(print::VOLUME_ATTRIBUTES_CLASS)
-        .idle(),
+        .prints(print::VOLUME_ATTRIBUTES_CLASS),
         // admissionregistration.k8s.io
         cluster(
             ADMISSION,
@@ -494,24 +493,20 @@ fn rows() -> Vec<Kind> {
         // resource.k8s.io
         cluster("resource.k8s.io", "v1", Words("DeviceClass", "deviceclasses", "deviceclass"))
             .hooks(device::class::HOOKS)
-            .counts_generations()
-            .idle(),
+            .counts_generations(),
         namespaced("resource.k8s.io", "v1", Words("ResourceClaim", "resourceclaims", "resourceclaim"))
             .with_status(const { &[status("ResourceClaim")] })
             .hooks(device::claim::HOOKS)
-            .prints(print::RESOURCE_CLAIM)
-            .idle(),
+            .prints(print::RESOURCE_CLAIM),
         namespaced(
             "resource.k8s.io",
             "v1",
             Words("ResourceClaimTemplate", "resourceclaimtemplates", "resourceclaimtemplate"),
         )
-        .hooks(device::claim::TEMPLATE)
-        .idle(),
+        .hooks(device::claim::TEMPLATE),
         cluster("resource.k8s.io", "v1", Words("ResourceSlice", "resourceslices", "resourceslice"))
             .counts_generations()
             .hooks(device::slice::HOOKS)
-            .prints(print::RESOURCE_SLICE)
-            .idle(),
+            .prints(print::RESOURCE_SLICE),
     ]
 }

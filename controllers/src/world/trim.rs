@@ -43,7 +43,9 @@ fn container(one: &mut Container, volumes: &[Volume]) {
     (one.command, one.args, one.lifecycle, one.image_pull_policy) = (None, None, None, None);
     (one.liveness_probe, one.readiness_probe, one.startup_probe) = (None, None, None);
     (one.termination_message_path, one.termination_message_policy) = (None, None);
-    retain(&mut one.env, |variable| variable.value_from.as_ref().is_some_and(|from| from.secret_key_ref.is_some()));
+    retain(&mut one.env, |variable| {
+        variable.value_from.as_ref().is_some_and(|from| from.secret_key_ref.is_some())
+    });
     retain(&mut one.volume_mounts, |mount| volumes.iter().any(|volume| volume.name == mount.name));
 }
 
@@ -53,7 +55,9 @@ fn container_status(status: &mut ContainerStatus, spec: &PodSpec) {
     // Quotas need the actual resources only while a resize makes them differ from the wanted ones.
     let mut containers = spec.containers.iter().chain(spec.init_containers.iter().flatten());
     let wanted = containers.find(|one| one.name == status.name).and_then(|one| one.resources.as_ref());
-    if wanted.is_some_and(|wanted| status.resources.as_ref() == Some(wanted) && status.allocated_resources == wanted.requests) {
+    if wanted.is_some_and(|wanted| {
+        status.resources.as_ref() == Some(wanted) && status.allocated_resources == wanted.requests
+    }) {
         (status.resources, status.allocated_resources) = (None, None);
     }
 }
