@@ -14,6 +14,7 @@ use async_trait::async_trait;
 use balsa_proto::client::{
     DeleteOptions, Discovery, Error, Listed, ObjectKey, PartialObject, ResourceType, SubresourceRef,
 };
+use balsa_proto::meta::Selector;
 use jiff::Timestamp;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
