@@ -29,7 +29,7 @@ impl<'a> Schemas<'a> {
         Self { outside, documents: HashMap::new() }
     }
 
-    /// `None` if the server publishes no schema of the kind.
+    /// `None` if the server publishes no fields of the kind.
     pub async fn shape(&mut self, kind: &GroupVersionKind) -> Result<Option<Arc<Shape>>, Error> {
         let path = match kind.group.as_str() {
             "" => vec!["openapi", "v3", "api", &kind.version],
@@ -43,17 +43,20 @@ impl<'a> Schemas<'a> {
             };
             self.documents.insert(name.clone(), document);
         }
-        Ok(shape_in(&self.documents[&name], kind).map(Arc::new))
+        Ok(shape_in(&self.documents[&name], kind))
     }
 }
 
-fn shape_in(document: &Value, kind: &GroupVersionKind) -> Option<Shape> {
+fn shape_in(document: &Value, kind: &GroupVersionKind) -> Option<Arc<Shape>> {
     let (schemas, wanted) = (&document["components"]["schemas"], json!(kind));
     let root = schemas.as_object()?.values().find(|schema| {
         schema["x-kubernetes-group-version-kind"].as_array().is_some_and(|kinds| kinds.contains(&wanted))
     })?;
     let mut resolver = Resolver { schemas, ancestors: Vec::new(), nodes_left: SCHEMA_NODES };
-    Shape::of(&resolver.resolve(root), true, &kind.kind)
+    let properties = resolver.resolve(root)["properties"].take();
+    // Policies see fields under their JSON names, so `metadata.namespace` needs no escape.
+    let schema = properties.is_object().then(|| json!({ "type": "object", "properties": properties }))?;
+    Some(Shape::declared(&schema, &kind.kind))
 }
 
 /// Copies the parts of a schema that decide types, with every `$ref` replaced by its target.

@@ -144,6 +144,9 @@ impl Cluster {
     pub fn act(&mut self, action: &Action) {
         match action {
             Action::Create { object, .. } => drop(self.create(object.to_json())),
+            Action::Update { object, .. } | Action::UpdateStatus { object } if object.kind() == "Pod" => {
+                panic!("cached pods are trimmed, so patch them: {action}")
+            }
             Action::Update { object, .. } => self.replace(object.to_json(), false),
             Action::UpdateStatus { object } => self.replace(object.to_json(), true),
             Action::Patch { target, patch, .. } => {
