@@ -31,7 +31,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;
-use crate::pod::status::{TERMINATION_BY_KUBELET, is_own_condition};
+use crate::pod::status::{PASSING_CONDITIONS, TERMINATION_BY_KUBELET, is_own_condition};
 
 /// What changed for this node.
 #[derive(Debug, Clone)]
@@ -320,6 +320,23 @@ fn status_patch(uid: &str, mut status: Value) -> Value {
     json!({ "metadata": { "uid": uid }, "status": status })
 }
 
+/// Adds a directive for each passing condition that the server has and the patch has not. False: there is none.
+fn delete_passed_conditions(patch: &mut Value, written: &Pod) -> bool {
+    let Some(ours) = patch["status"]["conditions"].as_array_mut() else { return false };
+    let before = ours.len();
+    for kind in written
+        .status
+        .iter()
+        .flat_map(|status| status.conditions.iter().flatten())
+        .map(|it| it.type_.as_str())
+    {
+        if PASSING_CONDITIONS.contains(&kind) && ours.iter().all(|own| own["type"] != kind) {
+            ours.push(json!({ "type": kind, "$patch": "delete" }));
+        }
+    }
+    ours.len() > before
+}
+
 fn status_of(key: &ObjectKey) -> ObjectRef {
     ObjectRef::new(key.namespace.clone(), key.name.clone()).subresource("status")
 }
@@ -329,7 +346,12 @@ fn status_of(key: &ObjectKey) -> ObjectRef {
 #[async_trait]
 impl ApiLink for Link {
     async fn write_pod_status(&self, key: &ObjectKey, uid: &str, status: Value) -> Result<Pod, Error> {
-        self.client.patch(&status_of(key), &Patch::Strategic(status_patch(uid, status))).await
+        let mut patch = status_patch(uid, status);
+        let written: Pod = self.client.patch(&status_of(key), &Patch::Strategic(patch.clone())).await?;
+        if delete_passed_conditions(&mut patch, &written) {
+            return self.client.patch(&status_of(key), &Patch::Strategic(patch)).await;
+        }
+        Ok(written)
     }
 
     async fn delete_pod(&self, key: &ObjectKey, uid: &str) -> Result<(), Error> {

@@ -82,6 +82,9 @@ pub const ADMISSION_NODE: Duration = Duration::from_secs(3);
 /// An admitted pod waits this long for deleted and preempted pods to make room: the default grace period, and a margin.
 pub const ADMISSION_HANDOVER: Duration = Duration::from_secs(35);
 
+/// A resize that does not fit is checked again after this pause.
+pub const RESIZE_RETRY: Duration = Duration::from_secs(5);
+
 /// Relist of the runtime; the stock kubelet's period.
 pub const RELIST: Duration = Duration::from_secs(1);
 /// A pod is looked at again at least this often; the stock `syncFrequency`.

@@ -129,3 +129,16 @@ async fn a_critical_pod_is_judged_by_the_live_node_and_waits_for_its_victim() {
     victim.release();
     assert_eq!(poll!(admission), Ok(()).into());
 }
+
+#[test]
+fn a_resize_waits_until_a_neighbour_shrinks() {
+    let ledger = Ledger::default();
+    let tickets = ["a", "b"].map(|uid| ledger.restore(&pod(uid, &asks("cpu: '1'"))));
+    ledger.open();
+    for (who, cpu, expected) in
+        [(0, 2001, "Infeasible"), (0, 1500, "Deferred"), (1, 500, ""), (0, 1500, ""), (1, 501, "Deferred")]
+    {
+        let verdict = tickets[who].resize(&pod("", &asks(&format!("cpu: {cpu}m"))), Some(&node()));
+        assert_eq!(verdict.err().map(|refusal| refusal.reason).unwrap_or_default(), expected, "{who} {cpu}");
+    }
+}

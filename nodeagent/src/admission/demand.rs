@@ -80,6 +80,13 @@ impl Demand {
         })
     }
 
+    /// Only the resources that grow: a pod may shrink on a node that is overcommitted.
+    pub fn where_above(&self, old: &Demand) -> Self {
+        let mut grown = self.clone();
+        grown.amounts.retain(|name, amount| *amount > old.amount(name));
+        grown
+    }
+
     pub fn shares_a_port(&self, other: &Demand) -> bool {
         self.ports.iter().any(|port| other.ports.iter().any(|taken| port.overlaps(taken)))
     }

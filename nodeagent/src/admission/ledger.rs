@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Refusal;
 use super::demand::Demand;
-use super::verdict::decide;
+use super::verdict::{decide, out_of};
 use crate::api_link::ApiLink;
 use crate::limits;
 use crate::pod::facts;
@@ -99,6 +99,29 @@ impl Ticket {
         let has_room = self.until(|book| fits(&self.others(book, |_| true), node.as_deref()));
         timeout(limits::ADMISSION_HANDOVER, has_room).await.ok();
         Ok(())
+    }
+
+    /// Changes the share to the pod's new requests. A refusal is `Infeasible` if the empty node is too small, else `Deferred`.
+    pub fn resize(&self, pod: &Pod, node: Option<&Node>) -> Result<(), Refusal> {
+        let demand = Demand::of(pod);
+        let mut refusal = None;
+        self.book.send_if_modified(|book| {
+            let Some(old) = book.shares.get(&self.uid) else { return false };
+            let growth = demand.where_above(&old.demand);
+            let check = |reason: &str, others: &[&Demand]| {
+                Some(Refusal::new(reason, out_of(&growth.shortage(others, node)?).message))
+            };
+            refusal = check("Infeasible", &[]).or_else(|| check("Deferred", &self.others(book, |_| true)));
+            if !book.is_open {
+                refusal = Some(Refusal::new(
+                    "Deferred",
+                    "the node agent has just started and is counting its pods",
+                ));
+            }
+            let share = book.shares.get_mut(&self.uid).filter(|_| refusal.is_none());
+            share.map(|share| share.demand = demand).is_some()
+        });
+        refusal.map_or(Ok(()), Err)
     }
 
     pub fn mark_leaving(&self) {

@@ -83,6 +83,10 @@ impl Worker {
                     true
                 }
                 RuntimeOp::RemoveContainer { id } => self.remove_container(&id).await,
+                RuntimeOp::Resize => {
+                    self.resize(observed).await;
+                    true
+                }
                 RuntimeOp::Release => self.release().await,
                 RuntimeOp::Finish => match self.finish(observed).await {
                     true => return Round::Finished,
@@ -102,14 +106,14 @@ impl Worker {
     }
 
     /// Holds a step with a doubling pause.
-    fn back_off(&mut self, step: &str, reason: &str, message: String) {
+    pub(super) fn back_off(&mut self, step: &str, reason: &str, message: String) {
         let now = Timestamp::now();
         self.retries.next(step, now);
         let until = self.retries.due(step, now).unwrap_or(now);
         self.hold(step, reason, message, until);
     }
 
-    fn went_well(&mut self, step: &str) -> bool {
+    pub(super) fn went_well(&mut self, step: &str) -> bool {
         self.retries.forget(step);
         self.memory.holds.remove(step);
         true
@@ -263,6 +267,9 @@ impl Worker {
         grace_seconds: i64,
         reason: KillReason,
     ) {
+        if reason == KillReason::Resized {
+            self.memory.resize.restarting.insert(id.clone());
+        }
         let kill = Kill {
             runtime: self.shared.runtime.clone(),
             events: self.shared.events.clone(),

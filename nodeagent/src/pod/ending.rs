@@ -19,6 +19,7 @@ pub fn is_over(world: &World<'_>) -> bool {
 fn is_done(world: &World<'_>, spec: &Spec) -> bool {
     let policy = facts::restart_policy_of(world.pod, spec);
     let newest = world.observed.container(&spec.name);
+    let newest = newest.filter(|c| !world.memory.resize.restarting.contains(&c.id));
     newest.is_some_and(|c| c.state == State::Exited && !policy.restarts(c.exit_code))
 }
 
@@ -87,7 +88,7 @@ fn grace_seconds(pod: &Pod, name: &str, reason: &KillReason) -> i64 {
     let probe = spec.as_deref().and_then(|spec| match reason {
         KillReason::LivenessFailed => spec.liveness_probe.as_ref(),
         KillReason::StartupFailed => spec.startup_probe.as_ref(),
-        KillReason::PodEnds | KillReason::SpecChanged | KillReason::SandboxLost => None,
+        KillReason::PodEnds | KillReason::SpecChanged | KillReason::Resized | KillReason::SandboxLost => None,
     });
     let own = probe.and_then(|probe| probe.termination_grace_period_seconds);
     own.unwrap_or_else(|| facts::grace_seconds(pod))

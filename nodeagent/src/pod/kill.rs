@@ -35,6 +35,7 @@ impl Kill {
             KillReason::StartupFailed => {
                 format!("Container {} failed startup probe, will be restarted", self.name)
             }
+            KillReason::Resized => format!("Container {} resize requires restart", self.name),
             KillReason::SpecChanged => {
                 format!("Container {} definition changed, will be restarted", self.name)
             }

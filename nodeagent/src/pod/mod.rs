@@ -12,12 +12,14 @@ pub mod ending;
 pub mod facts;
 pub mod observed;
 pub mod plan;
+pub mod resize;
 pub mod status;
 
 pub mod act;
 pub mod dispatch;
 pub mod kill;
 pub mod orphan;
+mod resizing;
 pub mod static_pods;
 pub mod status_writer;
 mod storage;

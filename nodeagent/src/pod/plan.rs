@@ -17,6 +17,7 @@ use super::backoff::BackoffTable;
 use super::ending::{end, is_over, kill, release};
 use super::facts;
 use super::observed::{Container, Observed, State};
+use super::resize::Resize;
 use crate::admission::REJECTED;
 use crate::limits;
 
@@ -43,6 +44,7 @@ pub struct Memory {
     pub is_preempted: bool,
     pub started_at: Timestamp,
     pub crash_loop: BackoffTable,
+    pub resize: Resize,
     /// Steps that failed: by container name, [`VOLUMES`], [`SANDBOX`] or [`ENDING`], or the id of what was to be removed.
     pub holds: BTreeMap<String, Hold>,
     /// Sandboxes that were stopped, so that their addresses are free.
@@ -63,6 +65,7 @@ pub const VOLUMES: &str = "";
 pub const SANDBOX: &str = "/";
 /// Stopping sandboxes and giving back what the pod held.
 pub const ENDING: &str = "//";
+pub const RESIZE: &str = "///";
 
 impl Memory {
     pub fn new(started_at: Timestamp) -> Self {
@@ -75,6 +78,7 @@ impl Memory {
             is_preempted: false,
             started_at,
             crash_loop: BackoffTable::new(limits::CRASH_LOOP),
+            resize: Resize::default(),
             holds: BTreeMap::new(),
             released: BTreeSet::new(),
             killing: BTreeMap::new(),
@@ -111,12 +115,15 @@ pub enum KillReason {
     LivenessFailed,
     StartupFailed,
     SpecChanged,
+    Resized,
     SandboxLost,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RuntimeOp {
     MountVolumes,
+    /// Puts the allocated resources in force, in the pod's cgroup and in containers that need no restart for it.
+    Resize,
     CreateSandbox {
         attempt: u32,
     },
@@ -183,6 +190,9 @@ pub fn plan(world: &World<'_>) -> Plan {
     if let Some(deadline) = deadline(world) {
         plan.wake(deadline);
     }
+    if world.memory.resize.pending.is_some() {
+        plan.wake(world.now + limits::RESIZE_RETRY);
+    }
     run(world, &mut plan);
     plan
 }
@@ -227,6 +237,9 @@ fn run(world: &World<'_>, plan: &mut Plan) {
     };
     for spec in facts::all_containers(world.pod) {
         remove_old(world, plan, spec);
+    }
+    if world.memory.resize.is_due && !holds(world, plan, RESIZE) {
+        plan.ops.push(RuntimeOp::Resize);
     }
     start_ephemeral(world, plan);
     let sandbox_id = sandbox.id.as_str();
@@ -322,7 +335,9 @@ fn keep(world: &World<'_>, plan: &mut Plan, spec: &Spec, sandbox_id: &str) {
             }
         }
         Some(ended) if ended.state == State::Exited && ended.sandbox_id == sandbox_id => {
-            if facts::restart_policy_of(world.pod, spec).restarts(ended.exit_code) {
+            if world.memory.resize.restarting.contains(&ended.id) {
+                start(world, plan, spec, attempt, None);
+            } else if facts::restart_policy_of(world.pod, spec).restarts(ended.exit_code) {
                 restart(world, plan, spec, ended);
             }
         }
@@ -342,6 +357,8 @@ fn must_be_replaced(
         Some(KillReason::SandboxLost)
     } else if !running.hash.is_empty() && running.hash != facts::container_hash(spec) {
         Some(KillReason::SpecChanged)
+    } else if world.memory.resize.needs_restart(spec, &running.id) {
+        Some(KillReason::Resized)
     } else if verdicts.startup == Some(false) {
         Some(KillReason::StartupFailed)
     } else if verdicts.liveness == Some(false) {

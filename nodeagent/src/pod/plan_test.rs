@@ -95,6 +95,7 @@ fn render(plan: &Plan) -> String {
                 format!("kill {id} {name} {grace_seconds}s {reason:?}")
             }
             RuntimeOp::RemoveContainer { id } => format!("remove {id}"),
+            RuntimeOp::Resize => "resize".to_owned(),
             RuntimeOp::Release => "release".to_owned(),
             RuntimeOp::Finish => "finish".to_owned(),
         })

@@ -11,7 +11,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::facts::{self, RestartPolicy};
 use super::observed::{Container, State};
-use super::plan::{Plan, World, is_ready, is_started};
+use super::plan::{Plan, RESIZE, World, is_ready, is_started};
+use super::resize;
 
 /// What a node adds to every pod's status.
 #[derive(Debug, Clone, Default)]
@@ -93,12 +94,14 @@ fn container_status(
     previous: Option<&ContainerStatus>,
 ) -> ContainerStatus {
     let newest = world.observed.container(&spec.name);
+    let in_force = newest.and_then(|container| world.memory.resize.in_force.get(&container.id));
     let id_of = |container: &Container| format!("{}://{}", node.runtime_name, container.id);
     let mut status = ContainerStatus {
         name: spec.name.clone(),
         image: spec.image.clone().unwrap_or_default(),
         volume_mounts: mounts(spec),
-        resources: spec.resources.clone().filter(|r| r.limits.is_some() || r.requests.is_some()),
+        allocated_resources: spec.resources.as_ref().and_then(|resources| resources.requests.clone()),
+        resources: Some(in_force.or(spec.resources.as_ref()).cloned().unwrap_or_default()),
         ..ContainerStatus::default()
     };
     let Some(container) = newest else {
@@ -266,7 +269,9 @@ fn phase_of_containers(
     let restarts = |(status, code): (&ContainerStatus, &Option<i32>)| {
         let spec = facts::find_container(world.pod, &status.name);
         let policy = spec.map_or(policy, |spec| facts::restart_policy_of(world.pod, &spec));
+        let newest = world.observed.container(&status.name);
         policy.restarts(code.unwrap_or_default())
+            || newest.is_some_and(|it| world.memory.resize.restarting.contains(&it.id))
     };
     if unknown {
         return "Pending";
@@ -296,6 +301,9 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
     let old = previous.conditions.as_deref().unwrap_or_default();
     let own = OWN_CONDITIONS.into_iter().zip(made);
     let mut conditions: Vec<_> = own.map(|(kind, verdict)| condition(kind, verdict, old, world)).collect();
+    if matches!(status.phase.as_deref(), Some("Pending" | "Running")) {
+        conditions.extend(resize_conditions(world, old));
+    }
     conditions.extend(old.iter().filter(|c| !is_own_condition(&c.type_)).cloned());
     if world.memory.is_preempted {
         conditions.retain(|condition| condition.type_ != "DisruptionTarget");
@@ -308,6 +316,20 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
     conditions
 }
 
+fn resize_conditions(world: &World<'_>, old: &[PodCondition]) -> Vec<PodCondition> {
+    let with = |kind, why: Option<(String, String)>| {
+        let (reason, message) = why.unzip();
+        PodCondition { reason, message, ..condition(kind, Ok(()), old, world) }
+    };
+    let pending =
+        world.memory.resize.pending.clone().map(|why| with(resize::PENDING, Some((why.reason, why.message))));
+    let failure = world.memory.holds.get(RESIZE).cloned().map(|hold| (hold.reason, hold.message));
+    pending
+        .into_iter()
+        .chain(resize::is_in_progress(world).then(|| with(resize::IN_PROGRESS, failure)))
+        .collect()
+}
+
 /// The condition `DisruptionTarget` has several writers. It is ours when it has this reason.
 pub const TERMINATION_BY_KUBELET: &str = "TerminationByKubelet";
 
@@ -315,8 +337,11 @@ pub const TERMINATION_BY_KUBELET: &str = "TerminationByKubelet";
 const OWN_CONDITIONS: [&str; 5] =
     ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"];
 
+/// These are ours too, and are removed when they no longer hold.
+pub const PASSING_CONDITIONS: [&str; 2] = [resize::PENDING, resize::IN_PROGRESS];
+
 pub fn is_own_condition(kind: &str) -> bool {
-    OWN_CONDITIONS.contains(&kind)
+    OWN_CONDITIONS.contains(&kind) || PASSING_CONDITIONS.contains(&kind)
 }
 
 /// Whether the API server has another verdict than ours, as controllers write it while a node is silent.

@@ -29,7 +29,7 @@ use super::plan::{self, Memory, Plan, VOLUMES, Verdicts, World};
 use super::resources::NodeResources;
 use super::status::{self, NodeSide};
 use super::status_writer::{StatusWriter, Target};
-use super::{downward, facts, sysctls};
+use super::{downward, facts, resize, sysctls};
 use crate::admission::{Ledger, REJECTED, Refusal, Ticket};
 use crate::api_link::ApiLink;
 use crate::cgroup::Hierarchy;
@@ -80,6 +80,8 @@ pub enum Signal {
 pub struct Worker {
     pub(super) shared: Arc<Shared>,
     pub(super) desired: watch::Receiver<Desired>,
+    pub(super) asked: Arc<Pod>,
+    /// `asked` with the resources that are allocated; the same `Arc` unless a resize is pending.
     pub(super) pod: Arc<Pod>,
     pub(super) memory: Memory,
     pub(super) mounted: Mounted,
@@ -126,7 +128,8 @@ impl Worker {
 
     pub(super) fn with_ledger(shared: Arc<Shared>, desired: Desired, ledger: &Ledger) -> (Self, Handle) {
         let (signals, inbox) = mpsc::channel(limits::WORKER_INBOX);
-        let pod = desired.pod.clone();
+        let asked = desired.pod.clone();
+        let pod = resize::as_told(&asked);
         let status = pod.status.clone().unwrap_or_default();
         let now = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
         let started_at = status.start_time.as_ref().map_or(now, |time| time.0);
@@ -143,6 +146,7 @@ impl Worker {
             network: shared.network_problem.clone(),
             shared,
             desired,
+            asked,
             pod,
             memory: Memory { refusal, needs_release, ..Memory::new(started_at) },
             mounted: Mounted::default(),
@@ -229,8 +233,10 @@ impl Worker {
 
     fn take_desired(&mut self) {
         let desired = self.desired.borrow_and_update().clone();
-        if !Arc::ptr_eq(&self.pod, &desired.pod) {
-            self.pod = desired.pod;
+        if !Arc::ptr_eq(&self.asked, &desired.pod) {
+            self.asked = desired.pod;
+            self.pod =
+                resize::with_resources(&self.asked, |spec| Some(resize::resources_of(&self.pod, &spec.name)));
             // Labels and annotations may be files of a volume.
             self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
         }
@@ -306,6 +312,7 @@ impl Worker {
                 }
             };
             self.adopt(&observed);
+            self.allocate(&observed).await;
             self.renew_volumes(&observed).await;
             let plan = plan::plan(&self.world(&observed));
             self.tell(&observed, &plan).await;

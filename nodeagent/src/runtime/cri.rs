@@ -219,6 +219,16 @@ impl Runtime for Cri {
         status.map_or_else(absent("ContainerStatus"), Ok)
     }
 
+    async fn update_container(&self, id: &str, resources: api::LinuxContainerResources) -> Result<()> {
+        let message = api::UpdateContainerResourcesRequest {
+            container_id: id.to_owned(),
+            linux: Some(resources),
+            annotations: HashMap::new(),
+        };
+        let answer = self.runtime.clone().update_container_resources(request(message, CALL)).await;
+        answer.map(|_| ()).map_err(failed("UpdateContainerResources"))
+    }
+
     async fn reopen_log(&self, id: &str) -> Result<()> {
         let message = api::ReopenContainerLogRequest { container_id: id.to_owned() };
         let answer = self.runtime.clone().reopen_container_log(request(message, CALL)).await;

@@ -87,6 +87,13 @@ pub trait Runtime: Send + Sync + 'static {
     async fn remove_container(&self, id: &str) -> Result<()>;
     async fn list_containers(&self, pod_uid: Option<&str>) -> Result<Vec<api::Container>>;
     async fn container_status(&self, id: &str) -> Result<api::ContainerStatus>;
+    async fn update_container(&self, _id: &str, _resources: api::LinuxContainerResources) -> Result<()> {
+        Err(Error::new(
+            "UpdateContainerResources",
+            tonic::Code::Unimplemented,
+            "the runtime cannot resize containers",
+        ))
+    }
     async fn reopen_log(&self, id: &str) -> Result<()>;
     async fn container_stats(&self) -> Result<Vec<api::ContainerStats>>;
 
