@@ -101,6 +101,8 @@ pub const PRESENT: &[Entry] = &[
         ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
     entry(volume_binder::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass],
         ["persistentvolume-binder", "persistent-volume-binder", "claims", ""]),
+    entry(crate::local_volume::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass, CSIStorageCapacity, Node],
+        ["local-volume-provisioner", "local-volume-provisioner", "local_volume", ""]),
     entry(volume_expander::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim],
         ["persistentvolume-expander", "expand-controller", "volume_expand", ""]),
     entry(attach_detach::CONTROLLER, &[VolumeAttachment, CSIDriver, PersistentVolume, PersistentVolumeClaim, Node, Pod],
@@ -199,7 +201,7 @@ mod tests {
 
     #[test]
     fn an_absent_controller_is_refused_only_when_it_is_asked_for() {
-        assert_eq!(PRESENT.len() + ABSENT.len(), 52);
+        assert_eq!(PRESENT.len() + ABSENT.len(), 52 + 1, "stock's, and the local provisioner");
         assert!(check("*,-route,-selinux-warning-controller").is_ok());
         let refusal = check("route,-nonsense").unwrap_err();
         assert!(refusal.contains(CLOUD) && refusal.contains("nonsense"), "{refusal}");

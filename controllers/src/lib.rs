@@ -41,6 +41,7 @@ pub mod endpointslice_mirroring;
 pub mod ephemeral_volume;
 pub mod garbage;
 pub mod job;
+pub mod local_volume;
 pub mod namespace;
 pub mod node_ipam;
 pub mod node_lifecycle;

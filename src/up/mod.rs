@@ -9,6 +9,7 @@ mod cluster_dns;
 mod flags;
 mod foreign_store;
 pub mod layout;
+mod local_storage;
 pub mod lock;
 mod part;
 mod preflight;
@@ -72,6 +73,7 @@ async fn start(settings: &Settings, parts: &mut Parts, started: Instant) -> Resu
     parts.wait(ready, Part::Apiserver, &settings.server_url()).await?;
     if !parts.is_stopping() {
         cluster_dns::ensure(settings).await?;
+        local_storage::ensure(settings).await;
     }
 
     let controllers = flags::controllers(settings)?;

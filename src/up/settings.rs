@@ -38,6 +38,10 @@ pub struct Args {
     #[arg(long, value_name = "URLS")]
     pub etcd_servers: Option<String>,
 
+    /// Create the StorageClass balsa-local, whose volumes are folders of this node; the default class unless there is one.
+    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
+    pub local_storage: bool,
+
     /// Loopback port of the store inside, for clients.
     #[arg(long, default_value_t = 2379)]
     pub store_client_port: u16,
@@ -66,6 +70,7 @@ pub struct Settings {
     pub node_ip: IpAddr,
     pub secure_port: u16,
     pub etcd_servers: Option<String>,
+    pub local_storage: bool,
     pub store_client_port: u16,
     pub store_peer_port: u16,
     pub container_runtime_endpoint: Option<String>,
@@ -80,6 +85,7 @@ impl Settings {
             node_ip: args.node_ip.unwrap_or_else(default_route_address),
             secure_port: args.secure_port,
             etcd_servers: args.etcd_servers,
+            local_storage: args.local_storage,
             store_client_port: args.store_client_port,
             store_peer_port: args.store_peer_port,
             container_runtime_endpoint: args.container_runtime_endpoint,

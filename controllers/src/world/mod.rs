@@ -31,7 +31,9 @@ use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate};
-use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment, VolumeAttributesClass};
+use k8s_openapi::api::storage::v1::{
+    CSIDriver, CSIStorageCapacity, StorageClass, VolumeAttachment, VolumeAttributesClass,
+};
 use tokio::sync::futures::Notified;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -42,6 +44,7 @@ pub use table::Table;
 use table::{LABEL, label_pair, labels};
 
 use crate::cloud::claimant;
+use crate::local_volume::{node_of_capacity, node_of_volume};
 use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
 use crate::settings::Settings;
 
@@ -263,7 +266,8 @@ tables! {
     EndpointSlice endpoint_slices [SERVICE: service];
     ServiceAccount service_accounts [];
     PersistentVolumeClaim volume_claims [VOLUME: claimed_volume];
-    PersistentVolume volumes [CLAIM: reserving_claim];
+    PersistentVolume volumes [CLAIM: reserving_claim, NODE: node_of_volume];
+    CSIStorageCapacity storage_capacities [NODE: node_of_capacity];
     StorageClass storage_classes [];
     CSIDriver csi_drivers [];
     VolumeAttachment attachments [NODE: attached_node, VOLUME: attached_volume];

@@ -1,0 +1,31 @@
+//! The folder that a node offers for volumes, and how much of it is not promised yet.
+
+use k8s_openapi::api::core::v1::Node;
+use serde_json::Value;
+
+use crate::object::{annotation, label, name_of};
+use crate::volume::capacity_bytes;
+use crate::world::{NODE, World};
+
+const OFFER: &str = "volumes.balsa.local/pool";
+pub const HOSTNAME: &str = "kubernetes.io/hostname";
+
+pub struct Pool {
+    pub path: String,
+    /// Schedulers match the affinity of a volume against labels alone, so the node's name does not serve.
+    pub hostname: String,
+    pub free_bytes: i64,
+}
+
+impl Pool {
+    pub fn of(world: &World, node: &Node) -> Option<Self> {
+        let offer: Value = serde_json::from_str(annotation(&node.metadata, OFFER)?).ok()?;
+        let volumes = world.volumes.by_index(NODE, name_of(&node.metadata));
+        let promised = volumes.iter().map(|volume| capacity_bytes(volume));
+        Some(Self {
+            path: offer["path"].as_str()?.to_owned(),
+            hostname: label(&node.metadata, HOSTNAME)?.to_owned(),
+            free_bytes: promised.fold(offer["bytes"].as_i64()?, i64::saturating_sub).max(0),
+        })
+    }
+}
