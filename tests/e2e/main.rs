@@ -12,6 +12,7 @@ mod kube_rs;
 mod lifecycle;
 mod pods;
 mod probes;
+mod resources;
 mod security;
 mod services;
 mod static_pods;
@@ -20,6 +21,7 @@ mod store;
 mod streams;
 mod unfit;
 mod verbs;
+mod volumes;
 mod workloads;
 
 use std::process::ExitCode;
@@ -76,6 +78,9 @@ fn main() -> ExitCode {
         shared.trial("daemons_run_and_roll", workloads::daemons_run_and_roll),
         shared.trial("jobs_run_to_their_end", batch::jobs_run_to_their_end),
         shared.trial("stateful_sets_keep_names", batch::stateful_sets_keep_names),
+        shared.trial("node_claims_keep_their_data", volumes::claims_keep_their_data),
+        shared.trial("node_refuses_pods_that_do_not_fit", resources::pods_that_do_not_fit_are_refused),
+        shared.trial("node_resizes_containers_in_place", resources::containers_are_resized_in_place),
         shared.trial("components_are_healthy", workloads::components_are_healthy),
         shared.trial("one_of_two_controllers_leads", workloads::one_of_two_controllers_leads),
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),

@@ -1,0 +1,79 @@
+//! A node refuses pods that do not fit, takes back the share of a pod that has ended, and resizes containers in place.
+
+use anyhow::{Result, ensure};
+use balsa_chaos_tests::lab::Cluster;
+use serde_json::{Value, json};
+
+use super::hello::RUNNING;
+
+const PHASE: &str = "{.status.phase}{.status.reason}";
+const MEMORY_LIMIT: &str = "cat /sys/fs/cgroup/memory.max || cat /sys/fs/cgroup/memory/memory.limit_in_bytes";
+
+pub fn pods_that_do_not_fit_are_refused(cluster: &mut Cluster) -> Result<()> {
+    let port = json!({ "ports": [{ "containerPort": 80, "hostPort": 21017 }] });
+    start(cluster, "first", port.clone(), "Running")?;
+    start(cluster, "second", port.clone(), "FailedNodePorts")?;
+    start(cluster, "greedy", json!({ "resources": { "requests": { "cpu": "9999" } } }), "FailedOutOfcpu")?;
+    let uid = cluster.kubectl_ok(&["get", "pod", "first", "-o", "jsonpath={.metadata.uid}"])?;
+    let token = cluster.data_dir().join(format!("node/pods/{uid}/volumes/kubernetes.io~projected"));
+    ensure!(token.exists(), "{} is missing", token.display());
+    cluster.kubectl_ok(&["patch", "pod", "first", "-p", r#"{"spec":{"activeDeadlineSeconds":1}}"#])?;
+    until(cluster, "first", PHASE, "FailedDeadlineExceeded")?;
+    start(cluster, "third", port, "Running")?;
+    cluster
+        .kubectl_until("an ended pod's volumes go", RUNNING, &["get", "pod", "first"], |_| !token.exists())?;
+    cluster.kubectl_ok(&["delete", "pod", "first", "second", "greedy", "third"]).map(drop)
+}
+
+pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
+    let sized = |cpu, memory| {
+        let amounts = json!({ "cpu": cpu, "memory": memory });
+        let policy = json!([{ "resourceName": "cpu", "restartPolicy": "RestartContainer" }]);
+        json!({ "name": "main", "resizePolicy": policy, "resources": { "requests": amounts, "limits": amounts } })
+    };
+    start(cluster, "elastic", sized("300m", "40Mi"), "Running")?;
+    let shown = "{.status.conditions[?(@.type=='PodResizePending')].reason}\
+        {.status.conditions[?(@.type=='PodResizeInProgress')].type}\
+        {range .status.containerStatuses[*]} {.allocatedResources.cpu} {.resources.limits.memory} {.restartCount} {.ready}{end}";
+    let steps = [
+        ("300m", "80Mi", " 300m 80Mi 0 true", 80),
+        ("400m", "60Mi", " 400m 60Mi 1 true", 60),
+        ("400m", "99Ti", "Infeasible 400m 60Mi 1 true", 60),
+        ("400m", "30Mi", " 400m 30Mi 1 true", 30),
+    ];
+    for (cpu, memory, status, mebibytes) in steps {
+        let patch = json!({ "spec": { "containers": [sized(cpu, memory)] } }).to_string();
+        cluster.kubectl_ok(&["patch", "pod", "elastic", "--subresource=resize", "-p", &patch])?;
+        until(cluster, "elastic", shown, status)?;
+        let limit = cluster.kubectl_ok(&["exec", "elastic", "--", "sh", "-c", MEMORY_LIMIT])?;
+        ensure!(limit.trim().parse() == Ok(mebibytes << 20), "the kernel has {limit} for {memory}");
+    }
+    cluster.kubectl_ok(&["delete", "pod", "elastic"]).map(drop)
+}
+
+/// The pod names its node, so that the scheduler does not protect it.
+fn start(cluster: &Cluster, name: &str, mut container: Value, outcome: &str) -> Result<()> {
+    let node = cluster.kubectl_ok(&["get", "nodes", "-o", "jsonpath={.items[0].metadata.name}"])?;
+    container["name"] = json!("main");
+    container["image"] = json!("balsa.local/busybox:1");
+    container["command"] = json!(["sh", "-c", "trap 'exit 0' TERM; sleep 1000 & wait"]);
+    let spec = json!({ "nodeName": node, "restartPolicy": "OnFailure", "containers": [container] });
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name }, "spec": spec });
+    let file = cluster.scratch().join("pod.json");
+    std::fs::write(&file, pod.to_string())?;
+    // A new cluster refuses pods until it has the default service account.
+    cluster.kubectl_until(
+        "the pod is created",
+        RUNNING,
+        &["create", "-f", &file.to_string_lossy()],
+        |_| true,
+    )?;
+    until(cluster, name, PHASE, outcome)
+}
+
+fn until(cluster: &Cluster, pod: &str, path: &str, expected: &str) -> Result<()> {
+    let get = ["get", "pod", pod, "-o", &format!("jsonpath={path}")];
+    cluster
+        .kubectl_until(&format!("{pod} shows {expected}"), RUNNING, &get, |shown| shown == expected)
+        .map(drop)
+}
