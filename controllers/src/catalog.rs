@@ -125,6 +125,8 @@ pub const PRESENT: &[Entry] = &[
         ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
     entry(volume_binder::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass],
         ["persistentvolume-binder", "persistent-volume-binder", "claims", ""]),
+    entry(crate::local_volume::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass, CSIStorageCapacity, Node],
+        ["local-volume-provisioner", "local-volume-provisioner", "local_volume", ""]),
     entry(volume_expander::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim],
         ["persistentvolume-expander", "expand-controller", "volume_expand", ""]),
     entry(attach_detach::CONTROLLER, &[VolumeAttachment, CSIDriver, PersistentVolume, PersistentVolumeClaim, Node, Pod],
@@ -238,7 +240,7 @@ mod tests {
 
     #[test]
     fn a_known_name_that_cannot_run_is_taken_with_a_remedy() {
-        assert_eq!(PRESENT.len() + CLOUD.len(), 52);
+        assert_eq!(PRESENT.len() + CLOUD.len(), 52 + 1, "stock's, and the local provisioner");
         assert!(check("*,route,-service,svm").is_ok());
         assert!(check("route,-nonsense").unwrap_err().contains("nonsense"));
         let lines = [

@@ -43,6 +43,7 @@ pub mod ephemeral_volume;
 pub mod garbage;
 pub mod job;
 pub mod legacy_token;
+pub mod local_volume;
 pub mod namespace;
 pub mod node_ipam;
 pub mod node_lifecycle;

@@ -37,7 +37,9 @@ use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate, Resou
 use k8s_openapi::api::resource::v1alpha3::ResourcePoolStatusRequest;
 use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
 use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
-use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment, VolumeAttributesClass};
+use k8s_openapi::api::storage::v1::{
+    CSIDriver, CSIStorageCapacity, StorageClass, VolumeAttachment, VolumeAttributesClass,
+};
 use k8s_openapi::api::storagemigration::v1beta1::StorageVersionMigration;
 use tokio::sync::futures::Notified;
 use tokio::sync::watch;
@@ -49,6 +51,7 @@ pub use table::Table;
 use table::{LABEL, label_pair, labels};
 
 use crate::cloud::claimant;
+use crate::local_volume::{node_of_capacity, node_of_volume};
 use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
 use crate::settings::Settings;
 
@@ -278,7 +281,8 @@ tables! {
     EndpointSlice endpoint_slices [SERVICE: service];
     ServiceAccount service_accounts [];
     PersistentVolumeClaim volume_claims [VOLUME: claimed_volume];
-    PersistentVolume volumes [CLAIM: reserving_claim, DISK: disk];
+    PersistentVolume volumes [CLAIM: reserving_claim, DISK: disk, NODE: node_of_volume];
+    CSIStorageCapacity storage_capacities [NODE: node_of_capacity];
     StorageClass storage_classes [];
     CSIDriver csi_drivers [];
     VolumeAttachment attachments [NODE: attached_node, VOLUME: attached_volume];
