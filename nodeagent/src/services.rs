@@ -6,7 +6,6 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use balsa_proto::client::{Client, Reflector, Scope};
 use ipnet::Ipv4Net;
@@ -32,9 +31,6 @@ pub struct Args {
     /// Range of all pods of the cluster; sources outside of it are masqueraded on their way to a ClusterIP
     #[arg(long, value_name = "CIDR")]
     pub cluster_cidr: Option<Ipv4Net>,
-    /// How long the node goes on answering ARP for load balancer addresses while it cannot reach the API server
-    #[arg(long, default_value = "10s", value_name = "DURATION", value_parser = announce::parse_cutoff)]
-    pub load_balancer_cutoff: Duration,
     /// Answer DNS on the first IPv4 address of --cluster-dns
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub serve_dns: bool,
@@ -51,7 +47,6 @@ impl Default for Args {
         Self {
             proxy_mode: ProxyMode::Nftables,
             cluster_cidr: None,
-            load_balancer_cutoff: Duration::from_secs(10),
             serve_dns: true,
             pod_network: true,
             cni_conf_dir: None,
@@ -96,8 +91,7 @@ pub async fn start(
         tasks.spawn(feed.slices.run(shutdown.clone()));
     }
     if let Some(proxy) = proxy {
-        let contact =
-            Contact::new(client.clone(), config.node_name.clone(), config.services.load_balancer_cutoff);
+        let contact = Contact::new(client.clone(), config.node_name.clone());
         tasks.spawn(announce::run(proxy.balanced(), contact, shutdown.clone()));
         tasks.spawn(proxy::serve_health_ports(proxy.balanced()));
         tasks.spawn(proxy.run(shutdown.clone()));

@@ -7,13 +7,17 @@
 //!     answers ▼   │                                      │ and has the lower MAC address
 //!            Standby ◄───────────────────────────────────┘
 //! ```
+//! A node that is cut off from the apiserver has a stale view, and takes nothing. If it is the holder, it becomes the last resort:
+//! it still answers clients, but looks dead to the other candidates, and yields to any. So an outage of the control plane takes no
+//! address down.
+//!
 //! Time is counted in ticks, so a process that stood still probes before it takes anything. A machine outside the cluster that
 //! uses the address answers the probes too, and keeps it.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use tracing::info;
+use tracing::{info, warn};
 
 use super::arp::{Arp, Mac};
 
@@ -38,6 +42,7 @@ pub struct Election {
 enum State {
     Probing,
     Holding,
+    LastResort,
     Standby,
 }
 
@@ -50,6 +55,8 @@ impl Election {
     pub fn tick(&mut self, rank: usize) -> Option<Arp> {
         if self.state == State::Standby && self.ticks >= SILENCE_TICKS {
             self.enter(State::Probing);
+        } else if self.state == State::LastResort {
+            self.enter(State::Holding);
         } else if self.state == State::Probing && self.ticks >= PROBES + rank.min(RANK_MAX) {
             info!(address = %self.address, "answering for a load balancer address");
             self.other = None;
@@ -60,8 +67,17 @@ impl Election {
         match self.state {
             State::Probing => Some(Arp::probe(self.mac, self.address)),
             State::Holding => is_due.then(|| Arp::announcement(self.mac, self.address)),
-            State::Standby => None,
+            State::Standby | State::LastResort => None,
         }
+    }
+
+    /// Takes the place of a tick while the apiserver is out of reach.
+    pub fn cut_off(&mut self) {
+        if self.state == State::Holding {
+            warn!(address = %self.address, "the apiserver is out of reach; answering only as a last resort");
+            self.state = State::LastResort;
+        }
+        self.ticks = 0;
     }
 
     /// Returns the reply, if one is owed.
@@ -72,8 +88,8 @@ impl Election {
             return None;
         }
         if sender != self.address {
-            return (is_holding && arp.is_request && arp.target.1 == self.address)
-                .then(|| arp.reply(self.mac));
+            let answers = is_holding || (self.state == State::LastResort && !sender.is_unspecified());
+            return (answers && arp.is_request && arp.target.1 == self.address).then(|| arp.reply(self.mac));
         }
         if self.other.replace(mac) != Some(mac) {
             let mac = mac.map(|byte| format!("{byte:02x}")).join(":");
@@ -121,6 +137,19 @@ mod tests {
         assert_eq!(after(13, &mut nodes[1..]), [2]);
         nodes[0] = node(1);
         assert!((0..40).all(|_| after(1, &mut nodes) == [2]));
+    }
+
+    #[test]
+    fn a_holder_that_is_cut_off_answers_clients_until_any_other_node_takes_over() {
+        let mut nodes = [1, 2].map(node);
+        assert_eq!(after(5, &mut nodes), [1]);
+        nodes[0].cut_off();
+        assert_eq!(after(0, &mut nodes), [1]);
+        assert_eq!(after(40, &mut nodes), [1], "it holds again when the apiserver is back");
+        nodes[0].cut_off();
+        assert_eq!(nodes[0].hear(&Arp::probe([2; 6], ADDRESS)), None);
+        nodes[0].hear(&Arp::announcement([2; 6], ADDRESS));
+        assert!(after(0, &mut nodes[..1]).is_empty());
     }
 
     #[test]

@@ -12,5 +12,5 @@ mod election;
 mod link;
 mod run;
 
-pub use self::contact::{Contact, parse_cutoff};
+pub use self::contact::Contact;
 pub use self::run::run;

@@ -55,7 +55,7 @@ async fn serve(balanced: &watch::Receiver<Balanced>, contact: &Contact) -> io::R
             biased;
             _ = ticks.tick() => {
                 let ranks = balanced.borrow().ranks();
-                if contact.may_answer() { announcer.tick(&ranks)? } else { announcer.stand_down() }
+                announcer.tick(&ranks, contact)?;
                 if ranks.is_empty() {
                     return Ok(());
                 }
@@ -76,18 +76,20 @@ impl Announcer {
         })
     }
 
-    fn tick(&mut self, ranks: &BTreeMap<Ipv4Addr, usize>) -> io::Result<()> {
+    fn tick(&mut self, ranks: &BTreeMap<Ipv4Addr, usize>, contact: &Contact) -> io::Result<()> {
         if self.interfaces.1.elapsed() > INTERFACES_KEPT {
             self.interfaces = (Interface::list()?, Instant::now());
         }
         self.off_link.retain(|address| ranks.contains_key(address));
         let mut previous = std::mem::take(&mut self.elections);
-        for (&address, &rank) in ranks {
+        for (&address, &rank) in ranks.iter().filter(|_| !contact.is_excluded()) {
             let Some(interface) = self.interface_for(address) else { continue };
             let running = previous.remove(&address).filter(|(known, _)| *known == interface);
             let mut election =
                 running.map_or_else(|| Election::new(interface.mac, address), |(_, election)| election);
-            if let Some(arp) = election.tick(rank) {
+            if contact.is_cut_off() {
+                election.cut_off();
+            } else if let Some(arp) = election.tick(rank) {
                 self.socket.send(&arp, &interface);
             }
             self.elections.insert(address, (interface, election));
@@ -104,14 +106,6 @@ impl Announcer {
             warn!(%address, "no running Ethernet interface is in this address's network: check --load-balancer-range");
         }
         interface
-    }
-
-    fn stand_down(&mut self) {
-        if !std::mem::take(&mut self.elections).is_empty() {
-            warn!(
-                "giving up load balancer addresses: the apiserver is out of reach, or a label excludes this node"
-            );
-        }
     }
 
     fn hear(&mut self, (arp, index): (Arp, usize)) {
