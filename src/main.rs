@@ -32,7 +32,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Verb {
     /// Start everything on this machine in one process: store, apiserver, controllers, scheduler, node agent.
-    Up(up::Args),
+    Up(Box<up::Args>),
     /// Stop what `up` left running on this machine: the process, its containers and their network.
     Down(down::Args),
     /// Serve one member of the store, with etcd's flags.
@@ -41,6 +41,8 @@ enum Verb {
     Apiserver(Box<balsa_apiserver::Args>),
     /// Run the controllers, with kube-controller-manager's flags.
     Controllers(Box<balsa_controllers::ControllersArgs>),
+    /// Give out load balancer addresses and look after nodes and routes, with cloud-controller-manager's flags.
+    CloudControllers(Box<balsa_controllers::cloud::CloudArgs>),
     /// Run the scheduler, with kube-scheduler's flags.
     Scheduler(Box<balsa_controllers::SchedulerArgs>),
     /// Run this machine as a node, with the kubelet's flags.
@@ -76,7 +78,7 @@ fn parse() -> Cli {
 
 /// As the stock components of Kubernetes do.
 fn takes_underscores(words: &[OsString]) -> bool {
-    let parts = ["apiserver", "controllers", "scheduler", "nodeagent"];
+    let parts = ["apiserver", "controllers", "cloud-controllers", "scheduler", "nodeagent"];
     words.get(1).is_some_and(|verb| parts.iter().any(|part| verb == part))
 }
 
@@ -91,7 +93,7 @@ async fn run(verb: Verb) -> Result<()> {
         Verb::Up(args) => {
             logging::init_for_people(&args.log_level);
             shutdown::on_signal(&shutdown)?;
-            up::run(args, shutdown).await
+            up::run(*args, shutdown).await
         }
         Verb::Down(args) => down::run(&args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
@@ -120,6 +122,13 @@ async fn run(verb: Verb) -> Result<()> {
             balsa_apiserver::run(args.into_config()?, unobserved(), shutdown).await.map_err(Into::into)
         }
         Verb::Controllers(args) => {
+            logging::init_kubernetes(&args.log);
+            shutdown::on_signal(&shutdown)?;
+            balsa_controllers::run_controllers(args.into_config()?, unobserved(), shutdown)
+                .await
+                .map_err(Into::into)
+        }
+        Verb::CloudControllers(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
             balsa_controllers::run_controllers(args.into_config()?, unobserved(), shutdown)

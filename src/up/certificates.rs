@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use balsa_apiserver::pki::{Pki, PkiOptions};
 
-use super::settings::{CLUSTER_DOMAIN, FIRST_SERVICE, Settings};
+use super::settings::{CLOUD_COMPONENT, CLUSTER_DOMAIN, FIRST_SERVICE, Settings};
 
 /// A component, the user it is, and its groups.
 const COMPONENTS: [(&str, &str, &[&str]); 2] = [
@@ -34,7 +34,8 @@ fn kubeconfigs(settings: &Settings, pki: &Pki) -> Result<()> {
     let server = settings.server_url();
     let admin = pki.ensure_client("admin", "kubernetes-admin", &["system:masters"])?;
     pki.write_kubeconfig(&settings.layout.kubeconfig(), &server, "kubernetes-admin", &admin)?;
-    for (component, user, groups) in COMPONENTS {
+    let cloud = settings.has_cloud().then_some((CLOUD_COMPONENT, "system:cloud-controller-manager", &[][..]));
+    for (component, user, groups) in COMPONENTS.into_iter().chain(cloud) {
         let credential = pki.ensure_client(component, user, groups)?;
         pki.write_kubeconfig(&settings.layout.component_kubeconfig(component), &server, user, &credential)?;
     }

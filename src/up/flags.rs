@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use balsa_apiserver::pki::Part;
 use clap::{Args, FromArgMatches};
 
-use super::settings::{CLUSTER_DNS, CLUSTER_DOMAIN, POD_RANGE, SERVICE_RANGE, Settings};
+use super::settings::{CLOUD_COMPONENT, CLUSTER_DNS, CLUSTER_DOMAIN, POD_RANGE, SERVICE_RANGE, Settings};
 
 pub fn store(settings: &Settings) -> Result<balsa_store::Config> {
     let (client, peer) = (settings.store_url(), settings.store_peer_url());
@@ -39,6 +39,8 @@ pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
     line.files(Part::Apiserver, settings);
     line.flag("authorization-mode", "Node,RBAC");
     line.flag("service-cluster-ip-range", SERVICE_RANGE);
+    line.optional("feature-gates", settings.feature_gates.as_ref());
+    line.optional("runtime-config", settings.runtime_config.as_ref());
     line.parse::<balsa_apiserver::Args>()?.into_config().context("settings of the apiserver")
 }
 
@@ -49,8 +51,26 @@ pub fn controllers(settings: &Settings) -> Result<balsa_controllers::Controllers
     line.flag("leader-elect", !settings.is_alone());
     line.flag("allocate-node-cidrs", true);
     line.flag("cluster-cidr", POD_RANGE);
+    line.flag("use-service-account-credentials", true);
+    line.optional("feature-gates", settings.feature_gates.as_ref());
     line.files(Part::Controllers, settings);
     line.parse::<balsa_controllers::ControllersArgs>()?.into_config().context("settings of the controllers")
+}
+
+pub fn cloud_controllers(settings: &Settings) -> Result<balsa_controllers::ControllersConfig> {
+    let mut line = Line::default();
+    line.kubeconfigs(settings.layout.component_kubeconfig(CLOUD_COMPONENT).display());
+    line.flag("bind-address", Ipv4Addr::LOCALHOST);
+    line.flag("leader-elect", !settings.is_alone());
+    line.flag("use-service-account-credentials", true);
+    line.flag("cluster-cidr", POD_RANGE);
+    for range in &settings.load_balancer_ranges {
+        line.flag("load-balancer-range", range);
+    }
+    line.optional("feature-gates", settings.feature_gates.as_ref());
+    line.parse::<balsa_controllers::cloud::CloudArgs>()?
+        .into_config()
+        .context("settings of the cloud controllers")
 }
 
 pub fn scheduler(settings: &Settings) -> Result<balsa_controllers::SchedulerConfig> {
@@ -58,6 +78,7 @@ pub fn scheduler(settings: &Settings) -> Result<balsa_controllers::SchedulerConf
     line.kubeconfigs(settings.layout.component_kubeconfig("kube-scheduler").display());
     line.flag("bind-address", Ipv4Addr::LOCALHOST);
     line.flag("leader-elect", !settings.is_alone());
+    line.optional("feature-gates", settings.feature_gates.as_ref());
     line.parse::<balsa_controllers::SchedulerArgs>()?.into_config().context("settings of the scheduler")
 }
 
@@ -66,6 +87,7 @@ pub fn nodeagent(settings: &Settings) -> Result<balsa_nodeagent::Config> {
     line.flag("kubeconfig", settings.layout.component_kubeconfig("kubelet").display());
     line.flag("hostname-override", &settings.node_name);
     line.flag("node-ip", settings.node_ip);
+    line.optional("cloud-provider", settings.has_cloud().then_some("external"));
     line.flag("root-dir", settings.layout.node_dir().display());
     line.flag("pod-manifest-path", settings.layout.manifests_dir().display());
     if let Some(socket) = settings.runtime_socket() {
@@ -90,6 +112,12 @@ struct Line(Vec<String>);
 impl Line {
     fn flag(&mut self, name: &str, value: impl std::fmt::Display) {
         self.0.push(format!("--{name}={value}"));
+    }
+
+    fn optional(&mut self, name: &str, value: Option<impl std::fmt::Display>) {
+        if let Some(value) = value {
+            self.flag(name, value);
+        }
     }
 
     /// One kubeconfig for the component's work, and for reviewing the clients of its secure port.

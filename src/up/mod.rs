@@ -81,6 +81,12 @@ async fn start(settings: &Settings, parts: &mut Parts, started: Instant) -> Resu
     let scheduler = flags::scheduler(settings)?;
     let scheduler = parts
         .start(Part::Scheduler, |ready, token| balsa_controllers::run_scheduler(scheduler, ready, token));
+    if settings.has_cloud() {
+        let cloud = flags::cloud_controllers(settings)?;
+        let ready =
+            parts.start(Part::Cloud, |ready, token| balsa_controllers::run_controllers(cloud, ready, token));
+        parts.wait(ready, Part::Cloud, "").await?;
+    }
     parts.wait(controllers, Part::Controllers, "").await?;
     parts.wait(scheduler, Part::Scheduler, "").await?;
     // The node agent is ready when its Node is.

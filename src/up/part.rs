@@ -18,6 +18,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 pub enum Part {
     NodeAgent,
     Scheduler,
+    Cloud,
     Controllers,
     Apiserver,
     Store,
@@ -28,6 +29,7 @@ impl fmt::Display for Part {
         f.write_str(match self {
             Self::NodeAgent => "nodeagent",
             Self::Scheduler => "scheduler",
+            Self::Cloud => "cloud",
             Self::Controllers => "controllers",
             Self::Apiserver => "apiserver",
             Self::Store => "store",

@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::{Result, bail, ensure};
 
 use balsa_controllers::args::{CONTROLLERS_PORT, SCHEDULER_PORT};
+use balsa_controllers::cloud;
 
 use super::settings::{KUBELET_PORT, Settings};
 
@@ -94,6 +95,9 @@ fn ports(settings: &Settings) -> Result<()> {
     ];
     wanted.push((loopback(CONTROLLERS_PORT), "the controllers' health", "stopping what uses it"));
     wanted.push((loopback(SCHEDULER_PORT), "the scheduler's health", "stopping what uses it"));
+    if settings.has_cloud() {
+        wanted.push((loopback(cloud::PORT), "the cloud controllers' health", "stopping what uses it"));
+    }
     if settings.etcd_servers.is_none() {
         wanted.push((loopback(settings.store_client_port), "the store", "--store-client-port"));
         wanted.push((loopback(settings.store_peer_port), "the store's peers", "--store-peer-port"));

@@ -4,6 +4,8 @@ use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
+use balsa_controllers::cloud::AddressRange;
+use balsa_proto::flags::kubernetes::gates;
 
 use super::layout::Layout;
 
@@ -15,6 +17,8 @@ pub const SERVICE_RANGE: &str = "10.96.0.0/16";
 pub const POD_RANGE: &str = "10.244.0.0/16";
 pub const CLUSTER_DOMAIN: &str = "cluster.local";
 pub const KUBELET_PORT: u16 = 10250;
+/// Names the certificate and the kubeconfig of the cloud controllers.
+pub const CLOUD_COMPONENT: &str = "cloud-controller-manager";
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
@@ -29,6 +33,18 @@ pub struct Args {
     /// Address of this node that others reach it at; that of the default route if not given.
     #[arg(long)]
     pub node_ip: Option<IpAddr>,
+
+    /// Unused addresses of this machine's network for Services of type LoadBalancer: CIDRs or FIRST-LAST.
+    #[arg(long, value_name = "RANGES", value_delimiter = ',', value_parser = load_balancer_range)]
+    pub load_balancer_range: Vec<AddressRange>,
+
+    /// Feature gates of the control plane: NAME=true|false with commas between.
+    #[arg(long, value_name = "GATES", value_parser = gates::parse)]
+    pub feature_gates: Option<String>,
+
+    /// API versions to switch on or off, such as scheduling.k8s.io/v1alpha2=true.
+    #[arg(long, value_name = "VERSIONS")]
+    pub runtime_config: Option<String>,
 
     /// Port of the API server, on all addresses.
     #[arg(long, default_value_t = 6443)]
@@ -64,6 +80,9 @@ pub struct Settings {
     pub layout: Layout,
     pub node_name: String,
     pub node_ip: IpAddr,
+    pub load_balancer_ranges: Vec<AddressRange>,
+    pub feature_gates: Option<String>,
+    pub runtime_config: Option<String>,
     pub secure_port: u16,
     pub etcd_servers: Option<String>,
     pub store_client_port: u16,
@@ -78,6 +97,9 @@ impl Settings {
             layout: Layout::under(&args.data_dir)?,
             node_name: args.node_name.map_or_else(host_name, Ok)?.to_lowercase(),
             node_ip: args.node_ip.unwrap_or_else(default_route_address),
+            load_balancer_ranges: args.load_balancer_range,
+            feature_gates: args.feature_gates,
+            runtime_config: args.runtime_config,
             secure_port: args.secure_port,
             etcd_servers: args.etcd_servers,
             store_client_port: args.store_client_port,
@@ -91,6 +113,11 @@ impl Settings {
     /// is locked. Leader election would then only delay a start after a crash.
     pub fn is_alone(&self) -> bool {
         self.etcd_servers.is_none()
+    }
+
+    /// Once a range was given, the cloud controllers run at every start: Services with their finalizer need them to be deleted.
+    pub fn has_cloud(&self) -> bool {
+        !self.load_balancer_ranges.is_empty() || self.layout.component_kubeconfig(CLOUD_COMPONENT).exists()
     }
 
     /// The path of a runtime's socket that is not ours.
@@ -112,6 +139,16 @@ impl Settings {
 
     pub fn node_url(&self) -> String {
         format!("https://{}:{KUBELET_PORT}", self.node_ip)
+    }
+}
+
+fn load_balancer_range(text: &str) -> Result<AddressRange, String> {
+    let range: AddressRange = text.parse()?;
+    match [POD_RANGE, SERVICE_RANGE].iter().find(|inner| range.overlaps(inner.parse().expect("a network"))) {
+        Some(inner) => {
+            Err(format!("the cluster uses {inner}: give unused addresses of this machine's network"))
+        }
+        None => Ok(range),
     }
 }
 

@@ -31,7 +31,7 @@ impl AddressRange {
             return Some(Self { first: network.hosts().next()?, last: network.hosts().next_back()? });
         }
         let (first, last) = text.split_once('-').unwrap_or((text, text));
-        Some(Self { first: first.parse().ok()?, last: last.parse().ok()? })
+        Some(Self { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? })
     }
 }
 
@@ -39,6 +39,7 @@ impl FromStr for AddressRange {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        let text = text.trim();
         if text.contains(':') {
             return Err("the nodes' service proxy has no IPv6: give an IPv4 range".to_owned());
         }
@@ -71,9 +72,9 @@ mod tests {
     fn a_range_is_understood_or_refused() {
         for (text, expected) in [
             ("10.0.0.240/28", "10.0.0.241-10.0.0.254"),
-            ("10.0.0.7/32", "10.0.0.7-10.0.0.7"),
+            (" 10.0.0.7/32 ", "10.0.0.7-10.0.0.7"),
             ("10.0.0.7", "10.0.0.7-10.0.0.7"),
-            ("10.0.0.7-10.0.1.2", "10.0.0.7-10.0.1.2"),
+            (" 10.0.0.7 - 10.0.1.2", "10.0.0.7-10.0.1.2"),
             ("10.0.0.240/24", "write 10.0.0.0/24"),
             ("10.0.0.7-10.0.0.6", "write a range"),
             ("10.0.0.7-9", "write a range"),
