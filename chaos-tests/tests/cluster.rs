@@ -3,6 +3,9 @@
 //! Needs root, the packages that `./dev test` installs, and the binaries `balsa`, `balsactl` and `lab` beside this test or
 //! in `BALSA_BIN_DIR`; what is missing is said by the part that misses it.
 
+#[path = "cluster/load_balancer.rs"]
+mod load_balancer;
+
 use std::collections::BTreeSet;
 
 use balsa_chaos_tests::cluster::sabotage::Sabotage;

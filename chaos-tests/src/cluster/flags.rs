@@ -14,6 +14,8 @@ pub const FIRST_SERVICE: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 1);
 pub const CLUSTER_DNS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 pub const SERVICE_RANGE: &str = "10.96.0.0/16";
 pub const POD_RANGE: &str = "10.244.0.0/16";
+/// On the machines' link, above the last worker.
+const LOAD_BALANCER_RANGE: &str = "10.214.0.200-10.214.0.239";
 const API_PORT: u16 = 6443;
 const STORE_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
@@ -33,7 +35,14 @@ pub fn arguments(role: Role, machine: &MachinePlan, topology: &Topology) -> Vec<
             line.kubeconfigs(pki("controllers.kubeconfig"));
             line.flag("allocate-node-cidrs", true);
             line.flag("cluster-cidr", POD_RANGE);
+            line.flag("use-service-account-credentials", true);
             line.files(Part::Controllers);
+        }
+        Role::CloudControllers => {
+            line.kubeconfigs(pki("cloud-controllers.kubeconfig"));
+            line.flag("use-service-account-credentials", true);
+            line.flag("cluster-cidr", POD_RANGE);
+            line.flag("load-balancer-range", LOAD_BALANCER_RANGE);
         }
         Role::Scheduler => line.kubeconfigs(pki("scheduler.kubeconfig")),
         Role::Nodeagent => nodeagent(&mut line, machine),

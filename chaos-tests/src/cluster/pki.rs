@@ -87,7 +87,11 @@ impl Authorities {
                 let options = self.options(&machine.name, machine.address());
                 ("ca", &["apiserver"], options.serving_names())
             }
-            Role::Controllers | Role::Scheduler | Role::Nodeagent | Role::Balancer => return Ok(0),
+            Role::Controllers
+            | Role::CloudControllers
+            | Role::Scheduler
+            | Role::Nodeagent
+            | Role::Balancer => return Ok(0),
         };
         let read = |name: String| {
             let path = folder.join(name);
@@ -131,6 +135,9 @@ impl Authorities {
             // A controller talks to the apiserver beside it, as kubeadm's do.
             Role::Controllers => {
                 kubeconfig(pki, "controllers", "system:kube-controller-manager", &[], LOCAL_API)?;
+            }
+            Role::CloudControllers => {
+                kubeconfig(pki, "cloud-controllers", "system:cloud-controller-manager", &[], LOCAL_API)?;
             }
             Role::Scheduler => kubeconfig(pki, "scheduler", "system:kube-scheduler", &[], LOCAL_API)?,
             Role::Nodeagent => {

@@ -5,6 +5,7 @@
 //!  external   m1 … m3 or m5 (store)   a1 a2 (apiserver, controllers, scheduler)   lb   w1 …
 //!  store      m1 … (store)
 //! ```
+//! The cloud controllers run wherever the controllers do.
 
 use std::net::Ipv4Addr;
 
@@ -40,6 +41,7 @@ pub enum Role {
     Store,
     Apiserver,
     Controllers,
+    CloudControllers,
     Scheduler,
     Balancer,
     Nodeagent,
@@ -54,9 +56,10 @@ pub struct MachinePlan {
     pub roles: &'static [Role],
 }
 
-const MASTER: &[Role] = &[Role::Store, Role::Apiserver, Role::Controllers, Role::Scheduler];
+const MASTER: &[Role] =
+    &[Role::Store, Role::Apiserver, Role::Controllers, Role::Scheduler, Role::CloudControllers];
 const STORE: &[Role] = &[Role::Store];
-const API: &[Role] = &[Role::Apiserver, Role::Controllers, Role::Scheduler];
+const API: &[Role] = &[Role::Apiserver, Role::Controllers, Role::Scheduler, Role::CloudControllers];
 const BALANCER: &[Role] = &[Role::Balancer];
 const WORKER: &[Role] = &[Role::Nodeagent];
 
@@ -117,14 +120,22 @@ impl MachinePlan {
 }
 
 impl Role {
-    pub const ALL: [Self; 6] =
-        [Self::Store, Self::Apiserver, Self::Controllers, Self::Scheduler, Self::Balancer, Self::Nodeagent];
+    pub const ALL: [Self; 7] = [
+        Self::Store,
+        Self::Apiserver,
+        Self::Controllers,
+        Self::CloudControllers,
+        Self::Scheduler,
+        Self::Balancer,
+        Self::Nodeagent,
+    ];
 
     pub fn name(self) -> &'static str {
         match self {
             Self::Store => "store",
             Self::Apiserver => "apiserver",
             Self::Controllers => "controllers",
+            Self::CloudControllers => "cloud-controllers",
             Self::Scheduler => "scheduler",
             Self::Balancer => "balancer",
             Self::Nodeagent => "nodeagent",
