@@ -2,9 +2,13 @@
 
 pub mod api;
 pub mod cluster;
+pub mod controllers;
 pub mod machine;
 pub mod report;
 pub mod sample;
 pub mod scheduler;
 pub mod spread;
 pub mod store;
+
+mod connection;
+mod servers;
