@@ -35,6 +35,10 @@ pub enum Kind {
     Timestamp,
     /// Only the capacities of devices have it.
     Quantity,
+    /// An attribute of a device: an object whose only field names the type of the value.
+    Attribute,
+    /// The attributes or capacities of a device by domain. An unknown domain reads as an empty map.
+    Domains(Arc<Shape>),
     List(Arc<Shape>, ListKind),
     Map(Arc<Shape>),
     Object(Arc<Object>),
@@ -136,13 +140,14 @@ impl Shape {
     }
 
     fn unescaped(self) -> Shape {
-        let below =
-            |shape: Arc<Shape>| Arc::new(Arc::into_inner(shape).expect("nobody else has it yet").unescaped());
+        let below = |shape: Arc<Shape>| {
+            Arc::new(Arc::into_inner(shape).expect("the shape is not shared yet").unescaped())
+        };
         let kind = match self.kind {
             Kind::List(items, list) => Kind::List(below(items), list),
             Kind::Map(each) => Kind::Map(below(each)),
             Kind::Object(object) => {
-                let Object { name, fields } = Arc::into_inner(object).expect("nobody else has it yet");
+                let Object { name, fields } = Arc::into_inner(object).expect("the shape is not shared yet");
                 let fields = fields.into_values().map(|Field { name, shape }| {
                     let shape = below(shape);
                     (name.clone(), Field { name, shape })
@@ -165,7 +170,7 @@ impl Shape {
 
     pub fn ty(&self) -> Type {
         match &self.kind {
-            Kind::Dyn | Kind::IntOrString => Type::Dyn,
+            Kind::Dyn | Kind::IntOrString | Kind::Attribute => Type::Dyn,
             Kind::Bool => Type::Bool,
             Kind::Int => Type::Int,
             Kind::Double => Type::Double,
@@ -175,7 +180,7 @@ impl Shape {
             Kind::Date | Kind::Timestamp => Type::Timestamp,
             Kind::Quantity => Type::Opaque("kubernetes.Quantity"),
             Kind::List(items, _) => Type::list(items.ty()),
-            Kind::Map(each) => Type::map(Type::String, each.ty()),
+            Kind::Map(each) | Kind::Domains(each) => Type::map(Type::String, each.ty()),
             Kind::Object(object) => Type::Object(object.clone()),
         }
     }
@@ -186,10 +191,10 @@ impl Shape {
         let Some((step, rest)) = path.split_first() else { return Some(self) };
         match (&self.kind, step.as_str()) {
             (Kind::List(items, _), "@items") => items.below(rest),
-            (Kind::Map(each), "@values") => each.below(rest),
-            (Kind::Map(_), "@keys") => KEY.below(rest),
+            (Kind::Map(each) | Kind::Domains(each), "@values") => each.below(rest),
+            (Kind::Map(_) | Kind::Domains(_), "@keys") => KEY.below(rest),
             // The attributes of a device are also selected like fields.
-            (Kind::Map(each), _) if matches!(each.kind, Kind::Dyn) => each.below(rest),
+            (Kind::Map(each), _) if matches!(each.kind, Kind::Dyn | Kind::Attribute) => each.below(rest),
             (Kind::Object(object), field) => object.fields.get(field)?.shape.below(rest),
             _ => None,
         }

@@ -109,7 +109,10 @@ impl<'a> Value<'a> {
             (Kind::List(items, kind), Json::Array(elements)) => {
                 Value::List(List { items: Items::Json(elements, items), kind, depth: 0 })
             }
-            (Kind::Map(_) | Kind::Object(_), Json::Object(members)) => Value::Map(Map::Json(members, shape)),
+            (Kind::Map(_) | Kind::Domains(_) | Kind::Object(_), Json::Object(members)) => {
+                Value::Map(Map::Json(members, shape))
+            }
+            (Kind::Attribute, _) => super::device::attribute(json)?,
             (Kind::Quantity, _) => match balsa_proto::meta::json::quantity(json) {
                 Some(quantity) => Value::Opaque(Opaque::Quantity(quantity)),
                 None => return invalid("quantity"),
@@ -122,7 +125,7 @@ impl<'a> Value<'a> {
                     "invalid data, expected an array for the provided schema with type=array",
                 ));
             }
-            (Kind::Map(_) | Kind::Object(_), _) => {
+            (Kind::Map(_) | Kind::Domains(_) | Kind::Object(_), _) => {
                 return Err(failed("invalid data, expected a map for the provided schema with type=object"));
             }
             (Kind::String | Kind::Bytes | Kind::Duration | Kind::Date | Kind::Timestamp, _) => {
@@ -167,7 +170,7 @@ impl<'a> Value<'a> {
         Value::Optional(Some(Arc::new(value)))
     }
 
-    /// See [`List::depth`]. Whoever nests values checks it against a limit, since comparing, printing and dropping them recurse.
+    /// See [`List::depth`]. Code that nests values checks it against a limit, since comparing, printing and dropping them recurse.
     pub fn depth(&self) -> u16 {
         match self {
             Value::List(list) => list.depth,
@@ -293,6 +296,10 @@ impl<'a> Map<'a> {
                 let Key::String(name) = key else { return None };
                 match &shape.kind {
                     Kind::Map(each) => members.get(&**name).map(|member| Value::of(member, each)),
+                    Kind::Domains(each) => Some(match members.get(&**name) {
+                        Some(member) => Value::of(member, each),
+                        None => Ok(Value::map(BTreeMap::new())),
+                    }),
                     Kind::Object(object) => {
                         let field = object.fields.get(&**name)?;
                         let member = members.get(&field.name).filter(|member| !member.is_null())?;
