@@ -12,12 +12,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::api::{Client, decode};
 use super::error::Error;
@@ -81,44 +78,57 @@ pub struct Reflector<K> {
     target: Target,
     scope: Scope,
     projection: Projection,
-    meta: fn(&K) -> &ObjectMeta,
+    read: Read<K>,
     trim: fn(&mut K),
     indexes: Vec<(&'static str, IndexFn<K>)>,
     built: Option<(Writer<K>, Store<K>)>,
     subscribers: Vec<mpsc::Sender<Event<K>>>,
 }
 
+/// Turns the JSON of an event into the key and the value to store.
+type Read<K> = Box<dyn Fn(&[u8]) -> Result<(ObjectKey, K), Error> + Send + Sync>;
+
 /// A reflector that sees only metadata, of any resource type.
 pub type MetadataReflector = Reflector<PartialObject>;
 
 impl<K: Resource> Reflector<K> {
     pub fn new(client: Client, scope: Scope) -> Self {
-        let target = target_of::<K>(&scope.namespace, "", "");
-        Self::build(client, target, scope, Projection::Full, |object: &K| object.metadata())
+        Self::digesting(client, scope, std::convert::identity::<K>)
     }
 }
 
 impl MetadataReflector {
     pub fn of_type(client: Client, ty: &ResourceType, scope: Scope) -> Self {
         let target = ty.target(&scope.namespace, "");
-        Self::build(client, target, scope, Projection::Metadata, |object| &object.metadata)
+        let read = |json: &[u8]| {
+            decode("watch event", json)
+                .map(|object: PartialObject| (ObjectKey::of_meta(&object.metadata), object))
+        };
+        Self::build(client, target, scope, Projection::Metadata, Box::new(read))
     }
 }
 
-impl<K: DeserializeOwned + Send + Sync + 'static> Reflector<K> {
-    fn build(
+impl<K: Send + Sync + 'static> Reflector<K> {
+    /// Watches the kind `R`, but stores and publishes only the digest of each object.
+    pub fn digesting<R: Resource>(
         client: Client,
-        target: Target,
         scope: Scope,
-        projection: Projection,
-        meta: fn(&K) -> &ObjectMeta,
+        digest: impl Fn(R) -> K + Send + Sync + 'static,
     ) -> Self {
+        let target = target_of::<R>(&scope.namespace, "", "");
+        let read = move |json: &[u8]| {
+            decode("watch event", json).map(|object: R| (ObjectKey::of(&object), digest(object)))
+        };
+        Self::build(client, target, scope, Projection::Full, Box::new(read))
+    }
+
+    fn build(client: Client, target: Target, scope: Scope, projection: Projection, read: Read<K>) -> Self {
         Self {
             client,
             target,
             scope,
             projection,
-            meta,
+            read,
             trim: |_| {},
             indexes: Vec::new(),
             built: None,
@@ -168,7 +178,7 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Reflector<K> {
             // Kept so that the store outlives a reflector whose readers come later.
             _store: store,
             subscribers: self.subscribers,
-            meta: self.meta,
+            read: self.read,
             trim: self.trim,
             over_rest: false,
             refusals: 0,
@@ -197,7 +207,7 @@ struct Following<K> {
     writer: Writer<K>,
     _store: Store<K>,
     subscribers: Vec<mpsc::Sender<Event<K>>>,
-    meta: fn(&K) -> &ObjectMeta,
+    read: Read<K>,
     trim: fn(&mut K),
     /// The gRPC service does not know the resource; an aggregated server may.
     over_rest: bool,
@@ -229,7 +239,7 @@ impl Next {
     }
 }
 
-impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
+impl<K: Send + Sync + 'static> Following<K> {
     async fn follow(mut self, client: &Client, create: WatchCreate) {
         let mut pause = PAUSE_MIN;
         loop {
@@ -299,15 +309,14 @@ impl<K: DeserializeOwned + Send + Sync + 'static> Following<K> {
     }
 
     async fn apply(&mut self, event: WatchEvent) {
-        let mut object: K = match decode("watch event", &event.json) {
-            Ok(object) => object,
+        let (key, mut object) = match (self.read)(&event.json) {
+            Ok(read) => read,
             Err(error) => {
                 tracing::error!(kind = %self.kind, %error, "object skipped; its last readable state stays");
                 return self.skip(&event).await;
             }
         };
         (self.trim)(&mut object);
-        let key = ObjectKey::of_meta((self.meta)(&object));
         let object = Arc::new(object);
         if event.r#type == Type::Deleted as i32 {
             self.writer.remove(&key);
