@@ -37,6 +37,7 @@ impl Metrics {
         };
         let mut registry = Registry::default();
         let to = &mut registry;
+        crate::scheduler::metrics::register(to);
         Self {
             depth: add(to, "workqueue_depth", "Keys that wait", Named::default()),
             adds: add(to, "workqueue_adds", "Keys added", Named::default()),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use balsa_proto::client::ClientConfig;
-use balsa_proto::flags::kubernetes::{self, LogFlags, gates, serving};
+use balsa_proto::flags::kubernetes::{self, Features, LogFlags, gates, serving};
 use balsa_proto::flags::refused::no;
 use balsa_proto::flags::{Refusal, Refused, Table, duration};
 use clap::parser::ValueSource;
@@ -96,6 +96,7 @@ impl SchedulerArgs {
             File::parse(&config::read(self.config.as_ref())?)?
         };
         let mut policy = file.policy()?;
+        policy.features = Features::of(&self.feature_gates);
         policy.timing.parked_max = self.pod_max_in_unschedulable_pods_duration.min(WAIT_MAX);
         if !file.client_connection.kubeconfig.is_empty() {
             self.kubeconfig = Some(file.client_connection.kubeconfig.into());

@@ -8,6 +8,9 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::act::Step;
+use super::config::Policy;
+use super::digest;
+use super::feed::apply;
 use super::state::State;
 
 const HOST: &str = "kubernetes.io/hostname";
@@ -29,27 +32,29 @@ pub struct Load {
 /// Times the way of each pod through intake, queue, the default profile and the snapshot, on the calling thread.
 /// Returns `None` if a pod found no node; up to 30 pods for each node always fit.
 pub fn decisions_per_second(load: Load) -> Option<f64> {
-    let mut state = State::new(Arc::default(), Instant::now());
+    let policy = Arc::<Policy>::default();
+    let (digest_node, digest_pod) = (digest::nodes(&policy), digest::pods(policy.clone()));
+    let mut state = State::new(policy, Instant::now());
     for node in (0..load.nodes).map(node) {
-        state.take_node(&node, Some(node.clone()));
+        apply(&mut state, State::take_node, None, Arc::new(digest_node(node)));
     }
     for number in 0..load.placed_pods {
         let host = (number / APPS + number % APPS * load.nodes / APPS).checked_rem(load.nodes)?;
         let pod = pod(number, Some(format!("node-{host}")), load);
-        state.take_pod(&pod, Some(pod.clone()));
+        apply(&mut state, State::take_pod, None, Arc::new(digest_pod(pod)));
     }
     let waiting: Vec<_> =
         (0..load.decisions).map(|number| pod(load.placed_pods + number, None, load)).collect();
     let start = std::time::Instant::now();
-    for pod in &waiting {
-        state.take_pod(pod, Some(pod.clone()));
+    for pod in waiting {
+        apply(&mut state, State::take_pod, None, Arc::new(digest_pod(pod)));
         state.decide_next(Instant::now).now_or_never()?;
         state.outbox.pop_front().filter(|write| matches!(write.step, Step::Bind { .. }))?;
     }
     Some(load.decisions as f64 / start.elapsed().as_secs_f64())
 }
 
-fn node(number: usize) -> Arc<Node> {
+fn node(number: usize) -> Node {
     let name = format!("node-{number}");
     let images = number.is_multiple_of(2).then(|| json!([{ "names": [IMAGE], "sizeBytes": 200 << 20 }]));
     let node = json!({
@@ -59,7 +64,7 @@ fn node(number: usize) -> Arc<Node> {
     serde_json::from_value(node).expect("the JSON above is a node")
 }
 
-fn pod(number: usize, node: Option<String>, load: Load) -> Arc<Pod> {
+fn pod(number: usize, node: Option<String>, load: Load) -> Pod {
     let labels = |number: usize| json!({ "app": format!("app-{}", number % APPS) });
     let term =
         |key: &str, number| json!({ "topologyKey": key, "labelSelector": { "matchLabels": labels(number) } });

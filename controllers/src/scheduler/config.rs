@@ -8,12 +8,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_proto::flags::kubernetes::Features;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::extender::{Extender, ExtenderEntry};
 use super::limits::{CONFIG_FILE_BYTES, WAIT_MAX};
+use super::plugin::Plugin;
+use super::plugins::DYNAMIC_RESOURCES;
 use super::profile::{DEFAULT_NAME, Profile, ProfileEntry};
 use super::queue::Timing;
 use super::snapshot::PodFacts;
@@ -24,12 +27,13 @@ const KIND: &str = "KubeSchedulerConfiguration";
 pub const NO_RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
 pub const ONLY_JSON: &str = "objects travel as JSON; leave it out";
 
-/// How pods are placed. The default is kube-scheduler's.
+/// The rules by which pods are placed. The default is kube-scheduler's.
 #[derive(Clone)]
 pub struct Policy {
     profiles: Vec<Arc<Profile>>,
     extenders: Vec<Arc<Extender>>,
     pub(super) timing: Timing,
+    pub(super) features: Features,
 }
 
 #[derive(Default, Deserialize)]
@@ -82,6 +86,25 @@ impl Policy {
         self.profiles.iter().map(Arc::as_ref).find(|profile| profile.name == name)
     }
 
+    pub(super) fn allocates_devices(&self) -> bool {
+        self.profiles
+            .iter()
+            .flat_map(|profile| &profile.filters)
+            .any(|enabled| enabled.name == DYNAMIC_RESOURCES)
+    }
+
+    pub(super) fn reads_whole_nodes(&self) -> bool {
+        self.profiles
+            .iter()
+            .flat_map(|profile| &profile.scores)
+            .any(|enabled| enabled.plugin.reads_whole_nodes())
+            || self.extenders.iter().any(|extender| extender.reads_whole_nodes())
+    }
+
+    pub(super) fn reads_whole_victims(&self) -> bool {
+        self.extenders.iter().any(|extender| extender.reads_whole_victims())
+    }
+
     pub(super) fn extenders_for(&self, pod: &PodFacts) -> impl Iterator<Item = &Arc<Extender>> {
         self.extenders.iter().filter(|extender| extender.is_interested(pod))
     }
@@ -106,7 +129,8 @@ impl File {
             backoff_max: Duration::from_secs(self.pod_max_backoff_seconds.unwrap_or(10)).min(WAIT_MAX),
             parked_max: Duration::from_secs(5 * 60),
         };
-        let mut policy = Policy { profiles: Vec::new(), extenders: Vec::new(), timing };
+        let mut policy =
+            Policy { profiles: Vec::new(), extenders: Vec::new(), timing, features: Features::default() };
         let mut errors = Vec::new();
         for (at, entry) in self.extenders.iter().enumerate() {
             match Extender::new(entry.clone()) {
@@ -126,7 +150,7 @@ impl File {
         if errors.is_empty() { Ok(policy) } else { Err(errors.join("\n")) }
     }
 
-    fn rules(&self, Policy { profiles, extenders, timing }: &Policy) -> Vec<Result<(), String>> {
+    fn rules(&self, Policy { profiles, extenders, timing, .. }: &Policy) -> Vec<Result<(), String>> {
         let names: HashSet<_> = profiles.iter().map(|profile| profile.name).collect();
         let ConnectionEntry { accept_content_types, content_type, qps, burst, .. } = &self.client_connection;
         let is_json = |types: &str| matches!(types, "" | "application/json");

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use tracing::trace;
 
+use super::devices::Grant;
 use super::diagnosis::Diagnosis;
 use super::limits::NODES_COMPARED_MIN;
 use super::plugin::{Filter, Rejection};
 use super::profile::{Enabled, Profile};
-use super::snapshot::{NodeInfo, PodFacts, Snapshot};
+use super::snapshot::{Footprint, NodeInfo, PodFacts, Snapshot};
 
 pub struct Cycle<'a> {
     pub pod: &'a PodFacts,
@@ -37,7 +38,7 @@ impl<'a> Cycle<'a> {
     /// Checks nodes until enough have passed. `cursor` moves on, so that the next pod begins with other nodes.
     pub fn search(&mut self, cursor: &mut usize) -> Vec<&'a NodeInfo> {
         let enough = enough_nodes(self.snapshot.node_count(), self.profile.percentage_of_nodes);
-        let mut feasible = Vec::new();
+        let mut feasible = Vec::with_capacity(enough);
         for node in self.candidates(*cursor) {
             *cursor = cursor.wrapping_add(1);
             match self.check(node) {
@@ -61,7 +62,7 @@ impl<'a> Cycle<'a> {
                 .on(&node.name)
                 .filter(|other| other.priority >= pod.priority && other.uid != pod.uid)
         };
-        if ahead().next().is_some() {
+        if !snapshot.nominations.is_empty() && ahead().next().is_some() {
             let mut fuller = node.clone();
             ahead().for_each(|other| self.add_pod(other, &mut fuller));
             let verdict = self.run_filters(&fuller);
@@ -72,12 +73,12 @@ impl<'a> Cycle<'a> {
     }
 
     /// Supposes a pod on a copy of a node. The caller undoes that before it checks another node.
-    pub fn add_pod(&mut self, other: &Arc<PodFacts>, copy: &mut NodeInfo) {
+    pub fn add_pod(&mut self, other: &Arc<Footprint>, copy: &mut NodeInfo) {
         copy.add(other.clone());
         self.filters.iter_mut().for_each(|(_, filter)| filter.count_pod(other, copy, 1));
     }
 
-    pub fn remove_pod(&mut self, other: &Arc<PodFacts>, copy: &mut NodeInfo) {
+    pub fn remove_pod(&mut self, other: &Arc<Footprint>, copy: &mut NodeInfo) {
         copy.remove(other);
         self.filters.iter_mut().for_each(|(_, filter)| filter.count_pod(other, copy, -1));
     }
@@ -91,6 +92,18 @@ impl<'a> Cycle<'a> {
             totals.iter_mut().zip(scores).for_each(|(total, score)| *total += weight * score);
         }
         totals
+    }
+
+    /// Fails if a filter has met an error.
+    pub fn soundness(&self) -> Result<(), String> {
+        let error = self.filters.iter().find_map(|(enabled, filter)| {
+            filter.error().map(|error| format!("running {:?} filter plugin: {error}", enabled.name))
+        });
+        error.map_or(Ok(()), Err)
+    }
+
+    pub fn post_filter(&self) -> Option<(&'static str, Option<Grant>)> {
+        self.filters.iter().find_map(|(_, filter)| filter.post_filter())
     }
 
     fn run_filters(&mut self, node: &NodeInfo) -> Result<(), Rejection> {

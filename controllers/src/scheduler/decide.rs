@@ -4,25 +4,31 @@ use std::sync::Arc;
 
 use super::config::Policy;
 use super::cycle::Cycle;
+use super::devices::Grant;
 use super::extender::Extender;
-use super::plugin::{Plugin, Reservation};
+use super::metrics::{self, Status, Stopwatch};
+use super::plugin::Plugin;
 use super::preempt::{self, Preemption};
-use super::snapshot::{NodeInfo, PodFacts, Snapshot};
+use super::profile::{Enabled, Profile};
+use super::snapshot::{Footprint, NodeInfo, Placement, PodFacts, Snapshot};
 
 pub enum Decision {
-    Place { node: String, reservations: Vec<Reservation> },
+    Place(Placement),
     Wait(Unfit),
 }
 
+#[derive(Default)]
 pub struct Unfit {
     pub message: String,
     pub rejecters: Vec<Arc<dyn Plugin>>,
     pub nominated: Option<String>,
     /// They run on the nominated node.
-    pub victims: Vec<Arc<PodFacts>>,
+    pub victims: Vec<Arc<Footprint>>,
+    /// A resource claim to deallocate, since it ties the pod to nodes on which it does not fit.
+    pub idle_claim: Option<Arc<Grant>>,
 }
 
-/// What one decision hands to the next in place of randomness.
+/// Counters that stand in for randomness from one decision to the next.
 #[derive(Default)]
 pub struct Rotation {
     cursor: usize,
@@ -34,7 +40,13 @@ struct NoNodes;
 
 impl Plugin for NoNodes {}
 
-/// Fails if an extender does.
+impl Unfit {
+    pub fn because(message: impl Into<String>) -> Self {
+        Self { message: message.into(), ..Self::default() }
+    }
+}
+
+/// Fails if a plugin or an extender does.
 pub async fn decide(
     policy: &Policy,
     pod: &PodFacts,
@@ -43,23 +55,25 @@ pub async fn decide(
 ) -> Result<Decision, String> {
     if snapshot.node_count() == 0 {
         let message = "no nodes available to schedule pods".to_owned();
-        return Ok(Decision::Wait(Unfit {
-            message,
-            rejecters: vec![Arc::new(NoNodes)],
-            nominated: None,
-            victims: Vec::new(),
-        }));
+        return Ok(Decision::Wait(Unfit { message, rejecters: vec![Arc::new(NoNodes)], ..Unfit::default() }));
     }
     rotation.decisions = rotation.decisions.wrapping_add(1);
     let profile = policy.profile_of(pod).expect("only pods of a profile are queued");
     let extenders: Vec<_> = policy.extenders_for(pod).collect();
+    let mut watch = Stopwatch::start(profile.name);
     let mut cycle = Cycle::new(profile, pod, snapshot);
-    let nodes = feasible(&mut cycle, &extenders, &mut rotation.cursor).await?;
+    watch.lap("PreFilter", Status::passed(cycle.diagnosis.refusal.is_none()));
+    let nodes = feasible(&mut cycle, &extenders, &mut rotation.cursor).await;
+    let nodes = cycle.soundness().and(nodes);
+    watch.lap("Filter", Status::of(&nodes));
+    let nodes = nodes?;
     let node = match nodes[..] {
         [] => {
-            return unfit(cycle, profile.preemption.as_ref(), &extenders, rotation.decisions)
-                .await
-                .map(Decision::Wait);
+            let unfit = unfit(cycle, profile, &extenders, rotation.decisions).await;
+            let status =
+                unfit.as_ref().map_or(Status::Error, |unfit| Status::passed(!unfit.victims.is_empty()));
+            watch.lap("PostFilter", status);
+            return unfit.map(Decision::Wait);
         }
         [only] => only,
         _ => {
@@ -67,12 +81,27 @@ pub async fn decide(
             for extender in &extenders {
                 extender.prioritize(pod, &nodes, &mut totals).await;
             }
+            watch.lap("Score", Status::Success);
             nodes[best(&totals, rotation.decisions)]
         }
     };
-    let reservations =
-        profile.filters.iter().filter_map(|enabled| enabled.plugin.reserve(pod, node, snapshot));
-    Ok(Decision::Place { node: node.name.clone(), reservations: reservations.collect() })
+    let placement = reserve(profile, pod, node, snapshot);
+    watch.lap("Reserve", Status::of(&placement));
+    placement.map(Decision::Place)
+}
+
+fn reserve(
+    profile: &Profile,
+    pod: &PodFacts,
+    node: &NodeInfo,
+    snapshot: &Snapshot,
+) -> Result<Placement, String> {
+    let mut assumptions = Vec::new();
+    for Enabled { name, plugin, .. } in &profile.filters {
+        let reserved = plugin.reserve(pod, node, snapshot);
+        assumptions.extend(reserved.map_err(|error| format!("running Reserve plugin {name:?}: {error}"))?);
+    }
+    Ok(Placement { node: node.name.clone(), assumptions })
 }
 
 async fn feasible<'a>(
@@ -111,30 +140,53 @@ fn best(totals: &[i64], chance: usize) -> usize {
 
 async fn unfit(
     mut cycle: Cycle<'_>,
-    preemption: Option<&Preemption>,
+    profile: &Profile,
     extenders: &[&Arc<Extender>],
     chance: usize,
 ) -> Result<Unfit, String> {
     let mut message = cycle.diagnosis.message(cycle.snapshot.node_count());
-    let (mut nominated, mut victims) = (None, Vec::new());
-    match (preemption, preempt::obstacle(&cycle)) {
-        (None, _) => {}
-        (Some(_), Some(obstacle)) => {
-            message += &format!(" preemption: {obstacle}");
-            nominated = cycle.snapshot.nominations.node_of(&cycle.pod.uid).map(str::to_owned);
-        }
-        (Some(preemption), None) => match preemption.candidates(&mut cycle, chance) {
-            Err(why) => message += &format!(" preemption: {why}"),
-            Ok(mut candidates) => {
-                for &extender in extenders {
-                    extender.preempt(cycle.pod, &mut candidates).await?;
-                }
-                match preempt::cheapest(candidates) {
-                    Some(chosen) => (nominated, victims) = (Some(chosen.node.name.clone()), chosen.victims),
-                    None => message += " preemption: no candidate node for preemption",
-                }
-            }
-        },
+    let (mut unfit, mut remarks) = (Unfit::default(), Vec::new());
+    if profile.deallocates {
+        let (remark, idle_claim) = cycle.post_filter().unwrap_or(("no new claims to deallocate", None));
+        unfit.idle_claim = idle_claim.map(Arc::new);
+        remarks.push(remark.to_owned());
     }
-    Ok(Unfit { message, rejecters: cycle.diagnosis.rejecters, nominated, victims })
+    // No pod is preempted while a release may be enough.
+    if let Some(preemption) = profile.preemption.as_ref().filter(|_| unfit.idle_claim.is_none()) {
+        unfit = try_preemption(&mut cycle, preemption, extenders, chance).await?;
+        remarks.push(format!("preemption: {}", unfit.message));
+    }
+    if unfit.victims.is_empty() && !remarks.is_empty() {
+        message += &format!(" {}", remarks.join(", "));
+    }
+    Ok(Unfit { message, rejecters: cycle.diagnosis.rejecters, ..unfit })
+}
+
+/// The result has either victims or a message.
+async fn try_preemption(
+    cycle: &mut Cycle<'_>,
+    preemption: &Preemption,
+    extenders: &[&Arc<Extender>],
+    chance: usize,
+) -> Result<Unfit, String> {
+    metrics::preemption_attempt();
+    if let Some(obstacle) = preempt::obstacle(cycle) {
+        let nominated = cycle.snapshot.nominations.node_of(&cycle.pod.uid).map(str::to_owned);
+        return Ok(Unfit { nominated, ..Unfit::because(obstacle) });
+    }
+    let candidates = preemption.candidates(cycle, chance);
+    cycle.soundness()?;
+    let mut candidates = match candidates {
+        Ok(candidates) => candidates,
+        Err(why) => return Ok(Unfit::because(why)),
+    };
+    for &extender in extenders {
+        extender.preempt(cycle.pod, &mut candidates).await?;
+    }
+    Ok(match preempt::cheapest(candidates) {
+        Some(chosen) => {
+            Unfit { nominated: Some(chosen.node.name.clone()), victims: chosen.victims, ..Unfit::default() }
+        }
+        None => Unfit::because("no candidate node for preemption"),
+    })
 }

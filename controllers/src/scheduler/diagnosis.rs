@@ -1,4 +1,4 @@
-//! Why nodes were rejected: for the pod's owner, in the words of kube-scheduler, and for the queue and preemption.
+//! The reasons for rejected nodes: for the pod's owner, in the words of kube-scheduler, and for the queue and preemption.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,7 +23,8 @@ impl<'a> Diagnosis<'a> {
         if rejection.is_resolvable {
             self.resolvable.push(node);
         }
-        rejection.reasons.into_iter().for_each(|reason| self.count(reason, 1));
+        self.count(rejection.reason, 1);
+        rejection.further_reasons.into_iter().for_each(|reason| self.count(reason, 1));
     }
 
     pub fn count(&mut self, reason: impl Into<Cow<'static, str>>, nodes: usize) {

@@ -10,6 +10,8 @@ use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+use super::config::Policy;
+use super::digest::Digest;
 use super::limits::CHANGES_QUEUED;
 use super::state::{Intake, Kinds, State, watched_kinds};
 
@@ -27,29 +29,40 @@ struct Feeds<'a> {
 }
 
 /// Returns the channel and the names of the kinds.
-pub fn start(client: &Client, shutdown: &CancellationToken) -> (mpsc::Receiver<Fed>, Vec<&'static str>) {
+pub fn start(
+    client: &Client,
+    policy: &Arc<Policy>,
+    shutdown: &CancellationToken,
+) -> (mpsc::Receiver<Fed>, Vec<&'static str>) {
     let (changes, inbox) = mpsc::channel(CHANGES_QUEUED);
     let mut feeds = Feeds { client, shutdown, changes, kinds: Vec::new() };
-    watched_kinds(&mut feeds);
+    watched_kinds(policy, &mut feeds);
     (inbox, feeds.kinds)
 }
 
 impl Kinds for Feeds<'_> {
-    fn kind<K: Resource>(&mut self, intake: Intake<K>) {
+    fn digested<K: Resource, T: Digest>(
+        &mut self,
+        digest: impl Fn(K) -> T + Send + Sync + 'static,
+        intake: Intake<T>,
+    ) {
         let mut scope = Scope::default();
         if K::KIND == Pod::KIND {
             // Finished pods hold no room, and a cluster may keep thousands of them.
             scope.field_selector = "status.phase!=Succeeded,status.phase!=Failed".to_owned();
         }
-        let mut reflector = Reflector::<K>::new(self.client.clone(), scope)
-            .trim(|object| object.metadata_mut().managed_fields = None);
-        tokio::spawn(forward(reflector.subscribe(), intake, self.changes.clone()));
+        let mut reflector = Reflector::digesting(self.client.clone(), scope, move |mut object: K| {
+            object.metadata_mut().managed_fields = None;
+            digest(object)
+        });
+        tokio::spawn(forward(K::KIND, reflector.subscribe(), intake, self.changes.clone()));
         tokio::spawn(reflector.run(self.shutdown.clone()));
         self.kinds.push(K::KIND);
     }
 }
 
-async fn forward<K: Resource>(
+async fn forward<K: Digest>(
+    kind: &'static str,
     mut events: mpsc::Receiver<Event<K>>,
     intake: Intake<K>,
     changes: mpsc::Sender<Fed>,
@@ -58,9 +71,9 @@ async fn forward<K: Resource>(
         let fed = match event {
             Event::Applied { old, new } => Fed::Change(Box::new(move |state| apply(state, intake, old, new))),
             Event::Deleted(last) => Fed::Change(Box::new(move |state| intake(state, &last, None))),
-            Event::Restarted if K::KIND == Pod::KIND => Fed::Change(Box::new(State::doubt_bindings)),
+            Event::Restarted if kind == Pod::KIND => Fed::Change(Box::new(State::doubt_bindings)),
             Event::Restarted => continue,
-            Event::Synced(_) => Fed::Synced(K::KIND),
+            Event::Synced(_) => Fed::Synced(kind),
         };
         if changes.send(fed).await.is_err() {
             return;
@@ -68,9 +81,9 @@ async fn forward<K: Resource>(
     }
 }
 
-pub fn apply<K: Resource>(state: &mut State, intake: Intake<K>, old: Option<Arc<K>>, new: Arc<K>) {
+pub fn apply<K: Digest>(state: &mut State, intake: Intake<K>, old: Option<Arc<K>>, new: Arc<K>) {
     // A watch that was away may not tell that one object went before another took its name.
-    if let Some(old) = old.filter(|old| old.metadata().uid != new.metadata().uid) {
+    if let Some(old) = old.filter(|old| old.uid() != new.uid()) {
         intake(state, &old, None);
     }
     intake(state, &new, Some(new.clone()));

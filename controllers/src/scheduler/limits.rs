@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Changes on their way from the watches. A full channel slows a watch down and loses nothing. It is also the most
-/// that is taken in between two decisions, so a flood of changes cannot stop scheduling.
+/// that is taken in between two turns, so a flood of changes cannot stop scheduling.
 pub const CHANGES_QUEUED: usize = 1024;
 
 /// Bindings and other writes on their way to the apiserver. Decisions pause at this number.
@@ -44,3 +44,37 @@ pub const EXTENDER_IDLE_CONNECTIONS: usize = 16;
 
 /// While kinds are still not listed at the start, the log names them this often.
 pub const SYNC_PATIENCE: Duration = Duration::from_secs(30);
+
+/// Decisions follow each other for this long before their writes start, so that these share packets and wake-ups.
+pub const TURN: Duration = Duration::from_millis(2);
+
+/// CEL cost units of CELScore for all nodes of one decision: about 0.1 seconds.
+pub const SCORE_COST: i64 = 1_000_000;
+
+/// Devices in the allocation of one claim (the API's limit).
+pub const DEVICES_PER_CLAIM: usize = 32;
+
+/// Devices that are allocated for one pod. The search recurses once for each.
+pub const DEVICES_PER_POD: usize = 512;
+
+/// Pods that one claim can be reserved for (the API's limit).
+pub const CONSUMERS_PER_CLAIM: usize = 256;
+
+/// Alternatives in `firstAvailable` (the API's limit).
+pub const ALTERNATIVES_PER_REQUEST: i64 = 8;
+
+/// Devices that the search tries on the first node that is hard: some 20 ms. Each node on which it gives up halves the
+/// number, down to the least, so that an impossible claim costs little even with thousands of nodes.
+pub const SEARCH_STEPS: usize = 200_000;
+pub const SEARCH_STEPS_LEAST: usize = 1000;
+
+/// Compiled device selectors that are kept, and the results that each device remembers.
+pub const SELECTORS_CACHED: usize = 256;
+pub const VERDICTS_PER_DEVICE: usize = 32;
+
+/// Tries of a claim's write that meets conflicts, and the pause between them.
+pub const CLAIM_WRITE_TRIES: usize = 8;
+pub const CLAIM_WRITE_PAUSE: Duration = Duration::from_millis(10);
+
+/// Passes over the members of a gang. A further pass serves those whose affinity needs a member that came after them.
+pub const GANG_PASSES: usize = 3;

@@ -1,7 +1,7 @@
 //! The scheduler: gives each waiting pod a node.
 //!
 //! ```text
-//! feed ──► state: queue ──► decide: filters, scores ──► assumed on a node ──► volumes bound ──► act: pods/binding
+//! feed ──► state: queue ──► decide: filters, scores ──► assumed on a node ──► claims ready  ──► act: pods/binding
 //!                   ▲          │ no node passes              │ a write fails
 //!                   └──────────┴── preempt, tell why ◄───────┘
 //! ```
@@ -15,21 +15,26 @@ mod profile;
 mod run;
 
 mod act;
+mod digest;
 mod feed;
+pub(crate) mod metrics;
 mod queue;
 pub(crate) mod snapshot;
 mod state;
 
 mod cycle;
 mod decide;
+mod devices;
 mod diagnosis;
 mod extender;
+mod gang;
 mod plugin;
 mod plugins;
 mod preempt;
 
 pub mod bench;
 mod index;
+mod interner;
 mod node_selector;
 mod resources;
 mod selector;

@@ -1,19 +1,18 @@
-//! What a plugin is. Each one owns its arguments, and the state that it prepares for one decision.
+//! The interface of plugins. Each one owns its arguments, and the state that it prepares for one decision.
 //!
 //! The scheduler calls, in this order and without I/O:
 //! 1. [`Plugin::prepare`], then [`Filter::check`] for nodes until enough have passed;
-//! 2. if none passed, [`Filter::count_pod`] and `check` to try out preemption, and later [`Plugin::may_help`];
+//! 2. if none passed, [`Filter::post_filter`], [`Filter::count_pod`] and `check` to try out preemption, later [`Plugin::may_help`];
 //! 3. otherwise [`Plugin::score`], [`Plugin::reserve`], and [`Plugin::pre_bind`] until the pod may be bound.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::task::Poll;
 use std::time::Duration;
 
 use balsa_proto::client::ObjectKey;
 
-use super::snapshot::storage::Assumption;
-use super::snapshot::{NodeInfo, PodFacts, Snapshot};
+use super::devices::Grant;
+use super::snapshot::{Assumption, Footprint, NodeInfo, PodFacts, Snapshot};
 
 /// The highest score of one plugin, before its weight.
 pub const BEST: i64 = 100;
@@ -28,14 +27,29 @@ pub trait Plugin: Send + Sync {
         None
     }
 
-    /// What must happen before the pod is bound to the chosen node.
-    fn reserve(&self, _pod: &PodFacts, _node: &NodeInfo, _snapshot: &Snapshot) -> Option<Reservation> {
-        None
+    /// The writes that must precede the pod's binding to the chosen node.
+    fn reserve(
+        &self,
+        _pod: &PodFacts,
+        _node: &NodeInfo,
+        _snapshot: &Snapshot,
+    ) -> Result<Vec<Assumption>, String> {
+        Ok(Vec::new())
     }
 
-    /// Whether a reservation has come true. It is asked again when a claim of the pod, or its volume, changes.
-    fn pre_bind(&self, _pod: &PodFacts, _node: &NodeInfo, _snapshot: &Snapshot) -> Poll<Result<(), String>> {
-        Poll::Ready(Ok(()))
+    /// `None` if the pod may be bound now. It is asked again when a claim of the pod, or its volume, changes.
+    fn pre_bind(
+        &self,
+        _pod: &PodFacts,
+        _node: &NodeInfo,
+        _snapshot: &Snapshot,
+    ) -> Result<Option<Wait>, String> {
+        Ok(None)
+    }
+
+    /// Whether the plugin calls [`NodeInfo::whole`].
+    fn reads_whole_nodes(&self) -> bool {
+        false
     }
 
     /// The kinds of events that [`Plugin::may_help`] is asked about.
@@ -63,7 +77,17 @@ pub trait Filter: Send {
 
     /// Supposes that another pod is added to the node (`1`) or removed from it (`-1`). Only that node is checked until
     /// the change is undone.
-    fn count_pod(&mut self, _other: &PodFacts, _node: &NodeInfo, _change: i64) {}
+    fn count_pod(&mut self, _other: &Footprint, _node: &NodeInfo, _change: i64) {}
+
+    /// An error that a check has met, and that ends the attempt.
+    fn error(&self) -> Option<String> {
+        None
+    }
+
+    /// Words for the message of a pod that fits nowhere, and a resource claim whose release may help it.
+    fn post_filter(&self) -> Option<(&'static str, Option<Grant>)> {
+        None
+    }
 }
 
 impl<F: Fn(&NodeInfo) -> Verdict + Send> Filter for F {
@@ -76,14 +100,18 @@ pub type Verdict = Result<(), Rejection>;
 
 pub struct Rejection {
     /// In the words of kube-scheduler.
-    pub reasons: Vec<Cow<'static, str>>,
+    pub reason: Cow<'static, str>,
+    /// These stand apart, so that the usual rejection allocates nothing.
+    pub further_reasons: Vec<Cow<'static, str>>,
     /// Whether taking pods off the node could help.
     pub is_resolvable: bool,
 }
 
-pub struct Reservation {
-    pub assumptions: Vec<Assumption>,
+pub struct Wait {
+    /// It counts from the decision.
     pub timeout: Duration,
+    /// The error when the time is over.
+    pub overdue: &'static str,
 }
 
 /// A change that may let a waiting pod fit. A placed pod that changes leaves in its old state and comes in its new one.
@@ -91,12 +119,15 @@ pub struct Reservation {
 pub enum Event<'a> {
     /// A node came or changed; `None` if it went.
     Node(Option<&'a NodeInfo>),
-    PodCame(&'a PodFacts),
-    PodLeft(&'a PodFacts, Option<&'a NodeInfo>),
+    PodCame(&'a Footprint),
+    PodLeft(&'a Footprint, Option<&'a NodeInfo>),
     /// The labels of a namespace changed.
     Namespace,
     /// An object of the storage changed. If it concerns only one claim, that is named.
     Storage(Option<&'a ObjectKey>),
+    /// The named resource claim changed; `None` if devices may have become available.
+    Devices(Option<&'a ObjectKey>),
+    DeviceClass,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,6 +137,15 @@ pub enum Cause {
     PodLeft,
     Namespace,
     Storage,
+    Devices,
+    DeviceClass,
+}
+
+impl Rejection {
+    /// A rejection that no preemption can end.
+    pub fn lasting(reason: impl Into<Cow<'static, str>>) -> Self {
+        Self { reason: reason.into(), further_reasons: Vec::new(), is_resolvable: false }
+    }
 }
 
 impl Event<'_> {
@@ -116,6 +156,8 @@ impl Event<'_> {
             Event::PodLeft(..) => Cause::PodLeft,
             Event::Namespace => Cause::Namespace,
             Event::Storage(_) => Cause::Storage,
+            Event::Devices(_) => Cause::Devices,
+            Event::DeviceClass => Cause::DeviceClass,
         }
     }
 
@@ -132,13 +174,15 @@ pub fn filter<'a>(check: impl Fn(&NodeInfo) -> Verdict + Send + 'a) -> Prepared<
 }
 
 /// Rejects the node unless `holds`, whatever pods would leave it.
+#[inline]
 pub fn require(holds: bool, reason: &'static str) -> Verdict {
-    if holds { Ok(()) } else { Err(Rejection { reasons: vec![reason.into()], is_resolvable: false }) }
+    if holds { Ok(()) } else { Err(Rejection::lasting(reason)) }
 }
 
 /// Rejects the node if there is a conflict with other pods, which preemption may end.
+#[inline]
 pub fn conflict(exists: bool, reason: &'static str) -> Verdict {
-    if exists { Err(Rejection { reasons: vec![reason.into()], is_resolvable: true }) } else { Ok(()) }
+    if exists { Err(Rejection { is_resolvable: true, ..Rejection::lasting(reason) }) } else { Ok(()) }
 }
 
 /// Scales scores so that the highest becomes [`BEST`]. `None` if none is above zero.

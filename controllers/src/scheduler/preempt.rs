@@ -15,8 +15,7 @@ use super::config::{decode, ensure};
 use super::cycle::Cycle;
 use super::diagnosis::Diagnosis;
 use super::plugin::{Rejection, require};
-use super::snapshot::{NodeInfo, PodFacts, Snapshot};
-use crate::pod::{DISRUPTION_TARGET, condition};
+use super::snapshot::{Footprint, NodeInfo, Snapshot};
 
 /// The reason in a victim's DisruptionTarget condition.
 pub const REASON: &str = "PreemptionByScheduler";
@@ -30,7 +29,7 @@ pub struct Preemption {
 
 pub struct Candidate<'a> {
     pub node: &'a NodeInfo,
-    pub victims: Vec<Arc<PodFacts>>,
+    pub victims: Vec<Arc<Footprint>>,
     /// Victims that their budgets do not allow.
     pub violations: usize,
 }
@@ -80,7 +79,7 @@ impl Preemption {
     }
 }
 
-/// Why the pod may not preempt now, if it may not.
+/// The reason that keeps the pod from preempting now, if there is one.
 pub fn obstacle(cycle: &Cycle<'_>) -> Option<&'static str> {
     let (pod, snapshot) = (cycle.pod, cycle.snapshot);
     if pod.spec().preemption_policy.as_deref() == Some("Never") {
@@ -88,14 +87,10 @@ pub fn obstacle(cycle: &Cycle<'_>) -> Option<&'static str> {
     }
     let nominated = snapshot.nominations.node_of(&pod.uid)?;
     let node = cycle.diagnosis.resolvable.iter().find(|node| node.name == nominated)?;
-    let is_leaving = |other: &Arc<PodFacts>| {
-        let reason = condition(&other.pod, DISRUPTION_TARGET).and_then(|target| target.reason.as_deref());
-        snapshot.victims.contains(&other.uid) || (other.is_deleting() && reason == Some(REASON))
-    };
-    node.pods_below(pod.priority)
-        .iter()
-        .any(is_leaving)
-        .then_some("not eligible due to a terminating pod on the nominated node.")
+    snapshot
+        .leaving(node, pod.priority)
+        .next()
+        .map(|_| "not eligible due to a terminating pod on the nominated node.")
 }
 
 /// Compares by broken budgets, the highest priority of a victim, the sum of priorities, the number of victims, and at last
@@ -134,7 +129,7 @@ fn candidate<'a>(cycle: &mut Cycle<'a>, node: &'a NodeInfo) -> Result<Candidate<
 }
 
 /// Pods whose loss would break a budget come first, and within both groups the more important ones.
-fn sparing_order<'a>(pods: &'a [Arc<PodFacts>], snapshot: &Snapshot) -> Vec<(&'a Arc<PodFacts>, bool)> {
+fn sparing_order<'a>(pods: &'a [Arc<Footprint>], snapshot: &Snapshot) -> Vec<(&'a Arc<Footprint>, bool)> {
     let mut ordered: Vec<_> = pods.iter().map(|pod| (pod, false)).collect();
     ordered.sort_by_key(|(pod, _)| Reverse(importance(pod)));
     let mut spent = HashMap::new();
@@ -152,7 +147,6 @@ fn sparing_order<'a>(pods: &'a [Arc<PodFacts>], snapshot: &Snapshot) -> Vec<(&'a
 }
 
 /// Of two pods of one priority, that which has run longer is more important.
-fn importance(pod: &PodFacts) -> (i32, Reverse<Timestamp>) {
-    let started = pod.pod.status.as_ref().and_then(|status| status.start_time.as_ref());
-    (pod.priority, Reverse(started.map_or(Timestamp::MAX, |time| time.0)))
+fn importance(pod: &Footprint) -> (i32, Reverse<Timestamp>) {
+    (pod.priority, Reverse(pod.started))
 }

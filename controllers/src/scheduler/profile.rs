@@ -8,7 +8,9 @@ use serde_json::{Map, Value, json};
 
 use super::config::{API_VERSION, ensure};
 use super::plugin::Plugin;
-use super::plugins::{ALL, Definition, PREEMPTION, RESOURCES_FIT};
+use super::plugins::{
+    ALL, CEL_SCORE, DYNAMIC_RESOURCES, Definition, GANGS, GATES, PREEMPTION, RESOURCES_FIT,
+};
 use super::preempt::Preemption;
 use super::snapshot::PodFacts;
 
@@ -29,6 +31,9 @@ pub struct Profile {
     pub filters: Vec<Enabled>,
     pub scores: Vec<Enabled>,
     pub preemption: Option<Preemption>,
+    /// A pod that fits nowhere may free the devices of its idle claims.
+    pub deallocates: bool,
+    pub honours_groups: bool,
     honours_gates: bool,
 }
 
@@ -106,14 +111,15 @@ impl Profile {
             percentage_of_nodes,
             filters: enabled("filter"),
             scores: enabled("score"),
-            preemption: (!entry.at("postFilter").is_empty()).then_some(preemption),
-            honours_gates: !entry.at("preEnqueue").is_empty(),
+            preemption: entry.runs(PREEMPTION, "postFilter").then_some(preemption),
+            deallocates: entry.runs(DYNAMIC_RESOURCES, "postFilter"),
+            honours_groups: entry.runs(GANGS, "filter") && entry.runs(GANGS, "permit"),
+            honours_gates: entry.runs(GATES, "preEnqueue"),
         })
     }
 
-    pub fn enqueues(&self, pod: &PodFacts) -> bool {
-        !pod.is_deleting()
-            && (!self.honours_gates || pod.spec().scheduling_gates.as_ref().is_none_or(Vec::is_empty))
+    pub fn is_gated(&self, pod: &PodFacts) -> bool {
+        self.honours_gates && pod.spec().scheduling_gates.as_ref().is_some_and(|gates| !gates.is_empty())
     }
 }
 
@@ -148,6 +154,10 @@ impl ProfileEntry {
         [first, chosen].concat()
     }
 
+    fn runs(&self, name: &str, point: &str) -> bool {
+        self.at(point).iter().any(|(definition, _)| definition.name == name)
+    }
+
     fn args_of(&self, name: &str) -> Value {
         let config = self.plugin_config.iter().find(|config| config.name == name);
         let mut args = config.map(|config| config.args.clone()).unwrap_or_default();
@@ -169,6 +179,13 @@ impl ProfileEntry {
         for PluginConfig { name, .. } in &self.plugin_config {
             ensure(seen.insert(find(name)?.name), format!("pluginConfig: {name} is listed twice"))?;
         }
+        let is_named =
+            self.plugins.values().flat_map(|set| &set.enabled).any(|entry| entry.name == CEL_SCORE);
+        ensure(
+            !(is_named || seen.contains(CEL_SCORE))
+                || (self.runs(CEL_SCORE, "score") && !self.args_of(CEL_SCORE)["expression"].is_null()),
+            format!("{CEL_SCORE} must be enabled at score and have args.expression in pluginConfig"),
+        )?;
         for (point, needed) in [("queueSort", "PrioritySort"), ("bind", "DefaultBinder")] {
             ensure(
                 !self.at(point).is_empty(),
@@ -179,9 +196,8 @@ impl ProfileEntry {
             for (Definition { name, .. }, _) in
                 self.at(point).into_iter().filter(|(definition, _)| definition.extends(tied))
             {
-                let is_there = self.at(tied).iter().any(|(other, _)| other.name == *name);
                 ensure(
-                    is_there,
+                    self.runs(name, tied),
                     format!("{name} cannot run at {point} without {tied}; enable or disable both"),
                 )?;
             }

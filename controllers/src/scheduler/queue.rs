@@ -8,15 +8,21 @@
 //! those that arrived meanwhile. Timers are kept in order, and an event looks only at the pods that wait for its cause.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_proto::client::ObjectKey;
 use tokio::time::Instant;
 
 use super::index::Index;
+use super::metrics::{self, Pending};
 use super::plugin::{Cause, Event, Plugin};
 use super::snapshot::{PodFacts, Snapshot, Uid};
+
+/// Values of the label `event` in the metrics.
+const FAILED: &str = "ScheduleAttemptFailure";
+const FORCED: &str = "ForceActivate";
 
 #[derive(Clone, Copy)]
 pub struct Timing {
@@ -27,11 +33,16 @@ pub struct Timing {
 }
 
 pub struct Queue {
+    /// The pods that scheduling gates keep out of the queue; they are only counted.
+    pub gated: HashSet<Uid>,
     timing: Timing,
     entries: HashMap<Uid, Entry>,
     active: BTreeMap<(Reverse<i32>, Ticket), Uid>,
     timers: BTreeMap<(Instant, Ticket), Uid>,
     parked: Index<Cause, (Ticket, Uid)>,
+    parked_count: usize,
+    /// The pods of each PodGroup that are not taken.
+    members: Index<Arc<ObjectKey>, Uid>,
     last_ticket: Ticket,
 }
 
@@ -41,6 +52,8 @@ type Ticket = u64;
 struct Entry {
     pod: Arc<PodFacts>,
     attempts: u32,
+    /// The start of the attempt that is under way.
+    attempted: Option<Instant>,
     ticket: Ticket,
     place: Place,
 }
@@ -69,6 +82,9 @@ impl Queue {
             active: BTreeMap::new(),
             timers: BTreeMap::new(),
             parked: Index::default(),
+            parked_count: 0,
+            members: Index::default(),
+            gated: HashSet::new(),
             last_ticket: 0,
         }
     }
@@ -82,9 +98,11 @@ impl Queue {
         if let Some(entry) = self.entries.get_mut(&pod.uid) {
             return Some(std::mem::replace(&mut entry.pod, pod));
         }
-        self.entries
-            .insert(pod.uid.clone(), Entry { pod: pod.clone(), attempts: 0, ticket: 0, place: Place::Taken });
-        self.shift(&pod.uid, Place::Active { priority: pod.priority });
+        self.entries.insert(
+            pod.uid.clone(),
+            Entry { pod: pod.clone(), attempts: 0, attempted: None, ticket: 0, place: Place::Taken },
+        );
+        self.enter(&pod.uid, Place::Active { priority: pod.priority }, "UnschedulablePodAdd");
         None
     }
 
@@ -94,30 +112,46 @@ impl Queue {
     }
 
     /// The next pod to decide on. It stays taken until it is parked, backs off or is removed.
-    pub fn pop(&mut self) -> Option<Arc<PodFacts>> {
+    pub fn pop(&mut self, now: Instant) -> Option<Arc<PodFacts>> {
         let (_, uid) = self.active.pop_first()?;
-        let entry = self.entries.get_mut(&uid).expect("every active pod has an entry");
-        entry.attempts = entry.attempts.saturating_add(1);
-        entry.place = Place::Taken;
-        Some(entry.pod.clone())
+        Some(self.take(&uid, now))
+    }
+
+    pub fn members(&self, group: &ObjectKey) -> impl ExactSizeIterator<Item = &Uid> + use<'_> {
+        self.members.get(group)
+    }
+
+    /// Takes the other pods of a group along, wherever they wait.
+    pub fn pop_members(&mut self, group: &ObjectKey, now: Instant) -> Vec<Arc<PodFacts>> {
+        let members: Vec<_> = self.members(group).cloned().collect();
+        members.iter().map(|uid| self.take(uid, now)).collect()
+    }
+
+    /// Returns the number of the pod's attempt and its start, once.
+    pub fn end_attempt(&mut self, uid: &str) -> Option<(u32, Instant)> {
+        let entry = self.entries.get_mut(uid)?;
+        Some((entry.attempts, entry.attempted.take()?))
+    }
+
+    /// Lets a pod that is not assumed try without a back-off.
+    pub fn activate(&mut self, pod: &PodFacts) {
+        self.enter(&pod.uid, Place::Active { priority: pod.priority }, FORCED);
     }
 
     /// The pod waits until one of the plugins that rejected it sees a reason to try again.
     pub fn park(&mut self, uid: &str, rejecters: Vec<Arc<dyn Plugin>>, now: Instant) {
         let backoff_until = now + self.backoff(uid);
         let until = backoff_until.max(now + self.timing.parked_max);
-        self.shift(uid, Place::Parked { until, backoff_until, rejecters });
+        self.enter(uid, Place::Parked { until, backoff_until, rejecters }, FAILED);
     }
 
     pub fn back_off(&mut self, uid: &str, now: Instant) {
-        self.shift(uid, Place::Backoff { until: now + self.backoff(uid) });
+        self.enter(uid, Place::Backoff { until: now + self.backoff(uid) }, FAILED);
     }
 
     /// Lets a parked pod try again when its back-off is over.
     pub fn unpark(&mut self, uid: &str) {
-        if let Some(Entry { place: Place::Parked { backoff_until, .. }, .. }) = self.entries.get(uid) {
-            self.shift(uid, Place::Backoff { until: *backoff_until });
-        }
+        self.wake(uid, FORCED);
     }
 
     /// Unparks the pods that the event may help.
@@ -132,7 +166,7 @@ impl Queue {
                 .any(|plugin| plugin.causes().contains(&cause) && plugin.may_help(pod, event, snapshot))
         });
         for uid in helped.cloned().collect::<Vec<_>>() {
-            self.unpark(&uid);
+            self.wake(&uid, label_of(cause));
         }
     }
 
@@ -144,8 +178,42 @@ impl Queue {
     pub fn promote(&mut self, now: Instant) {
         while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
             let uid = timer.remove();
-            self.shift(&uid, Place::Active { priority: self.entries[&uid].pod.priority });
+            let Entry { pod, place, .. } = &self.entries[&uid];
+            let event = if place.is_parked() { "UnschedulableTimeout" } else { "BackoffComplete" };
+            self.enter(&uid, Place::Active { priority: pod.priority }, event);
         }
+    }
+
+    pub fn pending(&self) -> Pending {
+        Pending {
+            active: self.active.len(),
+            backoff: self.timers.len() - self.parked_count,
+            unschedulable: self.parked_count,
+            gated: self.gated.len(),
+        }
+    }
+
+    fn take(&mut self, uid: &str, now: Instant) -> Arc<PodFacts> {
+        self.shift(uid, Place::Taken);
+        let entry = self.entries.get_mut(uid).expect("every indexed pod has an entry");
+        (entry.attempts, entry.attempted) = (entry.attempts.saturating_add(1), Some(now));
+        entry.pod.clone()
+    }
+
+    fn wake(&mut self, uid: &str, event: &'static str) {
+        if let Some(Entry { place: Place::Parked { backoff_until, .. }, .. }) = self.entries.get(uid) {
+            self.enter(uid, Place::Backoff { until: *backoff_until }, event);
+        }
+    }
+
+    fn enter(&mut self, uid: &str, place: Place, event: &'static str) {
+        match place {
+            Place::Active { .. } => metrics::incoming("active", event),
+            Place::Backoff { .. } => metrics::incoming("backoff", event),
+            Place::Parked { .. } => metrics::incoming("unschedulable", event),
+            Place::Taken => {}
+        }
+        self.shift(uid, place);
     }
 
     /// Doubles with each attempt.
@@ -154,7 +222,7 @@ impl Queue {
         self.timing.backoff_first.saturating_mul(2_u32.saturating_pow(doublings)).min(self.timing.backoff_max)
     }
 
-    /// Moves a pod, and keeps the three indexes in step.
+    /// Moves a pod, and keeps the indexes in step.
     fn shift(&mut self, uid: &str, place: Place) {
         let Some(entry) = self.entries.get_mut(uid) else { return };
         self.last_ticket += 1;
@@ -173,13 +241,36 @@ impl Queue {
         };
         entry.place.causes().for_each(|cause| self.parked.remove(cause, &(old, uid.clone())));
         place.causes().for_each(|cause| self.parked.insert(*cause, (new, uid.clone())));
+        self.parked_count =
+            self.parked_count + usize::from(place.is_parked()) - usize::from(entry.place.is_parked());
+        match &entry.pod.group {
+            Some(group) if matches!(place, Place::Taken) => self.members.remove(group, &uid),
+            Some(group) => self.members.insert(group.clone(), uid),
+            None => {}
+        }
         (entry.ticket, entry.place) = (new, place);
     }
 }
 
 impl Place {
+    fn is_parked(&self) -> bool {
+        matches!(self, Place::Parked { .. })
+    }
+
     fn causes(&self) -> impl Iterator<Item = &'static Cause> {
         let rejecters = if let Place::Parked { rejecters, .. } = self { rejecters.as_slice() } else { &[] };
         rejecters.iter().flat_map(|plugin| plugin.causes())
+    }
+}
+
+fn label_of(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Node => "NodeUpdate",
+        Cause::PodCame => "AssignedPodAdd",
+        Cause::PodLeft => "AssignedPodDelete",
+        Cause::Namespace => "NamespaceUpdate",
+        Cause::Storage => "StorageUpdate",
+        Cause::Devices => "DeviceUpdate",
+        Cause::DeviceClass => "DeviceClassUpdate",
     }
 }

@@ -1,4 +1,4 @@
-//! What pods ask for and nodes offer.
+//! The amounts that pods request and nodes offer.
 //!
 //! Source: the Kubernetes documentation: effective requests with init containers, sidecars (KEP-753), overhead, pod-level
 //! resources (KEP-2837) and resizing (KEP-1287).
@@ -16,11 +16,11 @@ pub const CPU: &str = "cpu";
 pub const MEMORY: &str = "memory";
 pub const PODS: &str = "pods";
 
-/// What a container without a request counts for when nodes are compared: otherwise all such pods would land on one.
+/// A container without a request counts for this much when nodes are compared: otherwise all such pods would land on one.
 const GUESSES: [(&str, i128); 2] = [(CPU, 100), (MEMORY, 200 << 20)];
 
 /// CPU in thousandths, all else in units. The amounts are wide enough that no sum of requests overflows.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Resources {
     cpu: i128,
     memory: i128,
@@ -97,7 +97,7 @@ pub fn is_sidecar(init: &Container) -> bool {
     init.restart_policy.as_deref() == Some("Always")
 }
 
-/// What a pod needs to run.
+/// The resources that a pod needs to run.
 pub fn requests(pod: &Pod) -> Resources {
     effective(pod, |container| held_by(container, pod))
 }
@@ -119,7 +119,7 @@ fn asked(resources: Option<&ResourceRequirements>) -> Option<&Quantities> {
     resources?.requests.as_ref()
 }
 
-/// During a resize a container holds the larger of what it has and what it will get.
+/// During a resize a container holds the larger of its present and its future request.
 fn held_by(container: &Container, pod: &Pod) -> Resources {
     let wanted = Resources::parse(asked(container.resources.as_ref()));
     let lists =

@@ -9,10 +9,11 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use super::act::{Actor, Write};
+use super::act::{Actor, Outcome, Write};
 use super::args::SchedulerConfig;
 use super::feed::{self, Fed};
-use super::limits::{CHANGES_QUEUED, SYNC_PATIENCE, WRITES_IN_FLIGHT};
+use super::limits::{CHANGES_QUEUED, SYNC_PATIENCE, TURN, WRITES_IN_FLIGHT};
+use super::metrics::{self, Pending};
 use super::state::State;
 use crate::error::Error;
 use crate::recorder::Recorder;
@@ -40,7 +41,7 @@ pub(crate) async fn run_with(
     let actor = Actor { client: client.clone(), recorder: recorder.clone(), policy: Arc::new(config.policy) };
     let ready = parking_lot::Mutex::new(Some(ready));
     if config.leader_election.is_some() {
-        // A standby serves by standing by.
+        // A standby is ready although it watches nothing.
         ready.lock().take().map(|ready| ready.send(()));
     }
     lead(&client, config.leader_election.as_ref(), &recorder, &shutdown, |leading| {
@@ -51,10 +52,12 @@ pub(crate) async fn run_with(
 
 /// One term as leader. Its state, its watches and its unfinished writes end with it.
 pub(super) async fn schedule(actor: Actor, ready: Option<oneshot::Sender<()>>, leading: CancellationToken) {
-    let (inbox, unsynced) = feed::start(&actor.client, &leading);
+    let (inbox, unsynced) = feed::start(&actor.client, &actor.policy, &leading);
     let state = State::new(actor.policy.clone(), Instant::now());
     let scheduler = Scheduler { actor, state, inbox, unsynced, writes: JoinSet::new() };
+    metrics::begin();
     leading.run_until_cancelled(scheduler.run(ready)).await;
+    metrics::pending(Pending::default());
 }
 
 struct Scheduler {
@@ -65,7 +68,7 @@ struct Scheduler {
     writes: JoinSet<Finished>,
 }
 
-type Finished = (Write, Result<(), String>);
+type Finished = (Write, Outcome);
 
 impl Scheduler {
     /// Returns when the watches have ended.
@@ -77,12 +80,25 @@ impl Scheduler {
         ready.map(|ready| ready.send(()));
         loop {
             self.catch_up();
-            if self.writes.len() < WRITES_IN_FLIGHT && self.state.decide_next(Instant::now).await {
+            metrics::pending(self.state.pending());
+            if self.turn().await {
                 tokio::task::yield_now().await;
             } else {
                 self.wait().await?;
             }
         }
+    }
+
+    /// Returns whether any pod was decided on.
+    async fn turn(&mut self) -> bool {
+        let (end, mut has_decided) = (Instant::now() + TURN, false);
+        while self.writes.len() + self.state.outbox.len() < WRITES_IN_FLIGHT
+            && (!has_decided || Instant::now() < end)
+            && self.state.decide_next(Instant::now).await
+        {
+            has_decided = true;
+        }
+        has_decided
     }
 
     async fn sync(&mut self) {
@@ -93,7 +109,7 @@ impl Scheduler {
         }
     }
 
-    /// Takes in what is there already, and starts the writes that are due.
+    /// Takes in the changes that have arrived, and starts the writes that are due.
     fn catch_up(&mut self) {
         for _ in 0..CHANGES_QUEUED {
             let Ok(fed) = self.inbox.try_recv() else { break };

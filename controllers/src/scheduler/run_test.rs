@@ -45,6 +45,52 @@ async fn a_victim_gets_its_condition_and_the_preemptor_its_room() {
         .await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn claims_are_written_before_the_binding_and_undone_when_the_pod_ends() {
+    let devices = "devices: [{name: d0, bindingConditions: [Attached]}, {name: d1}]";
+    let needs =
+        "resourceClaims: [{resourceClaimName: c}], containers: [{resources: {requests: {d.io/gpu: '1'}}}]";
+    let server = start(
+        Policy::default(),
+        &[
+            object("Node", "a", ""),
+            object("DeviceClass", "gpu", "{extendedResourceName: d.io/gpu}"),
+            object(
+                "ResourceSlice",
+                "a",
+                &format!("{{nodeName: a, pool: {{resourceSliceCount: 1}}, {devices}}}"),
+            ),
+            object(
+                "ResourceClaim",
+                "c",
+                "{devices: {requests: [{name: r, exactly: {deviceClassName: gpu}}]}}",
+            ),
+            object("Pod", "p", &format!("{{{needs}}}")),
+        ],
+    );
+    let (pod, claim) = (ObjectKey::new("default", "p"), ObjectKey::new("default", "c"));
+    let is_reserved = |claim: &&Value| claim["status"]["reservedFor"][0]["name"] == "p";
+    server
+        .until("both claims and the pod's status", |cluster| {
+            cluster.all().filter(is_reserved).count() == 2
+                && cluster.get("Pod", &pod).unwrap()["status"]["extendedResourceClaimStatus"].is_object()
+        })
+        .await;
+    server.with(|cluster| {
+        let claim = cluster.get("ResourceClaim", &claim).unwrap();
+        assert_eq!(claim["metadata"]["finalizers"][0], "resource.kubernetes.io/delete-protection");
+        assert_eq!(claim["status"]["allocation"]["devices"]["results"][0]["device"], "d0");
+        assert!(cluster.get("Pod", &pod).unwrap()["spec"]["nodeName"].is_null());
+        cluster.patch("Pod", &pod, &json!({ "status": { "phase": "Failed" } }));
+    });
+    server
+        .until("one claim deleted and the other free", |cluster| {
+            cluster.keys("ResourceClaim").len() == 1
+                && cluster.get("ResourceClaim", &claim).unwrap()["status"]["allocation"].is_null()
+        })
+        .await;
+}
+
 #[tokio::test]
 async fn an_extender_binds_in_place_of_the_scheduler() {
     let file: File =
@@ -80,7 +126,7 @@ async fn extenders_narrow_and_score_and_may_fail() {
     expect![[r#"
         [] > p on a
         [filterVerb: only-b] > p on b
-        [filterVerb: only-b, nodeCacheCapable: true] > p Unschedulable: 0/1 nodes are available: 1 no licence. preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod.
+        [filterVerb: only-b, nodeCacheCapable: true] > p Unschedulable: 0/1 nodes are available: 1 no licence. no new claims to deallocate, preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod.
         [prioritizeVerb: prefer-b, weight: 1] > p on b
         [prioritizeVerb: nonsense, weight: 1] > p on a
         [filterVerb: nonsense] > p SchedulerError: failed nonsense with extender at URL URL: expected value at line 1 column 1
@@ -113,10 +159,34 @@ async fn an_extenders_certificate_is_checked() {
     }
 }
 
+#[tokio::test]
+async fn attempts_are_counted_under_the_names_of_stock() {
+    run("new {profiles: [{schedulerName: counted}]} ; Node a ; fail ; Pod p {schedulerName: counted} ; Pod q {cpu: 9, schedulerName: counted}\nwait 1").await;
+    let text = crate::metrics::text();
+    let counts = text
+        .lines()
+        .filter(|line| line.contains("counted") && (line.contains("_count{") || line.contains("_total{")));
+    let mut counts: Vec<_> = counts.collect();
+    counts.sort_unstable();
+    expect![[r#"
+        scheduler_framework_extension_point_duration_seconds_count{extension_point="Filter",profile="counted",status="Success"} 3
+        scheduler_framework_extension_point_duration_seconds_count{extension_point="PostFilter",profile="counted",status="Unschedulable"} 1
+        scheduler_framework_extension_point_duration_seconds_count{extension_point="PreBind",profile="counted",status="Success"} 2
+        scheduler_framework_extension_point_duration_seconds_count{extension_point="PreFilter",profile="counted",status="Success"} 3
+        scheduler_framework_extension_point_duration_seconds_count{extension_point="Reserve",profile="counted",status="Success"} 2
+        scheduler_schedule_attempts_total{profile="counted",result="error"} 1
+        scheduler_schedule_attempts_total{profile="counted",result="scheduled"} 1
+        scheduler_schedule_attempts_total{profile="counted",result="unschedulable"} 1
+        scheduler_scheduling_attempt_duration_seconds_count{profile="counted",result="error"} 1
+        scheduler_scheduling_attempt_duration_seconds_count{profile="counted",result="scheduled"} 1
+        scheduler_scheduling_attempt_duration_seconds_count{profile="counted",result="unschedulable"} 1"#]].assert_eq(&counts.join("\n"));
+}
+
 fn start(policy: Policy, objects: &[Value]) -> Server {
     let server = Server::new();
     for mut object in objects.iter().cloned() {
-        object["apiVersion"] = json!("v1");
+        let is_core = object["kind"] == "Pod" || object["kind"] == "Node";
+        object["apiVersion"] = json!(if is_core { "v1" } else { "resource.k8s.io/v1" });
         server.with(|cluster| cluster.put(object));
     }
     let client = Client::over(Arc::new(server.clone()), "test");
@@ -129,7 +199,7 @@ fn start(policy: Policy, objects: &[Value]) -> Server {
     server
 }
 
-/// What becomes of a pod that the plugins would put on node `a`.
+/// The fate of a pod that the plugins would put on node `a`.
 async fn outcome(url: &str, fields: &str, commands: &str) -> String {
     let cluster = "Node a ; Node b {status: {allocatable: {memory: 1Gi}}}";
     let script = format!(

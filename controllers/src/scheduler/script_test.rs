@@ -1,16 +1,19 @@
 //! Runs the scripts in `testdata/` against the scheduler's state. `UPDATE_EXPECT=1` rewrites their output.
 //!
 //! A line that begins with `>` is output: a write that the line before it caused. Several commands on one line, separated by
-//! ` ; `, all happen before the next decision. Writes succeed, and the watch shows bindings and nominations at once.
+//! ` ; `, all happen before the next decision. Writes succeed, and the watch shows bindings, nominations and resource claims at once.
 //!
 //! | command | meaning |
 //! |---|---|
-//! | `new {fields}` | begins with an empty cluster, and these fields of the configuration file |
+//! | `new {fields}` | begins with an empty cluster, and these fields of the configuration file; `gates` is `--feature-gates` |
 //! | `Kind name {fields}` | creates or patches an object. Fields go into `spec` if they fit nowhere else; `cpu` is a pod's request |
 //! | `delete Kind name` | a victim stays until the script deletes it |
 //! | `wait seconds` | moves the clock |
 //! | `fail` | makes the next write fail |
 //! | `lose` | makes the next write succeed without a trace in the watch |
+//! | `hang` | lets the next write end without an answer |
+//! | `show Kind name pointer` | prints a part of an object |
+//! | `pending` | prints the lengths of the queues |
 //! | `relist` | the watch of pods begins anew |
 //! | `let $name text` | stands for the text in later lines |
 //!
@@ -21,18 +24,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::client::{ObjectKey, Resource};
+use balsa_proto::flags::kubernetes::Features;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::act::{Report, Step, Write};
+use super::act::{Failure, Outcome, Report, Step, Write};
 use super::config::{API_VERSION, File};
+use super::devices::{Grant, allocation, extended};
+use super::digest::Digest;
 use super::feed;
-use super::snapshot::storage::{Assumption, SELECTED_NODE, claim_of};
+use super::snapshot::Assumption;
+use super::snapshot::storage::{SELECTED_NODE, claim_of};
 use super::state::{Intake, Kinds, State, watched_kinds};
 use crate::object::annotation;
 
-const NAMESPACED: [&str; 5] =
-    ["Pod", "Service", "ReplicaSet", "PodDisruptionBudget", "PersistentVolumeClaim"];
+const NAMESPACED: [&str; 7] = [
+    "Pod",
+    "Service",
+    "ReplicaSet",
+    "PodDisruptionBudget",
+    "PersistentVolumeClaim",
+    "ResourceClaim",
+    "PodGroup",
+];
 
 #[tokio::test]
 async fn scripts() {
@@ -50,6 +64,7 @@ pub async fn run(text: &str) -> String {
         now,
         objects: HashMap::new(),
         fate: None,
+        revision: 0,
         output: String::new(),
     };
     let mut variables = Vec::new();
@@ -85,7 +100,9 @@ struct Script {
     now: Instant,
     objects: HashMap<String, Value>,
     /// The result of the next write, if the watch is not to show it.
-    fate: Option<Result<(), String>>,
+    fate: Option<Outcome>,
+    /// The number of writes so far.
+    revision: u64,
     output: String,
 }
 
@@ -98,28 +115,40 @@ struct Change<'a> {
 
 impl Script {
     fn command(&mut self, command: &str) {
+        let policy = self.state.policy.clone();
         match word(command) {
             ("new", fields) => {
                 let mut file = json!({ "apiVersion": API_VERSION, "kind": "KubeSchedulerConfiguration" });
                 merge(&mut file, yaml(fields));
+                let gates = file["gates"].take();
                 match File::parse(&file.to_string()).and_then(|file| file.policy()) {
-                    Ok(policy) => {
+                    Ok(mut policy) => {
+                        policy.features = Features::of(gates.as_str().unwrap_or_default());
                         (self.state, self.objects) = (State::new(Arc::new(policy), self.now), HashMap::new())
                     }
                     Err(error) => error.lines().for_each(|line| self.output += &format!("> {line}\n")),
                 }
             }
             ("wait", seconds) => self.now += Duration::from_secs(seconds.parse().unwrap()),
-            ("fail", _) => self.fate = Some(Err("refused".to_owned())),
-            ("lose", _) => self.fate = Some(Ok(())),
+            ("fail", _) => self.fate = Some(Err("refused".to_owned().into())),
+            ("hang", _) => self.fate = Some(Err(Failure { message: "no answer".to_owned(), may_land: true })),
+            ("pending", _) => self.output += &format!("> {:?}\n", self.state.pending()),
+            ("show", rest) => {
+                let (id, pointer) = rest.rsplit_once(' ').unwrap();
+                self.output += &format!("> {}\n", self.objects[id].pointer(pointer).unwrap());
+            }
+            ("lose", _) => self.fate = Some(Ok(self.revision + 1)),
             ("relist", _) => self.state.doubt_bindings(),
             ("delete", id) => {
-                watched_kinds(&mut Change {
-                    state: &mut self.state,
-                    kind: word(id).0,
-                    old: self.objects.remove(id),
-                    new: None,
-                });
+                watched_kinds(
+                    &policy,
+                    &mut Change {
+                        state: &mut self.state,
+                        kind: word(id).0,
+                        old: self.objects.remove(id),
+                        new: None,
+                    },
+                );
             }
             (kind, rest) => {
                 let (name, fields) = word(rest);
@@ -128,10 +157,31 @@ impl Script {
                 let new = old.clone().map_or_else(|| object(kind, name, fields), |old| patched(old, fields));
                 self.objects.insert(id, new.clone());
                 let mut change = Change { state: &mut self.state, kind, old, new: Some(new) };
-                watched_kinds(&mut change);
+                watched_kinds(&policy, &mut change);
                 assert_eq!(change.new, None, "no such command or kind");
             }
         }
+    }
+
+    /// The command that shows a write to a resource claim.
+    fn claim_echo(&self, Write { pod, step }: &Write) -> Option<String> {
+        let (Step::Reserve(Assumption::Devices(grant)) | Step::Release(grant)) = step else { return None };
+        let id = format!("ResourceClaim {}", grant.key.name);
+        let users = self.objects.get(&id).and_then(|claim| claim["status"]["reservedFor"].as_array());
+        let mut users: Vec<_> =
+            users.into_iter().flatten().filter(|user| user["uid"] != *pod.uid).cloned().collect();
+        if let Step::Reserve(_) = step {
+            users.push(json!({ "uid": pod.uid }));
+        } else if extended::owner(&grant.claim).is_some() {
+            return Some(format!("delete {id}"));
+        }
+        let fields = json!({
+            "resourceVersion": self.revision.to_string(),
+            "annotations": grant.claim.metadata.annotations,
+            "ownerReferences": grant.claim.metadata.owner_references,
+            "status": { "allocation": users.first().map(|_| &grant.allocation), "reservedFor": users, "devices": null },
+        });
+        Some(format!("{id} {fields}"))
     }
 
     async fn settle(&mut self) {
@@ -141,9 +191,15 @@ impl Script {
                 let (text, echo) = describe(&write);
                 let name = write.pod.key.name.clone();
                 self.output += &format!("> {name} {text}\n");
-                self.state.finish(write, self.fate.clone().unwrap_or(Ok(())));
+                self.revision += 1;
+                let claim = self.claim_echo(&write);
+                self.state.finish(write, self.fate.clone().unwrap_or(Ok(self.revision)));
                 if self.fate.take().is_none() {
-                    self.command(&format!("Pod {name} {echo}"));
+                    let pod = self
+                        .objects
+                        .contains_key(&format!("Pod {name}"))
+                        .then(|| format!("Pod {name} {echo}"));
+                    pod.into_iter().chain(claim).for_each(|command| self.command(&command));
                 }
             } else if !self.state.decide_next(|| self.now).await {
                 return;
@@ -153,11 +209,11 @@ impl Script {
 }
 
 impl Kinds for Change<'_> {
-    fn kind<K: Resource>(&mut self, intake: Intake<K>) {
+    fn digested<K: Resource, T: Digest>(&mut self, digest: impl Fn(K) -> T, intake: Intake<T>) {
         if K::KIND != self.kind {
             return;
         }
-        let typed = |object: Value| serde_json::from_value::<Arc<K>>(object).unwrap();
+        let typed = |object: Value| Arc::new(digest(serde_json::from_value(object).unwrap()));
         match (self.old.take().map(typed), self.new.take().map(typed)) {
             (old, Some(new)) => feed::apply(self.state, intake, old, new),
             (old, None) => intake(self.state, &old.expect("the object exists"), None),
@@ -176,6 +232,11 @@ fn describe(write: &Write) -> (String, Value) {
             let node = annotation(&after.metadata, SELECTED_NODE).unwrap();
             (format!("selects {node} for {}", ObjectKey::of(&**after)), json!({}))
         }
+        Step::Reserve(Assumption::Devices(grant)) => (format!("gets {}", describe_grant(grant)), json!({})),
+        Step::Release(grant) => (format!("releases {}", grant.key.name), json!({})),
+        Step::Group { obstacle, .. } => {
+            (format!("marks its group scheduled={}", obstacle.is_none()), json!({}))
+        }
         Step::Report(Report { reason, message, nominated, victims }) => {
             let victims: Vec<_> = victims.iter().map(|victim| &victim.key.name).collect();
             let plan = nominated.as_ref().map(|node| format!(", nominated for {node}, preempts {victims:?}"));
@@ -187,12 +248,26 @@ fn describe(write: &Write) -> (String, Value) {
     }
 }
 
+fn describe_grant(grant: &Grant) -> String {
+    let devices = allocation::results(&grant.allocation).iter().map(|result| {
+        let shares =
+            result.consumed_capacity.iter().flatten().map(|(name, amount)| format!("({name} {})", amount.0));
+        format!(" {}={}/{}{}", result.request, result.pool, result.device, String::from_iter(shares))
+    });
+    let users = grant
+        .mappings
+        .iter()
+        .flatten()
+        .map(|used| format!(", {} uses {}", used.container_name, used.request_name));
+    format!("{}:{}", grant.key.name, String::from_iter(devices.chain(users)))
+}
+
 fn patched(mut object: Value, fields: &str) -> Value {
     let has_spec = !matches!(object["kind"].as_str(), Some("StorageClass" | "CSIStorageCapacity"));
     for (name, value) in yaml(fields).as_object().unwrap() {
         let patch = match name.as_str() {
             "labels" | "annotations" | "uid" | "namespace" | "ownerReferences" | "deletionTimestamp"
-            | "finalizers" => {
+            | "finalizers" | "resourceVersion" => {
                 json!({ "metadata": { name: value } })
             }
             "cpu" => {

@@ -53,7 +53,7 @@ struct Watcher {
     answers: mpsc::UnboundedSender<Result<WatchResponse, Error>>,
 }
 
-const KINDS: [(&str, &str, &str); 16] = [
+const KINDS: [(&str, &str, &str); 19] = [
     ("", "v1", "Pod"),
     ("", "v1", "Node"),
     ("", "v1", "Namespace"),
@@ -70,6 +70,9 @@ const KINDS: [(&str, &str, &str); 16] = [
     ("coordination.k8s.io", "v1", "Lease"),
     ("rbac.authorization.k8s.io", "v1", "ClusterRole"),
     ("rbac.authorization.k8s.io", "v1", "Role"),
+    ("resource.k8s.io", "v1", "DeviceClass"),
+    ("resource.k8s.io", "v1", "ResourceClaim"),
+    ("resource.k8s.io", "v1", "ResourceSlice"),
 ];
 
 impl Server {

@@ -69,7 +69,12 @@ impl ExtenderEntry {
 /// An extender gives no hints, so any event may help a pod that it rejected.
 impl Plugin for Extender {
     fn causes(&self) -> &'static [Cause] {
-        &[Cause::Node, Cause::PodCame, Cause::PodLeft, Cause::Namespace, Cause::Storage]
+        &[Cause::Node, Cause::PodCame, Cause::PodLeft, Cause::Namespace, Cause::Storage, Cause::Devices]
+    }
+
+    fn reads_whole_nodes(&self) -> bool {
+        let is_asked = !self.entry.filter_verb.is_empty() || !self.entry.prioritize_verb.is_empty();
+        is_asked && !self.entry.node_cache_capable
     }
 }
 
@@ -104,6 +109,10 @@ impl Extender {
         managed.is_empty() || lists.any(|list| managed.iter().any(|managed| list.contains_key(&managed.name)))
     }
 
+    pub fn reads_whole_victims(&self) -> bool {
+        !self.entry.preempt_verb.is_empty() && !self.entry.node_cache_capable
+    }
+
     pub fn binds(&self) -> bool {
         !self.entry.bind_verb.is_empty()
     }
@@ -130,7 +139,7 @@ impl Extender {
             let lasting = field(&answer, "FailedAndUnresolvableNodes")[&node.name].as_str();
             let reason = lasting.or(field(&answer, "FailedNodes")[&node.name].as_str());
             let reason = reason.unwrap_or("node(s) were rejected by an extender").to_owned();
-            (node, Rejection { reasons: vec![reason.into()], is_resolvable: lasting.is_none() })
+            (node, Rejection { is_resolvable: lasting.is_none(), ..Rejection::lasting(reason) })
         });
         Ok(rejected.collect())
     }
@@ -176,7 +185,7 @@ impl Extender {
         if self.entry.node_cache_capable {
             return json!({ "Pod": pod.pod, "NodeNames": Vec::from_iter(nodes.iter().map(|node| &node.name)) });
         }
-        json!({ "Pod": pod.pod, "Nodes": { "items": Vec::from_iter(nodes.iter().map(|info| &info.node)) } })
+        json!({ "Pod": pod.pod, "Nodes": { "items": Vec::from_iter(nodes.iter().map(|node| node.whole())) } })
     }
 
     fn about_victims(&self, pod: &PodFacts, candidates: &[Candidate<'_>]) -> Value {
@@ -184,7 +193,7 @@ impl Extender {
         let nodes = candidates.iter().map(|Candidate { node, victims, violations }| {
             let pods = victims
                 .iter()
-                .map(|victim| if is_brief { json!({ "UID": victim.uid }) } else { json!(victim.pod) });
+                .map(|victim| if is_brief { json!({ "UID": victim.uid }) } else { json!(victim.whole) });
             (node.name.clone(), json!({ "Pods": Vec::from_iter(pods), "NumPDBViolations": violations }))
         });
         let name = if is_brief { "NodeNameToMetaVictims" } else { "NodeNameToVictims" };

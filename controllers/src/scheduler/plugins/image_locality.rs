@@ -1,7 +1,7 @@
 //! ImageLocality: images that are on the node already need no download.
 
 use crate::scheduler::plugin::{BEST, Plugin};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
+use crate::scheduler::snapshot::{NodeCounts, NodeInfo, PodFacts, Snapshot};
 
 /// Fewer bytes than the first score nothing; the second, for each image, scores the most.
 const LEAST_BYTES: i64 = 23 << 20;
@@ -19,7 +19,9 @@ impl Plugin for ImageLocality {
             .flatten()
             .filter_map(|volume| volume.image.as_ref()?.reference.as_deref());
         let images = pod.containers().filter_map(|container| container.image.as_deref()).chain(mounted);
-        let holders: Vec<_> = images.map(|image| snapshot.images.get(&tagged(image))).collect();
+        let holders: Vec<_> = images
+            .map(|image| snapshot.images.get(&tagged(image)).map(NodeCounts::iter).unwrap_or_default())
+            .collect();
         if holders.iter().all(|nodes| nodes.len() == 0) {
             return None;
         }

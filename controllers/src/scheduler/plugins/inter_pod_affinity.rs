@@ -1,6 +1,5 @@
 //! InterPodAffinity: affinity and anti-affinity, of the waiting pod and of those that are placed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Deserialize;
@@ -9,7 +8,9 @@ use serde_json::Value;
 use super::Built;
 use crate::scheduler::config::{decode, ensure};
 use crate::scheduler::plugin::{Cause, Event, Filter, Plugin, Prepared, Verdict, conflict, require, scaled};
-use crate::scheduler::snapshot::{DomainCounts, NodeCounts, NodeInfo, PodFacts, Relation, Snapshot, Term};
+use crate::scheduler::snapshot::{
+    DomainCounts, Footprint, NodeCounts, NodeInfo, PodFacts, Relation, Snapshot, Term,
+};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -33,7 +34,7 @@ struct State<'a> {
 
 /// Counts by topology key and domain.
 #[derive(Default)]
-struct Tally(BTreeMap<String, DomainCounts>);
+struct Tally(Vec<(String, DomainCounts)>);
 
 pub fn build(args: Value) -> Built {
     let plugin: InterPodAffinity = decode(args)?;
@@ -66,7 +67,7 @@ impl Plugin for InterPodAffinity {
         if pod.terms.is_empty() && avoiding.0.is_empty() && snapshot.nominations.is_empty() {
             return Ok(None);
         }
-        let wanted_total = wanted.0.values().flat_map(|counts| &counts.by_domain).sum();
+        let wanted_total = wanted.counts().flat_map(|counts| &counts.by_domain).sum();
         let wants_itself = wants(pod, pod, snapshot);
         Ok(Some(Box::new(State { pod, snapshot, wanted, wanted_total, wants_itself, avoided, avoiding })))
     }
@@ -89,6 +90,9 @@ impl Plugin for InterPodAffinity {
             };
             weights.of(term, snapshot).add_all(pods, weight);
         }
+        if weights.0.is_empty() {
+            return None;
+        }
         let sums: Vec<i64> = nodes.iter().map(|node| weights.at(node)).collect();
         let lowest = *sums.iter().min()?;
         scaled(sums.into_iter().map(|sum| sum - lowest).collect())
@@ -105,7 +109,11 @@ impl Plugin for InterPodAffinity {
                 pod.terms.iter().any(|term| term.selects(other, snapshot))
                     || terms(other, Relation::AntiAffinity).any(|term| term.selects(pod, snapshot))
             }
-            Event::Node(_) | Event::Namespace | Event::Storage(_) => true,
+            Event::Node(_)
+            | Event::Namespace
+            | Event::Storage(_)
+            | Event::Devices(_)
+            | Event::DeviceClass => true,
         }
     }
 }
@@ -114,17 +122,14 @@ impl Filter for State<'_> {
     fn check(&self, node: &NodeInfo) -> Verdict {
         // Pods that want each other could never start unless the first may go anywhere.
         let is_first = self.wanted_total == 0 && self.wants_itself;
-        let is_near = self
-            .wanted
-            .0
-            .values()
-            .all(|counts| counts.at(node.id).is_some_and(|count| count > 0 || is_first));
+        let is_near =
+            self.wanted.counts().all(|counts| counts.at(node.id).is_some_and(|count| count > 0 || is_first));
         require(is_near, "node(s) didn't match pod affinity rules")?;
         conflict(self.avoided.at(node) > 0, "node(s) didn't match pod anti-affinity rules")?;
         conflict(self.avoiding.at(node) > 0, "node(s) didn't satisfy existing pods anti-affinity rules")
     }
 
-    fn count_pod(&mut self, other: &PodFacts, node: &NodeInfo, change: i64) {
+    fn count_pod(&mut self, other: &Footprint, node: &NodeInfo, change: i64) {
         let (pod, snapshot) = (self.pod, self.snapshot);
         if wants(pod, other, snapshot) {
             for term in terms(pod, Relation::Affinity).filter(|term| node.label(&term.topology_key).is_some())
@@ -144,7 +149,15 @@ impl Filter for State<'_> {
 
 impl Tally {
     fn of(&mut self, term: &Term, snapshot: &Snapshot) -> &mut DomainCounts {
-        self.0.entry(term.topology_key.clone()).or_insert_with(|| snapshot.domain_counts(&term.topology_key))
+        let at = self.0.iter().position(|(key, _)| *key == term.topology_key).unwrap_or_else(|| {
+            self.0.push((term.topology_key.clone(), snapshot.domain_counts(&term.topology_key)));
+            self.0.len() - 1
+        });
+        &mut self.0[at].1
+    }
+
+    fn counts(&self) -> impl Iterator<Item = &DomainCounts> {
+        self.0.iter().map(|(_, counts)| counts)
     }
 
     fn add_selected(&mut self, term: &Term, weight: i64, snapshot: &Snapshot) {
@@ -158,12 +171,12 @@ impl Tally {
 
     /// The sum over all domains that the node is in.
     fn at(&self, node: &NodeInfo) -> i64 {
-        self.0.values().filter_map(|counts| counts.at(node.id)).sum()
+        self.counts().filter_map(|counts| counts.at(node.id)).sum()
     }
 }
 
-fn terms(pod: &PodFacts, relation: Relation) -> impl Iterator<Item = &Term> {
-    pod.terms.iter().filter(move |term| term.relation == relation)
+fn terms(pod: &Footprint, relation: Relation) -> impl Iterator<Item = &Term> {
+    pod.terms.iter().map(Arc::as_ref).filter(move |term| term.relation == relation)
 }
 
 fn terms_about<'a>(
@@ -173,6 +186,6 @@ fn terms_about<'a>(
     snapshot.pods.terms_about(pod).filter(|(term, _)| term.selects(pod, snapshot))
 }
 
-fn wants(pod: &PodFacts, other: &PodFacts, snapshot: &Snapshot) -> bool {
+fn wants(pod: &PodFacts, other: &Footprint, snapshot: &Snapshot) -> bool {
     terms(pod, Relation::Affinity).all(|term| term.selects(other, snapshot))
 }

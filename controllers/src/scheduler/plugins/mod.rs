@@ -1,6 +1,8 @@
 //! The plugins, one per file, and the table of their names, extension points and default weights.
 
 mod balanced_allocation;
+mod cel_score;
+mod dynamic_resources;
 mod image_locality;
 mod inter_pod_affinity;
 pub mod node_affinity;
@@ -10,7 +12,6 @@ mod node_unschedulable;
 mod node_volume_limits;
 mod pod_topology_spread;
 pub mod taint_toleration;
-mod unsupported;
 mod volume_binding;
 mod volume_matching;
 mod volume_restrictions;
@@ -34,15 +35,20 @@ pub struct Definition {
 
 pub type Built = Result<Arc<dyn Plugin>, String>;
 
+pub const CEL_SCORE: &str = "CELScore";
+pub const DYNAMIC_RESOURCES: &str = "DynamicResources";
+pub const GANGS: &str = "GangScheduling";
+pub const GATES: &str = "SchedulingGates";
 pub const PREEMPTION: &str = "DefaultPreemption";
 pub const RESOURCES_FIT: &str = "NodeResourcesFit";
+pub const VOLUME_BINDING: &str = "VolumeBinding";
 
 const FILTERS: &str = "preFilter filter";
 const BOTH: &str = "preFilter filter preScore score";
 
 /// The default profile, in the order of kube-scheduler.
-pub static ALL: [Definition; 20] = [
-    row("SchedulingGates", "preEnqueue", 1, plain::<BuiltIn>),
+pub static ALL: [Definition; 21] = [
+    row(GATES, "preEnqueue", 1, plain::<BuiltIn>),
     row("PrioritySort", "queueSort", 1, plain::<BuiltIn>),
     row("NodeUnschedulable", "filter", 1, plain::<node_unschedulable::NodeUnschedulable>),
     // A pod that names its node never enters the queue.
@@ -53,15 +59,22 @@ pub static ALL: [Definition; 20] = [
     row(RESOURCES_FIT, BOTH, 1, node_resources_fit::build),
     row("VolumeRestrictions", FILTERS, 1, plain::<volume_restrictions::VolumeRestrictions>),
     row("NodeVolumeLimits", FILTERS, 1, plain::<node_volume_limits::NodeVolumeLimits>),
-    row("VolumeBinding", "preFilter filter preScore score reserve preBind", 1, volume_binding::build),
+    row(VOLUME_BINDING, "preFilter filter preScore score reserve preBind", 1, volume_binding::build),
     row("VolumeZone", FILTERS, 1, plain::<volume_zone::VolumeZone>),
     row("PodTopologySpread", BOTH, 2, pod_topology_spread::build),
     row("InterPodAffinity", BOTH, 2, inter_pod_affinity::build),
-    row("DynamicResources", FILTERS, 1, unsupported::dynamic_resources),
-    row("GangScheduling", FILTERS, 1, plain::<unsupported::GangScheduling>),
+    row(
+        DYNAMIC_RESOURCES,
+        "preEnqueue preFilter filter postFilter score reserve preBind",
+        2,
+        dynamic_resources::build,
+    ),
+    row(GANGS, "preEnqueue preFilter filter permit", 1, plain::<BuiltIn>),
     row(PREEMPTION, "postFilter", 1, plain::<BuiltIn>),
     row("NodeResourcesBalancedAllocation", "preScore score", 1, balanced_allocation::build),
     row("ImageLocality", "score", 1, plain::<image_locality::ImageLocality>),
+    // Stock has no such plugin. It does nothing without an expression.
+    row(CEL_SCORE, "score", 1, cel_score::build),
     row("DefaultBinder", "bind", 1, plain::<BuiltIn>),
 ];
 

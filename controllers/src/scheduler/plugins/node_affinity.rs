@@ -23,7 +23,7 @@ struct NodeAffinity {
 
 struct State<'a> {
     pod: &'a PodFacts,
-    enforced: Option<&'a NodeSelector>,
+    enforced: Option<Arc<NodeSet>>,
     named: Option<BTreeSet<&'a str>>,
     /// Not worked out for a pod that names its nodes, as each pod of a daemon set does.
     admitted: Option<Arc<NodeSet>>,
@@ -43,7 +43,9 @@ pub fn build(args: Value) -> Built {
 
 impl Plugin for NodeAffinity {
     fn prepare<'a>(&'a self, pod: &'a PodFacts, snapshot: &'a Snapshot) -> Prepared<'a> {
-        let enforced = required(self.added_affinity.as_ref());
+        let enforced = required(self.added_affinity.as_ref()).map(|selector| {
+            snapshot.nodes_where(&format!("enforced {selector:?}"), |node| selects(Some(selector), node))
+        });
         let named = required(affinity_of(pod)).and_then(node_selector::names);
         ensure(named.as_ref().is_none_or(|names| !names.is_empty()), "pod affinity terms conflict")?;
         let admitted = if named.is_none() { admitted(pod, snapshot) } else { None };
@@ -53,17 +55,19 @@ impl Plugin for NodeAffinity {
         Ok(Some(Box::new(State { pod, enforced, named, admitted })))
     }
 
-    fn score(&self, pod: &PodFacts, nodes: &[&NodeInfo], _: &Snapshot) -> Option<Vec<i64>> {
-        let terms: Vec<_> =
-            preferred(affinity_of(pod)).chain(preferred(self.added_affinity.as_ref())).collect();
-        let weights = nodes.iter().map(|node| {
-            terms
-                .iter()
-                .filter(|term| matches(&term.preference, node))
-                .map(|term| i64::from(term.weight))
-                .sum()
-        });
-        scaled(weights.collect())
+    fn score(&self, pod: &PodFacts, nodes: &[&NodeInfo], snapshot: &Snapshot) -> Option<Vec<i64>> {
+        let mut sums = Vec::new();
+        for PreferredSchedulingTerm { preference, weight } in
+            preferred(affinity_of(pod)).chain(preferred(self.added_affinity.as_ref()))
+        {
+            let liked =
+                snapshot.nodes_where(&format!("term {preference:?}"), |node| matches(preference, node));
+            sums.resize(nodes.len(), 0);
+            for (sum, _) in sums.iter_mut().zip(nodes).filter(|(_, node)| liked.contains(node.id)) {
+                *sum += i64::from(*weight);
+            }
+        }
+        scaled(sums)
     }
 
     fn may_help(&self, pod: &PodFacts, event: Event<'_>, _: &Snapshot) -> bool {
@@ -73,7 +77,8 @@ impl Plugin for NodeAffinity {
 
 impl Filter for State<'_> {
     fn check(&self, node: &NodeInfo) -> Verdict {
-        require(selects(self.enforced, node), "node(s) didn't match scheduler-enforced node affinity")?;
+        let is_allowed = self.enforced.as_ref().is_none_or(|set| set.contains(node.id));
+        require(is_allowed, "node(s) didn't match scheduler-enforced node affinity")?;
         let is_admitted =
             self.admitted.as_ref().map_or_else(|| admits(self.pod, node), |set| set.contains(node.id));
         require(is_admitted, "node(s) didn't match Pod's node affinity/selector")

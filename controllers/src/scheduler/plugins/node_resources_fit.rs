@@ -61,6 +61,15 @@ struct Point {
     score: i64,
 }
 
+/// A request that the filter checks.
+struct Wanted<'a> {
+    name: &'a str,
+    amount: i64,
+    complaint: Cow<'static, str>,
+    /// DynamicResources serves the request on nodes whose status does not offer the resource.
+    has_device_class: bool,
+}
+
 /// A resource that counts for a score.
 pub struct Scored<'a> {
     pub name: &'a str,
@@ -104,8 +113,8 @@ pub fn scored<'a>(configured: &'a [Weighted], requests: &Resources) -> Vec<Score
 }
 
 impl Plugin for NodeResourcesFit {
-    fn prepare<'a>(&'a self, pod: &'a PodFacts, _: &'a Snapshot) -> Prepared<'a> {
-        let wanted = self.wanted(pod);
+    fn prepare<'a>(&'a self, pod: &'a PodFacts, snapshot: &'a Snapshot) -> Prepared<'a> {
+        let wanted = self.wanted(pod, snapshot);
         filter(move |node| fits(&wanted, node))
     }
 
@@ -115,43 +124,51 @@ impl Plugin for NodeResourcesFit {
     }
 
     fn causes(&self) -> &'static [Cause] {
-        &[Cause::Node, Cause::PodLeft]
+        &[Cause::Node, Cause::PodLeft, Cause::DeviceClass]
     }
 
-    fn may_help(&self, pod: &PodFacts, event: Event<'_>, _: &Snapshot) -> bool {
+    fn may_help(&self, pod: &PodFacts, event: Event<'_>, snapshot: &Snapshot) -> bool {
+        if let Event::DeviceClass = event {
+            return self.wanted(pod, snapshot).iter().any(|wanted| wanted.has_device_class);
+        }
         let (Event::Node(Some(node)) | Event::PodLeft(_, Some(node))) = event else { return false };
         let may_preempt =
             |rejection: Rejection| rejection.is_resolvable && !node.pods_below(pod.priority).is_empty();
-        fits(&self.wanted(pod), node).err().is_none_or(may_preempt)
+        fits(&self.wanted(pod, snapshot), node).err().is_none_or(may_preempt)
     }
 }
 
 impl NodeResourcesFit {
-    fn wanted<'a>(&self, pod: &'a PodFacts) -> Vec<(&'a str, i64)> {
+    fn wanted<'a>(&self, pod: &'a PodFacts, snapshot: &Snapshot) -> Vec<Wanted<'a>> {
         let is_ignored = |name: &str| {
             self.ignored_resources.iter().any(|ignored| ignored == name)
                 || self.ignored_resource_groups.iter().any(|group| name.split('/').next() == Some(group))
         };
-        pod.requests.iter().filter(|(name, _)| !(is_extended(name) && is_ignored(name))).collect()
+        let checked = pod.requests.iter().filter(|(name, _)| !(is_extended(name) && is_ignored(name)));
+        let wanted = checked.map(|(name, amount)| Wanted {
+            name,
+            amount,
+            complaint: insufficient(name),
+            has_device_class: snapshot.devices.class_of_resource(name).is_some(),
+        });
+        wanted.collect()
     }
 }
 
-fn fits(wanted: &[(&str, i64)], node: &NodeInfo) -> Verdict {
-    let mut rejection = Rejection { reasons: Vec::new(), is_resolvable: true };
-    if node.pods.len() >= node.pods_max {
-        rejection.reasons.push("Too many pods".into());
-    }
-    for &(name, amount) in wanted {
+fn fits(wanted: &[Wanted<'_>], node: &NodeInfo) -> Verdict {
+    let mut reason = (node.pods.len() >= node.pods_max).then_some(Cow::Borrowed("Too many pods"));
+    let (mut further_reasons, mut is_resolvable) = (Vec::new(), true);
+    for Wanted { name, amount, complaint, has_device_class } in wanted {
         let total = node.allocatable.get(name);
-        if amount > total - node.requested.get(name) {
-            rejection.is_resolvable &= amount <= total;
-            rejection.reasons.push(insufficient(name));
+        if *amount > total - node.requested.get(name) && (total > 0 || !has_device_class) {
+            is_resolvable &= *amount <= total;
+            further_reasons.extend(reason.replace(complaint.clone()));
         }
     }
-    if rejection.reasons.is_empty() { Ok(()) } else { Err(rejection) }
+    reason.map_or(Ok(()), |reason| Err(Rejection { reason, further_reasons, is_resolvable }))
 }
 
-/// In a full cluster this runs for every node, so the usual texts are not formatted.
+/// In a full cluster the text is copied for every node, so the usual ones are borrowed.
 fn insufficient(name: &str) -> Cow<'static, str> {
     match name {
         CPU => "Insufficient cpu".into(),

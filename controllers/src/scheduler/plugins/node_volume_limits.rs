@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::PersistentVolume;
 
 use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};
 use crate::scheduler::snapshot::storage::Storage;
-use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
+use crate::scheduler::snapshot::{Footprint, NodeInfo, PodFacts, Snapshot};
 
 #[derive(Default)]
 pub struct NodeVolumeLimits;
@@ -48,10 +48,12 @@ impl Plugin for NodeVolumeLimits {
 
 fn exceeds(wanted: &HashSet<Attached<'_>>, node: &NodeInfo, storage: &Storage) -> bool {
     let Some(csi_node) = storage.csi_nodes.named(&node.name) else { return false };
+    let claims: usize = node.pods.iter().map(|pod| pod.claims.len()).sum();
+    // Most nodes are so far from their limits that no volume needs to be looked up.
+    let at_most = (claims + storage.attachments.group(&node.name).len() + wanted.len()) as i64;
     csi_node.spec.drivers.iter().any(|driver| {
-        let Some(limit) = driver.allocatable.as_ref().and_then(|allocatable| allocatable.count) else {
-            return false;
-        };
+        let limit = driver.allocatable.as_ref().and_then(|allocatable| allocatable.count);
+        let Some(limit) = limit.filter(|limit| at_most > i64::from(*limit)) else { return false };
         let present: HashSet<_> =
             volumes_on(node, storage).filter(|volume| volume.driver == driver.name).collect();
         let added = wanted.difference(&present).filter(|volume| volume.driver == driver.name).count();
@@ -67,7 +69,7 @@ fn volumes_on<'a>(node: &'a NodeInfo, storage: &'a Storage) -> impl Iterator<Ite
     node.pods.iter().flat_map(|pod| volumes_of(pod, storage)).chain(attached)
 }
 
-fn volumes_of<'a>(pod: &'a PodFacts, storage: &'a Storage) -> impl Iterator<Item = Attached<'a>> {
+fn volumes_of<'a>(pod: &'a Footprint, storage: &'a Storage) -> impl Iterator<Item = Attached<'a>> {
     pod.claims.iter().filter_map(|used| {
         let claim = storage.claims.get(&used.key)?;
         match storage.volume_of(claim) {

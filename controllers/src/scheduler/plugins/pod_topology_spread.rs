@@ -13,7 +13,7 @@ use super::{Built, node_affinity, taint_toleration};
 use crate::scheduler::config::{decode, ensure, strict};
 use crate::scheduler::plugin::{BEST, Cause, Event, Filter, Plugin, Prepared, Verdict, conflict, require};
 use crate::scheduler::selector::{Rule, Selector};
-use crate::scheduler::snapshot::{DomainCounts, NodeId, NodeInfo, NodeSet, PodFacts, Snapshot};
+use crate::scheduler::snapshot::{DomainCounts, Footprint, NodeId, NodeInfo, NodeSet, PodFacts, Snapshot};
 
 const HARD: &str = "DoNotSchedule";
 const SOFT: &str = "ScheduleAnyway";
@@ -201,10 +201,12 @@ impl Spread<'_> {
 
     /// The domains of these nodes, each once.
     fn domains(&self, nodes: impl Iterator<Item = NodeId>) -> impl Iterator<Item = usize> {
-        let mut seen = vec![false; self.counts.by_domain.len()];
+        let all = self.counts.by_domain.len();
+        let mut seen = vec![false; all];
         nodes
             .filter_map(|node| self.counts.domain_of(node))
             .filter(move |domain| !std::mem::replace(&mut seen[*domain], true))
+            .take(all)
     }
 
     /// A pod weighs more under a key with many domains, where counts are small.
@@ -249,7 +251,7 @@ impl Filter for State<'_> {
         Ok(())
     }
 
-    fn count_pod(&mut self, other: &PodFacts, node: &NodeInfo, change: i64) {
+    fn count_pod(&mut self, other: &Footprint, node: &NodeInfo, change: i64) {
         if other.key.namespace != self.pod.key.namespace || other.is_deleting() {
             return;
         }

@@ -4,7 +4,6 @@
 //! the claim. The volume binder and the provisioner do the rest, and the pod is bound when all its claims are.
 
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
@@ -17,11 +16,11 @@ use crate::object::{annotation, controller_of, is_deleting, name_of, reference_t
 use crate::scheduler::config::{decode, ensure};
 use crate::scheduler::limits::WAIT_MAX;
 use crate::scheduler::node_selector::selects;
-use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, Rejection, Reservation, filter, require};
+use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, Rejection, Wait, filter, require};
 use crate::scheduler::snapshot::storage::{
-    Assumption, BOUND_BY_CONTROLLER, SELECTED_NODE, Storage, claim_of, volume_name,
+    BOUND_BY_CONTROLLER, SELECTED_NODE, Storage, claim_of, volume_name,
 };
-use crate::scheduler::snapshot::{ClaimUse, NodeInfo, PodFacts, Snapshot};
+use crate::scheduler::snapshot::{Assumption, ClaimUse, NodeInfo, PodFacts, Snapshot};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -54,24 +53,30 @@ impl Plugin for VolumeBinding {
         filter(move |node| claims.choose(node).map(drop))
     }
 
-    fn reserve(&self, pod: &PodFacts, node: &NodeInfo, snapshot: &Snapshot) -> Option<Reservation> {
-        // The filter has passed this node on the same snapshot, so neither step fails.
-        let claims = Claims::of(pod, &snapshot.storage).ok().filter(|claims| !claims.unbound.is_empty())?;
-        let choices = claims.unbound.iter().zip(claims.choose(node).ok()?);
+    fn reserve(
+        &self,
+        pod: &PodFacts,
+        node: &NodeInfo,
+        snapshot: &Snapshot,
+    ) -> Result<Vec<Assumption>, String> {
+        let claims = Claims::of(pod, &snapshot.storage)?;
+        let choices = claims.unbound.iter().zip(claims.choose(node).map_err(|rejection| rejection.reason)?);
         let assumptions = choices.filter_map(|(unbound, choice)| match choice {
             Some(volume) => keep_volume(volume, unbound.claim),
             None => select_node(unbound.claim, node),
         });
-        let timeout = Duration::from_secs(self.bind_timeout_seconds.unwrap_or(600)).min(WAIT_MAX);
-        Some(Reservation { assumptions: assumptions.collect(), timeout })
+        Ok(assumptions.collect())
     }
 
-    fn pre_bind(&self, pod: &PodFacts, node: &NodeInfo, snapshot: &Snapshot) -> Poll<Result<(), String>> {
+    fn pre_bind(&self, pod: &PodFacts, node: &NodeInfo, snapshot: &Snapshot) -> Result<Option<Wait>, String> {
         let mut are_ready = true;
         for used in &pod.claims {
-            are_ready &= is_ready(usable_claim(used, pod, &snapshot.storage)?, node, &snapshot.storage)?;
+            are_ready &= usable_claim(used, pod, &snapshot.storage)
+                .and_then(|claim| is_ready(claim, node, &snapshot.storage))
+                .map_err(|error| format!("binding volumes: {error}"))?;
         }
-        if are_ready { Poll::Ready(Ok(())) } else { Poll::Pending }
+        let timeout = Duration::from_secs(self.bind_timeout_seconds.unwrap_or(600)).min(WAIT_MAX);
+        Ok((!are_ready).then_some(Wait { timeout, overdue: "binding volumes: context deadline exceeded" }))
     }
 
     fn causes(&self) -> &'static [Cause] {

@@ -1,4 +1,4 @@
-//! Finds, for a claim that waits for its first pod, what a node can offer: an existing volume, or room for a new one.
+//! Finds storage on a node for a claim that waits for its first pod: an existing volume, or room for a new one.
 //!
 //! Volumes and capacities are filed under the node labels that they demand, so a node looks only at its own.
 
@@ -29,7 +29,7 @@ pub struct Unbound<'a> {
     positions: LabelIndex<usize>,
     /// The binder will give the claim a volume that is kept for it, so none may be provisioned.
     has_kept_volume: bool,
-    /// Where the driver has room for the claim; `None` if it does not report that.
+    /// The places where the driver has room for the claim; `None` if it does not report that.
     room: Option<LabelIndex<Selector>>,
 }
 
@@ -91,7 +91,7 @@ fn bytes_of(volume: &PersistentVolume) -> i64 {
         .map_or(0, |size| parse(size).value())
 }
 
-/// What must hold even of a volume that names the claim.
+/// These conditions apply even to a volume that names the claim.
 fn is_compatible(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     let (Some(has), Some(wants)) = (&volume.spec, &claim.spec) else { return false };
     !is_deleting(&volume.metadata)

@@ -1,13 +1,19 @@
 //! The snapshot: everything that a decision looks at, kept up to date change by change.
 //!
-//! In: objects from the watches, and what our own decisions assume. A pod is on at most one node, and the watch replaces an
+//! In: objects from the watches, and the assumptions of our own decisions. A pod is on at most one node, and the watch replaces an
 //! assumption. Each question of a plugin has an index here, so that no decision walks all pods.
 
+mod assumption;
+mod disk;
+mod footprint;
+mod node_counts;
+mod node_facts;
 mod node_info;
 mod nominations;
 mod pod_facts;
 mod pod_index;
 pub mod storage;
+mod table;
 mod term;
 mod topology;
 mod workloads;
@@ -16,16 +22,20 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
-use k8s_openapi::api::core::v1::Node;
 
+pub use assumption::{Assumption, Placement};
+pub use disk::Disk;
+pub use footprint::{ClaimUse, Footprint, Footprints, Uid};
+pub use node_counts::NodeCounts;
+pub use node_facts::NodeFacts;
 pub use node_info::{NodeId, NodeInfo};
-pub use pod_facts::{ClaimUse, PodFacts, Uid};
-pub use pod_index::NodeCounts;
+pub use pod_facts::PodFacts;
+pub use table::Table;
 pub use term::{Relation, Term};
 pub use topology::{DomainCounts, NodeSet};
 
+use super::devices::Devices;
 use super::index::Index;
-use crate::object::name_of;
 use crate::selector::Labels;
 
 #[derive(Default)]
@@ -36,13 +46,16 @@ pub struct Snapshot {
     ids: HashMap<String, NodeId>,
     /// The nodes that exist, ordered by [`scattered`].
     order: Vec<NodeId>,
-    placed: HashMap<Uid, (Arc<PodFacts>, NodeId)>,
+    placed: HashMap<Uid, (Arc<Footprint>, NodeId)>,
     views: topology::Views,
     pub pods: pod_index::PodIndex,
     /// The nodes that have an image, and its bytes there.
-    pub images: Index<String, (NodeId, i64)>,
+    pub images: HashMap<Arc<String>, NodeCounts>,
     /// The placed pods that use a volume claim.
     pub claim_users: Index<ObjectKey, Uid>,
+    /// The placed pods of a PodGroup that are not being deleted.
+    pub group_members: Index<Arc<ObjectKey>, Uid>,
+    pub devices: Devices,
     pub namespaces: HashMap<String, Labels>,
     pub nominations: nominations::Nominations,
     /// Pods that were preempted, although the watch may not show it yet.
@@ -72,20 +85,20 @@ impl Snapshot {
     }
 
     /// A pod that is bound or assumed, and its node, which may have been deleted.
-    pub fn placed(&self, uid: &str) -> Option<(&Arc<PodFacts>, &NodeInfo)> {
+    pub fn placed(&self, uid: &str) -> Option<(&Arc<Footprint>, &NodeInfo)> {
         self.placed.get(uid).map(|(pod, id)| (pod, &self.slots[*id]))
     }
 
     /// Returns whether a filter could see a difference, which a heartbeat does not make.
-    pub fn put_node(&mut self, node: Arc<Node>) -> bool {
-        let id = self.slot_of(name_of(&node.metadata));
+    pub fn put_node(&mut self, node: Arc<NodeFacts>) -> bool {
+        let id = self.slot_of(&node.name);
         if let Err(at) = self.order.binary_search_by_key(&scattered(&id), scattered) {
             self.order.insert(at, id);
         }
         let (old, offered) = (self.slots[id].node.clone(), self.slots[id].allocatable.clone());
-        let is_alike = old
-            .as_ref()
-            .is_some_and(|old| old.metadata.labels == node.metadata.labels && old.spec == node.spec);
+        let is_alike = old.as_ref().is_some_and(|old| {
+            old.labels == node.labels && old.taints == node.taints && old.is_cordoned == node.is_cordoned
+        });
         if !is_alike {
             self.views = topology::Views::default();
         }
@@ -104,12 +117,15 @@ impl Snapshot {
     }
 
     /// Puts a pod on a node: as assumed, or as the watch says. Returns its former state and node.
-    pub fn put_pod(&mut self, pod: Arc<PodFacts>, node: &str) -> Option<(Arc<PodFacts>, String)> {
+    pub fn put_pod(&mut self, pod: Arc<Footprint>, node: &str) -> Option<(Arc<Footprint>, String)> {
         let former = self.take_off(&pod.uid);
         let id = self.slot_of(node);
         self.pods.add(&pod, id);
         for claim in &pod.claims {
             self.claim_users.insert(claim.key.clone(), pod.uid.clone());
+        }
+        if let Some(group) = pod.group.clone().filter(|_| !pod.is_deleting()) {
+            self.group_members.insert(group, pod.uid.clone());
         }
         self.slots[id].add(pod.clone());
         self.placed.insert(pod.uid.clone(), (pod, id));
@@ -117,16 +133,26 @@ impl Snapshot {
     }
 
     /// Returns the pod's last state and node.
-    pub fn remove_pod(&mut self, uid: &str) -> Option<(Arc<PodFacts>, String)> {
+    pub fn remove_pod(&mut self, uid: &str) -> Option<(Arc<Footprint>, String)> {
         self.victims.remove(uid);
         self.take_off(uid)
     }
 
-    fn take_off(&mut self, uid: &str) -> Option<(Arc<PodFacts>, String)> {
+    /// The preempted pods below a priority that are still on a node.
+    pub fn leaving<'a>(&self, node: &'a NodeInfo, priority: i32) -> impl Iterator<Item = &'a Arc<Footprint>> {
+        let lower = node.pods_below(priority).iter();
+        lower.filter(|pod| self.victims.contains(&pod.uid) || (pod.is_deleting() && pod.is_preempted))
+    }
+
+    /// Like [`Snapshot::remove_pod`], for a pod that may be put back.
+    pub fn take_off(&mut self, uid: &str) -> Option<(Arc<Footprint>, String)> {
         let (pod, id) = self.placed.remove(uid)?;
         self.pods.remove(&pod, id);
         for claim in &pod.claims {
             self.claim_users.remove(&claim.key, &pod.uid);
+        }
+        if let Some(group) = &pod.group {
+            self.group_members.remove(group, &pod.uid);
         }
         self.slots[id].remove(&pod);
         let node = self.slots[id].name.clone();
@@ -155,10 +181,17 @@ impl Snapshot {
         }
     }
 
-    fn index_images(&mut self, id: NodeId, old: Option<&Node>, new: Option<&Node>) {
-        if !images(old).eq(images(new)) {
-            images(old).for_each(|(name, bytes)| self.images.remove(name, &(id, bytes)));
-            images(new).for_each(|(name, bytes)| self.images.insert(name.clone(), (id, bytes)));
+    fn index_images(&mut self, id: NodeId, old: Option<&NodeFacts>, new: Option<&NodeFacts>) {
+        let [old, new] = [old, new].map(|node| node.map_or(&[][..], |node| &node.images));
+        if old == new {
+            return;
+        }
+        for (name, bytes) in old.iter().map(|(name, _)| (name.clone(), 0)).chain(new.iter().cloned()) {
+            let holders = self.images.entry(name.clone()).or_default();
+            holders.update(id, |_| bytes);
+            if holders.is_empty() {
+                self.images.remove(&name);
+            }
         }
     }
 }
@@ -166,9 +199,4 @@ impl Snapshot {
 /// Fibonacci hashing. Nodes arrive sorted by name, and so often by zone; in this order any stretch samples all zones.
 fn scattered(id: &NodeId) -> u32 {
     (*id as u32).wrapping_mul(0x9E37_79B9)
-}
-
-fn images(node: Option<&Node>) -> impl Iterator<Item = (&String, i64)> {
-    let images = node.and_then(|node| node.status.as_ref()?.images.as_ref()).into_iter().flatten();
-    images.flat_map(|image| image.names.iter().flatten().map(|name| (name, image.size_bytes.unwrap_or(0))))
 }

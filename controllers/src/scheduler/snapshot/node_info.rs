@@ -1,10 +1,12 @@
-//! One node and its load. What every decision reads is copied out of the Node, so that it lies close together.
+//! One node and its load. The fields that every decision reads are copied here, so that they lie close together.
 
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Node, Taint};
+use serde_json::Value;
 
-use super::pod_facts::{HostPort, PodFacts};
+use super::NodeFacts;
+use super::footprint::{Footprint, HostPort};
 use crate::object::name_of;
 use crate::scheduler::resources::{PODS, Resources};
 use crate::selector::Labels;
@@ -17,29 +19,34 @@ pub struct NodeInfo {
     pub id: NodeId,
     pub name: String,
     /// Missing while pods are still bound to a node that is gone.
-    pub node: Option<Arc<Node>>,
+    pub node: Option<Arc<NodeFacts>>,
     pub is_cordoned: bool,
     pub taints: Vec<Taint>,
     pub allocatable: Resources,
     pub pods_max: usize,
     pub requested: Resources,
-    /// The sum of [`PodFacts::compared`].
+    /// The sum of [`Footprint::compared`].
     pub compared: Resources,
     pub host_ports: Vec<HostPort>,
     /// Ordered by priority, lowest first.
-    pub pods: Vec<Arc<PodFacts>>,
+    pub pods: Vec<Arc<Footprint>>,
 }
 
 impl NodeInfo {
     /// The node with nothing on it, outside of any snapshot.
     pub fn of(node: Arc<Node>) -> Self {
         let mut info = Self { name: name_of(&node.metadata).to_owned(), ..Self::default() };
-        info.describe(node);
+        info.describe(Arc::new(NodeFacts::new(&node)));
         info
     }
 
     pub fn labels(&self) -> Option<&Labels> {
-        self.node.as_ref()?.metadata.labels.as_ref()
+        self.node.as_ref()?.labels.as_ref()
+    }
+
+    /// See [`NodeFacts::whole`].
+    pub fn whole(&self) -> &Value {
+        self.node.as_ref().map_or(&Value::Null, |node| &node.whole)
     }
 
     pub fn label(&self, name: &str) -> Option<&str> {
@@ -47,11 +54,11 @@ impl NodeInfo {
     }
 
     /// The pods that a pod of this priority may preempt.
-    pub fn pods_below(&self, priority: i32) -> &[Arc<PodFacts>] {
+    pub fn pods_below(&self, priority: i32) -> &[Arc<Footprint>] {
         &self.pods[..self.pods.iter().take_while(|pod| pod.priority < priority).count()]
     }
 
-    pub fn add(&mut self, pod: Arc<PodFacts>) {
+    pub fn add(&mut self, pod: Arc<Footprint>) {
         self.requested.add(&pod.requests);
         self.compared.add(&pod.compared);
         self.host_ports.extend_from_slice(&pod.host_ports);
@@ -59,7 +66,7 @@ impl NodeInfo {
     }
 
     /// Takes the same `Arc` that [`NodeInfo::add`] got.
-    pub fn remove(&mut self, pod: &Arc<PodFacts>) {
+    pub fn remove(&mut self, pod: &Arc<Footprint>) {
         self.pods.retain(|other| !Arc::ptr_eq(other, pod));
         self.requested.subtract(&pod.requests);
         self.compared.subtract(&pod.compared);
@@ -70,13 +77,11 @@ impl NodeInfo {
         }
     }
 
-    pub(super) fn describe(&mut self, node: Arc<Node>) {
-        let offered =
-            node.status.as_ref().and_then(|status| status.allocatable.as_ref().or(status.capacity.as_ref()));
-        self.allocatable = Resources::parse(offered);
+    pub(super) fn describe(&mut self, node: Arc<NodeFacts>) {
+        self.allocatable = node.allocatable.clone();
         self.pods_max = self.allocatable.get(PODS) as usize;
-        self.is_cordoned = node.spec.as_ref().and_then(|spec| spec.unschedulable) == Some(true);
-        self.taints = node.spec.as_ref().and_then(|spec| spec.taints.clone()).unwrap_or_default();
+        self.is_cordoned = node.is_cordoned;
+        self.taints = node.taints.clone();
         self.node = Some(node);
     }
 }

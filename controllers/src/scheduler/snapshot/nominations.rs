@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::{PodFacts, Uid};
+use super::{Footprint, Uid};
 use crate::scheduler::index::Index;
 
 #[derive(Default)]
 pub struct Nominations {
-    by_pod: HashMap<Uid, (Arc<PodFacts>, String)>,
+    by_pod: HashMap<Uid, (Arc<Footprint>, String)>,
     by_node: Index<String, Uid>,
 }
 
@@ -21,12 +21,12 @@ impl Nominations {
         self.by_pod.get(uid).map(|(_, node)| node.as_str())
     }
 
-    pub fn on(&self, node: &str) -> impl Iterator<Item = &Arc<PodFacts>> + use<'_> {
+    pub fn on(&self, node: &str) -> impl Iterator<Item = &Arc<Footprint>> + use<'_> {
         self.by_node.get(node).map(|uid| &self.by_pod[uid].0)
     }
 
     /// Returns the node that the pod was nominated for before.
-    pub fn set(&mut self, pod: &Arc<PodFacts>, node: Option<&str>) -> Option<String> {
+    pub fn set(&mut self, pod: &Arc<Footprint>, node: Option<&str>) -> Option<String> {
         let former = self.by_pod.remove(&pod.uid).map(|(_, node)| node);
         if let Some(former) = &former {
             self.by_node.remove(former, &pod.uid);

@@ -3,17 +3,17 @@
 //! Pods with the same namespace and labels form a cohort, which is counted by node. A selector is tested once for the 10,000
 //! pods of a replica set, and only against cohorts that have a label that it demands. Equal terms are counted the same way.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use super::{NodeId, PodFacts, Term};
+use k8s_openapi::api::core::v1::Pod;
+
+use super::{Footprint, NodeCounts, NodeId, Term};
+use crate::object::{is_deleting, namespace_of};
 use crate::scheduler::index::{Anchors, Index, LabelIndex};
 use crate::scheduler::selector::Selector;
 use crate::selector::Labels;
-
-/// The number of pods on each node that has any.
-pub type NodeCounts = BTreeMap<NodeId, i64>;
 
 #[derive(Default)]
 pub struct PodIndex {
@@ -24,7 +24,7 @@ pub struct PodIndex {
     terms_by_anchor: LabelIndex<Arc<Term>>,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Cohort {
     pub namespace: String,
     pub labels: Option<Labels>,
@@ -52,13 +52,13 @@ impl PodIndex {
     }
 
     /// The terms whose label selector matches the pod, with the places of the pods that have them.
-    pub fn terms_about(&self, pod: &PodFacts) -> impl Iterator<Item = (&Term, &NodeCounts)> {
+    pub fn terms_about(&self, pod: &Footprint) -> impl Iterator<Item = (&Term, &NodeCounts)> {
         let candidates = self.terms_by_anchor.candidates(pod.labels()).flatten();
         candidates.filter(|term| term.selector.matches(pod.labels())).map(|term| (&**term, &self.terms[term]))
     }
 
-    pub(super) fn add(&mut self, pod: &PodFacts, node: NodeId) {
-        if let Some(cohort) = count_up(&mut self.cohorts, Cohort::of(pod), node) {
+    pub(super) fn add(&mut self, pod: &Footprint, node: NodeId) {
+        if let Some(cohort) = count_up(&mut self.cohorts, pod.cohort.clone(), node) {
             self.cohorts_by_label.insert(cohort.anchors(), &cohort);
             self.cohorts_by_namespace.insert(cohort.namespace.clone(), cohort);
         }
@@ -69,8 +69,8 @@ impl PodIndex {
         }
     }
 
-    pub(super) fn remove(&mut self, pod: &PodFacts, node: NodeId) {
-        if let Some(cohort) = count_down(&mut self.cohorts, &Cohort::of(pod), node) {
+    pub(super) fn remove(&mut self, pod: &Footprint, node: NodeId) {
+        if let Some(cohort) = count_down(&mut self.cohorts, &pod.cohort, node) {
             self.cohorts_by_label.remove(cohort.anchors(), &cohort);
             self.cohorts_by_namespace.remove(&cohort.namespace, &cohort);
         }
@@ -83,11 +83,12 @@ impl PodIndex {
 }
 
 impl Cohort {
-    fn of(pod: &PodFacts) -> Self {
+    pub fn of(pod: &Pod) -> Self {
+        let meta = &pod.metadata;
         Self {
-            namespace: pod.key.namespace.clone(),
-            labels: pod.labels().cloned(),
-            is_deleting: pod.is_deleting(),
+            namespace: namespace_of(meta).to_owned(),
+            labels: meta.labels.clone(),
+            is_deleting: is_deleting(meta),
         }
     }
 
@@ -97,21 +98,20 @@ impl Cohort {
 }
 
 /// Returns the key if this is its first pod.
-fn count_up<K: Hash + Eq>(all: &mut HashMap<Arc<K>, NodeCounts>, key: K, node: NodeId) -> Option<Arc<K>> {
-    let key = Arc::new(key);
+fn count_up<K: Hash + Eq>(
+    all: &mut HashMap<Arc<K>, NodeCounts>,
+    key: Arc<K>,
+    node: NodeId,
+) -> Option<Arc<K>> {
     let counts = all.entry(key.clone()).or_default();
     let is_first = counts.is_empty();
-    *counts.entry(node).or_default() += 1;
+    counts.update(node, |count| count + 1);
     is_first.then_some(key)
 }
 
 /// Returns the key if this was its last pod.
 fn count_down<K: Hash + Eq>(all: &mut HashMap<Arc<K>, NodeCounts>, key: &K, node: NodeId) -> Option<Arc<K>> {
     let counts = all.get_mut(key)?;
-    let count = counts.get_mut(&node)?;
-    *count -= 1;
-    if *count == 0 {
-        counts.remove(&node);
-    }
+    counts.update(node, |count| count - 1);
     if counts.is_empty() { all.remove_entry(key).map(|(key, _)| key) } else { None }
 }

@@ -1,17 +1,16 @@
-//! Claims, volumes and what CSI drivers report.
+//! Claims, volumes and the reports of CSI drivers.
 //!
 //! A decision that takes a volume puts the changed object here at once, so the next decision cannot take it too. The watch
 //! replaces that assumption. The write is guarded by the resourceVersion, so an assumption that was stale binds nothing.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass, VolumeAttachment};
 
+use super::Table;
 use crate::object::annotation;
-use crate::scheduler::index::Index;
 
 /// Tells the provisioner for which node it should make a claim's volume.
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -31,21 +30,6 @@ pub struct Storage {
     pub capacities: Table<CSIStorageCapacity>,
     /// Grouped by node.
     pub attachments: Table<VolumeAttachment>,
-}
-
-pub struct Table<K> {
-    by_key: HashMap<ObjectKey, Arc<K>>,
-    groups: Index<String, ObjectKey>,
-    group_of: fn(&K) -> Option<String>,
-}
-
-/// A change that a decision makes before its pod can be bound.
-#[derive(Clone)]
-pub enum Assumption {
-    /// The volume gets a `claimRef`.
-    Volume { before: Arc<PersistentVolume>, after: Arc<PersistentVolume> },
-    /// The claim gets [`SELECTED_NODE`].
-    Claim { before: Arc<PersistentVolumeClaim>, after: Arc<PersistentVolumeClaim> },
 }
 
 impl Default for Storage {
@@ -92,36 +76,6 @@ impl Storage {
             let uid = volume.spec.as_ref().and_then(|spec| spec.claim_ref.as_ref()?.uid.as_ref());
             uid.is_none_or(String::is_empty) || uid == claim.metadata.uid.as_ref()
         })
-    }
-}
-
-impl<K> Table<K> {
-    fn new(group_of: fn(&K) -> Option<String>) -> Self {
-        Self { by_key: HashMap::new(), groups: Index::default(), group_of }
-    }
-
-    pub fn get(&self, key: &ObjectKey) -> Option<&Arc<K>> {
-        self.by_key.get(key)
-    }
-
-    /// For kinds without namespaces.
-    pub fn named(&self, name: &str) -> Option<&Arc<K>> {
-        self.get(&ObjectKey::new("", name))
-    }
-
-    pub fn group(&self, group: &str) -> impl Iterator<Item = &Arc<K>> + use<'_, K> {
-        self.groups.get(group).map(|key| &self.by_key[key])
-    }
-
-    pub fn set(&mut self, key: ObjectKey, object: Option<Arc<K>>) {
-        if let Some(group) = self.by_key.remove(&key).and_then(|old| (self.group_of)(&old)) {
-            self.groups.remove(&group, &key);
-        }
-        let Some(object) = object else { return };
-        if let Some(group) = (self.group_of)(&object) {
-            self.groups.insert(group, key.clone());
-        }
-        self.by_key.insert(key, object);
     }
 }
 

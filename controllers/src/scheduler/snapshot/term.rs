@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{Pod, PodAffinityTerm};
 
-use super::{PodFacts, Snapshot};
+use super::{Footprint, Snapshot};
 use crate::scheduler::selector::{Rule, Selector};
 use crate::selector::Labels;
 
@@ -47,7 +47,7 @@ impl Term {
         terms
     }
 
-    pub fn selects(&self, pod: &PodFacts, snapshot: &Snapshot) -> bool {
+    pub fn selects(&self, pod: &Footprint, snapshot: &Snapshot) -> bool {
         self.matches(&pod.key.namespace, pod.labels(), snapshot)
     }
 

@@ -1,7 +1,7 @@
 //! Node labels as vectors: the domain of each node under a topology key, and the nodes that pass a test.
 //!
 //! A domain is the set of nodes that share a label's value. A vector is made at its first use and kept until a node comes,
-//! goes, or changes its labels or spec; decisions in between compare no strings.
+//! goes, or changes its labels or taints; decisions in between compare no strings.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl Snapshot {
         DomainCounts { by_domain: vec![0; domains.count], domains }
     }
 
-    /// The nodes that pass `test`. The test may read only a node's name, labels and spec; `identity` must spell out all
+    /// The nodes that pass `test`. The test may read only a node's name, labels and taints; `identity` must spell out all
     /// else that it depends on.
     pub fn nodes_where(&self, identity: &str, test: impl Fn(&NodeInfo) -> bool) -> Arc<NodeSet> {
         let make = || NodeSet(self.slots.iter().map(|info| info.node.is_some() && test(info)).collect());

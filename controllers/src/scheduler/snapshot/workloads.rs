@@ -6,7 +6,7 @@ use std::sync::Arc;
 use balsa_proto::client::ObjectKey;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};
 
-use super::PodFacts;
+use super::{Footprint, PodFacts};
 use crate::object::controller_of;
 use crate::scheduler::index::LabelIndex;
 use crate::scheduler::selector::Selector;
@@ -60,7 +60,7 @@ impl Workloads {
 
     pub fn budgets_of(
         &self,
-        pod: &PodFacts,
+        pod: &Footprint,
     ) -> impl Iterator<Item = (&ObjectKey, &PodDisruptionBudgetStatus)> {
         self.budgets.of(pod).map(|key| (key, &self.budget_statuses[key]))
     }
@@ -77,7 +77,7 @@ impl Selectors {
         }
     }
 
-    fn of(&self, pod: &PodFacts) -> impl Iterator<Item = &ObjectKey> {
+    fn of(&self, pod: &Footprint) -> impl Iterator<Item = &ObjectKey> {
         let candidates = self.by_anchor.candidates(pod.labels()).flatten();
         candidates.filter(|key| key.namespace == pod.key.namespace && self.by_key[*key].matches(pod.labels()))
     }

@@ -1,32 +1,45 @@
-//! The kinds that the scheduler watches, and what a change of each does to snapshot and queue.
+//! The kinds that the scheduler watches, and the effect of their changes on snapshot and queue.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_proto::client::{ObjectKey, Resource};
+use balsa_proto::flags::kubernetes::Feature;
 use k8s_openapi::api::apps::v1::{ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{
-    Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReplicationController, Service,
+    Namespace, PersistentVolume, PersistentVolumeClaim, ReplicationController, Service,
 };
 
 use super::{Stage, State};
-use crate::object::{name_of, uid_of};
-use crate::pod::{is_terminated, node_name};
+use crate::object::name_of;
+use crate::scheduler::config::Policy;
+use crate::scheduler::digest::{self, Digest, SeenPod, Workload, workloads};
+use crate::scheduler::metrics::Status;
 use crate::scheduler::plugin::Event;
 use crate::scheduler::selector::Selector;
-use crate::scheduler::snapshot::storage::{Storage, Table, claim_of};
-use crate::scheduler::snapshot::{PodFacts, Uid};
+use crate::scheduler::snapshot::storage::{Storage, claim_of};
+use crate::scheduler::snapshot::{Footprint, NodeFacts, PodFacts, Table, Uid};
 
 /// Takes an object in. The second argument names it; the third is its present state, or `None` if it was deleted.
 pub type Intake<K> = fn(&mut State, &K, Option<Arc<K>>);
 
 /// A source of objects: the watches, or a test script.
 pub trait Kinds {
-    fn kind<K: Resource>(&mut self, intake: Intake<K>);
+    /// Keeps only the digest of each object.
+    fn digested<K: Resource, T: Digest>(
+        &mut self,
+        digest: impl Fn(K) -> T + Send + Sync + 'static,
+        intake: Intake<T>,
+    );
+
+    fn kind<K: Resource>(&mut self, intake: Intake<K>) {
+        self.digested(std::convert::identity, intake);
+    }
 }
 
-pub fn watched_kinds(kinds: &mut impl Kinds) {
-    kinds.kind(State::take_pod);
-    kinds.kind(State::take_node);
+pub fn watched_kinds(policy: &Arc<Policy>, kinds: &mut impl Kinds) {
+    kinds.digested(digest::pods(policy.clone()), State::take_pod);
+    kinds.digested(digest::nodes(policy), State::take_node);
     kinds.kind(State::take_namespace);
     kinds.kind(State::take_claim);
     kinds.kind(State::take_volume);
@@ -36,47 +49,69 @@ pub fn watched_kinds(kinds: &mut impl Kinds) {
     kinds.kind(|state, last, new| state.take_storage(|storage| &mut storage.capacities, last, new));
     kinds.kind(|state, last, new| state.take_storage(|storage| &mut storage.attachments, last, new));
     kinds.kind(|state, last, new| state.snapshot.workloads.set_budget(ObjectKey::of(last), new));
-    kinds.kind::<Service>(|state, last, new| {
-        let selector = new.and_then(|new| Some(Selector::of_labels(new.spec.as_ref()?.selector.as_ref())));
-        state.snapshot.workloads.set_service(ObjectKey::of(last), selector);
+    workload_kinds(kinds);
+    if policy.allocates_devices() {
+        device_kinds(policy, kinds);
+    }
+    if policy.features.has(Feature::GenericWorkload) {
+        kinds.kind(State::take_group);
+    }
+}
+
+fn workload_kinds(kinds: &mut impl Kinds) {
+    let services = workloads(|service: Service| Some(Selector::of_labels(service.spec?.selector.as_ref())));
+    kinds.digested(services, |state, last, new| {
+        state.snapshot.workloads.set_service(last.key.clone(), new.and_then(|new| new.selector.clone()));
     });
-    kinds.kind::<ReplicationController>(|state, last, new| {
-        state.take_controller(
-            last,
-            new.and_then(|new| Some(Selector::of_labels(new.spec.as_ref()?.selector.as_ref()))),
-        );
+    let controllers =
+        workloads(|set: ReplicationController| Some(Selector::of_labels(set.spec?.selector.as_ref())));
+    kinds.digested(controllers, State::take_controller);
+    let replica_sets = workloads(|set: ReplicaSet| Some(Selector::new(Some(&set.spec?.selector))));
+    kinds.digested(replica_sets, State::take_controller);
+    let stateful_sets = workloads(|set: StatefulSet| Some(Selector::new(Some(&set.spec?.selector))));
+    kinds.digested(stateful_sets, State::take_controller);
+}
+
+fn device_kinds(policy: &Policy, kinds: &mut impl Kinds) {
+    kinds.kind(State::take_resource_claim);
+    kinds.kind(|state, last, new| {
+        state.snapshot.devices.pools.set(last, new);
+        state.queue.notify(Event::Devices(None), &state.snapshot);
     });
-    kinds.kind::<ReplicaSet>(|state, last, new| {
-        state.take_controller(
-            last,
-            new.map(|new| Selector::new(new.spec.as_ref().map(|spec| &spec.selector))),
-        );
+    kinds.kind(|state, last, new| {
+        set_by_name(&mut state.snapshot.devices.classes, last, new);
+        state.queue.notify(Event::DeviceClass, &state.snapshot);
     });
-    kinds.kind::<StatefulSet>(|state, last, new| {
-        state.take_controller(
-            last,
-            new.map(|new| Selector::new(new.spec.as_ref().map(|spec| &spec.selector))),
-        );
-    });
+    if policy.features.has(Feature::DraDeviceTaintRules) {
+        kinds.kind(|state, last, new| {
+            set_by_name(&mut state.snapshot.devices.taint_rules, last, new);
+            state.queue.notify(Event::Devices(None), &state.snapshot);
+        });
+    }
+}
+
+fn set_by_name<K: Resource>(all: &mut BTreeMap<String, Arc<K>>, last: &K, new: Option<Arc<K>>) {
+    let name = name_of(last.metadata());
+    all.remove(name);
+    all.extend(new.map(|new| (name.to_owned(), new)));
 }
 
 impl State {
-    pub fn take_pod(&mut self, last: &Pod, new: Option<Arc<Pod>>) {
-        match new.filter(|pod| !is_terminated(pod)).map(|pod| Arc::new(PodFacts::new(pod))) {
-            Some(pod) if !node_name(&pod.pod).is_empty() => self.take_bound_pod(&pod),
-            Some(pod) if self.policy.profile_of(&pod).is_some_and(|profile| profile.enqueues(&pod)) => {
-                self.take_waiting_pod(&pod)
+    pub fn take_pod(&mut self, last: &SeenPod, new: Option<Arc<SeenPod>>) {
+        self.queue.gated.remove(last.uid());
+        match new.as_deref() {
+            Some(SeenPod::Bound { pod, node }) => self.take_bound_pod(pod, node),
+            Some(SeenPod::Waiting(pod)) => self.take_waiting_pod(pod),
+            Some(SeenPod::Gated(uid)) => {
+                self.forget(uid);
+                self.queue.gated.insert(uid.clone());
             }
-            Some(_) | None => {
-                let uid = uid_of(&last.metadata).into();
-                self.end_wait(&uid);
-                self.release(&uid);
-            }
+            Some(SeenPod::Ignored(_)) | None => self.forget(&last.uid().into()),
         }
     }
 
-    pub fn take_node(&mut self, last: &Node, new: Option<Arc<Node>>) {
-        let name = name_of(&last.metadata);
+    pub fn take_node(&mut self, last: &NodeFacts, new: Option<Arc<NodeFacts>>) {
+        let name = &last.name;
         if let Some(node) = new {
             if !self.snapshot.put_node(node) {
                 return;
@@ -110,8 +145,17 @@ impl State {
         former_claim.iter().chain(&claim).for_each(|claim| self.check_users_of(claim));
     }
 
-    fn take_bound_pod(&mut self, pod: &Arc<PodFacts>) {
-        let node = node_name(&pod.pod);
+    fn forget(&mut self, uid: &Uid) {
+        let group = self.queue.get(uid).and_then(|pod| pod.group.clone());
+        self.end_wait(uid);
+        self.release(uid);
+        // The other members may have room kept for a gang that is now too small.
+        group.inspect(|group| self.unpark_members(group));
+    }
+
+    fn take_bound_pod(&mut self, pod: &Arc<Footprint>, node: &str) {
+        // The watch may be quicker than the answer to the binding.
+        self.end_attempt(&pod.uid, Status::Success);
         let former = self.snapshot.put_pod(pod.clone(), node);
         let has_waited = self.end_wait(&pod.uid);
         let is_unchanged = former.as_ref().is_some_and(|(old, old_node)| {
@@ -120,6 +164,12 @@ impl State {
                 && old.requests == pod.requests
                 && old.is_deleting() == pod.is_deleting()
         });
+        if let Some(group) = &pod.group {
+            self.review_group(group);
+            if former.is_none() {
+                self.unpark_members(group);
+            }
+        }
         if let Some((old, old_node)) = former.filter(|_| !is_unchanged) {
             self.notify_left(&old, &old_node);
         }
@@ -138,18 +188,21 @@ impl State {
         // After the store was restored, a pod that was bound may wait again.
         self.release(&pod.uid);
         if old.as_ref().and_then(|old| old.nominated_node()) != pod.nominated_node() {
-            self.nominate(pod, pod.nominated_node());
+            self.nominate(&pod.footprint, pod.nominated_node());
         }
-        if old.is_some_and(|old| old.spec() != pod.spec() || old.labels() != pod.labels()) {
+        if old.as_ref().is_some_and(|old| old.generated_claims() != pod.generated_claims()) {
+            self.queue.activate(pod);
+        } else if old.is_some_and(|old| old.spec() != pod.spec() || old.labels() != pod.labels()) {
             self.queue.unpark(&pod.uid);
         }
     }
 
     /// Returns whether the pod was in the queue.
     fn end_wait(&mut self, uid: &Uid) -> bool {
-        let Some(pod) = self.queue.remove(uid) else { return false };
         self.set_stage(uid, None);
-        self.nominate(&pod, None);
+        let Some(pod) = self.queue.remove(uid) else { return false };
+        self.abandon_holds(uid);
+        self.nominate(&pod.footprint, None);
         true
     }
 
@@ -164,8 +217,8 @@ impl State {
         }
     }
 
-    fn take_controller(&mut self, controller: &impl Resource, selector: Option<Selector>) {
-        self.snapshot.workloads.set_controller(uid_of(controller.metadata()).to_owned(), selector);
+    fn take_controller(&mut self, last: &Workload, new: Option<Arc<Workload>>) {
+        self.snapshot.workloads.set_controller(last.uid.clone(), new.and_then(|new| new.selector.clone()));
     }
 
     fn take_storage<K: Resource>(

@@ -32,6 +32,7 @@ const LOCKED_OFF: &str = "\
 
 /// Features that can be switched off in stock, and are always on here.
 const PRESENT: &str = "\
+    DRAConsumableCapacity DRADeviceBindingConditions DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList \
     APIResponseCompression AllowServiceExternalIPs AuthorizePodWebsocketUpgradeCreatePermission CPUCFSQuotaPeriod \
     EnvFiles ExtendWebSocketsToKubelet HPAConfigurableTolerance ListFromCacheSnapshot MutablePodResourcesForSuspendedJobs \
     MutableSchedulingDirectivesForSuspendedJobs OpenAPIEnums PodDeletionCost PodReadyToStartContainersCondition \
@@ -46,8 +47,8 @@ const ABSENT: &str = "\
     CloudControllerManagerWatchBasedRoutesReconciliation CloudControllerManagerWebhook ClusterTrustBundleProjection \
     ComponentFlagz ComponentStatusz ConstrainedImpersonation ContainerCheckpoint ContainerRestartRules \
     ContainerStopSignals ControllerManagerReleaseLeaderElectionLockOnExit CoordinatedLeaderElection \
-    CrossNamespaceVolumeDataSource DRAConsumableCapacity DRADeviceBindingConditions DRAExtendedResource \
-    DRAListTypeAttributes DRANodeAllocatableResources DRAPartitionableDevices DRAPrioritizedList \
+    CrossNamespaceVolumeDataSource \
+    DRAListTypeAttributes DRANodeAllocatableResources \
     DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization DRAWorkloadResourceClaims \
     DeploymentReplicaSetTerminatingReplicas DisableCPUQuotaWithExclusiveCPUs EventedPLEG GracefulNodeShutdown \
     GracefulNodeShutdownBasedOnPodPriority HPAScaleToZero HostnameOverride ImageVolumeWithDigest \
