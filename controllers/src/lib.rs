@@ -29,6 +29,7 @@ pub mod attach_detach;
 pub mod autoscaler;
 pub mod bootstrap_token;
 pub mod certificates;
+pub mod cloud;
 pub mod cluster_role_aggregation;
 pub mod cronjob;
 pub mod daemonset;
@@ -87,5 +88,6 @@ mod testing;
 
 pub use args::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
 pub use error::Error;
+pub use recorder::Recorder;
 pub use run::run_controllers;
 pub use scheduler::run_scheduler;

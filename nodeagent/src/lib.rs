@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`run`] | wiring: which tasks there are and how they end |
 //! | [`api_link`] | the only file that talks to the API server |
+//! | [`admission`] | whether the node has room for a pod |
 //! | [`pod`] | from what should run to what runs |
 //! | [`runtime`] | the container runtime behind CRI; containerd as a child; carried images |
 //! | [`volume`] | a pod's volumes |
@@ -12,6 +13,7 @@
 //! | [`serve`] | the agent's own port: logs, exec, port-forward |
 //! | [`services`] | the next three, started together |
 //! | [`proxy`], [`dns`], [`network`] | services in nftables, cluster DNS, the pod network |
+//! | [`announce`] | ARP for load balancer addresses |
 
 pub mod args;
 pub mod config;
@@ -20,8 +22,10 @@ pub mod kubelet_config;
 pub mod limits;
 pub mod run;
 
+pub mod admission;
 pub mod api_link;
 pub mod cgroup;
+mod command;
 pub mod event;
 pub mod image_archive;
 pub mod node;
@@ -32,6 +36,7 @@ pub mod runtime;
 pub mod serve;
 pub mod volume;
 
+pub mod announce;
 pub mod dns;
 pub mod network;
 pub mod proxy;

@@ -27,7 +27,7 @@ use k8s_openapi::api::core::v1::{
     ReplicationController, ResourceQuota, Secret, Service, ServiceAccount,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use k8s_openapi::api::networking::v1::ServiceCIDR;
+use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate};
@@ -41,6 +41,7 @@ pub use graph::{Graph, GraphChange};
 pub use table::Table;
 use table::{LABEL, label_pair, labels};
 
+use crate::cloud::claimant;
 use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
 use crate::settings::Settings;
 
@@ -52,7 +53,11 @@ pub const NODE: &str = "node";
 pub const CLAIM: &str = "claim";
 /// Index: `namespace/name` of the job that counts a pod when it ends; the name is empty for pods that nobody controls.
 pub const COUNTED: &str = "counted";
-/// Index: `namespace/name` of the service that an endpoint slice belongs to.
+/// Index: pods that have ended and are not being deleted are under the empty string.
+pub const ENDED: &str = "ended";
+/// Index: nodes that are not Ready are under the empty string.
+pub const UNREADY: &str = "unready";
+/// Index: `namespace/name` of the service that an endpoint slice or a load balancer address belongs to.
 pub const SERVICE: &str = "service";
 /// Index: one [`label_pair`] that every pod behind the service has.
 pub const SELECTS: &str = "selects";
@@ -242,8 +247,8 @@ macro_rules! tables {
 }
 
 tables! {
-    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, LABEL: labels] trim pod;
-    Node nodes [];
+    Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, ENDED: ended, LABEL: labels] trim pod;
+    Node nodes [UNREADY: unready];
     Namespace namespaces [];
     Deployment deployments [];
     ReplicaSet replica_sets [OWNER: owner];
@@ -266,6 +271,7 @@ tables! {
     ResourceClaimTemplate resource_claim_templates [];
     HorizontalPodAutoscaler autoscalers [];
     ServiceCIDR service_cidrs [];
+    IPAddress ip_addresses [SERVICE: claimant];
     CertificateSigningRequest signing_requests [];
     VolumeAttributesClass attributes_classes [];
     ResourceQuota resource_quotas [];
@@ -313,6 +319,14 @@ fn claims(pod: &Pod) -> Vec<String> {
     let namespace = namespace_of(&pod.metadata);
     let names = crate::volume_protection::claim::names_of_claims(pod);
     names.into_iter().map(|name| ObjectKey::new(namespace, name).to_string()).collect()
+}
+
+fn ended(pod: &Pod) -> Vec<String> {
+    (crate::pod::is_terminated(pod) && !is_deleting(&pod.metadata)).then(String::new).into_iter().collect()
+}
+
+fn unready(node: &Node) -> Vec<String> {
+    (!crate::node::is_ready(node)).then(String::new).into_iter().collect()
 }
 
 fn counted(pod: &Pod) -> Vec<String> {
