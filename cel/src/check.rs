@@ -16,7 +16,7 @@ pub struct Checked {
     pub calls: Vec<Option<Call>>,
 }
 
-/// What a call turned out to be.
+/// A resolved call.
 #[derive(Clone)]
 pub struct Call {
     pub function: &'static str,
@@ -146,7 +146,7 @@ impl Checker<'_> {
         }
     }
 
-    /// What elements have in common; the validator complains about those that have nothing.
+    /// The common type of elements; the validator complains if there is none.
     fn join(&mut self, former: Option<Type>, ty: Type) -> Type {
         match former {
             None => ty,

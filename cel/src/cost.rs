@@ -1,4 +1,4 @@
-//! What evaluation costs, by stock's table, and the bounds that hold where that table does not.
+//! The cost of evaluation, by stock's table, and the bounds that hold where that table does not.
 //! Source: cel-go 0.26 interpreter/runtimecost.go, k8s.io/apiserver 0.36 pkg/cel/library/cost.go.
 
 use super::error::EvalError;

@@ -1,4 +1,4 @@
-//! What an expression may name, with its type.
+//! The variables that an expression may name, with their types.
 
 use std::sync::Arc;
 

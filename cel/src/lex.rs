@@ -12,7 +12,7 @@ pub enum Token {
     /// A whole number that fits an `int` only with a minus before it.
     MinInt,
     Symbol(&'static str),
-    /// What is wrong with the characters here.
+    /// An error in the characters at this place.
     Bad(String),
     End,
 }

@@ -1,4 +1,4 @@
-//! What expressions make for patches: `Object.spec{replicas: 3}`, a part of an object, and `JSONPatch{op: "remove", path: "/a"}`.
+//! Values for patches: `Object.spec{replicas: 3}`, a part of an object, and `JSONPatch{op: "remove", path: "/a"}`.
 //!
 //! The type of a part is named after its place below `Object`; its fields are anything. Source: k8s.io/apiserver 0.36 pkg/cel/mutation.
 
@@ -64,7 +64,7 @@ impl<'a> Message<'a> {
         Map::Values(self.fields.clone(), self.depth)
     }
 
-    /// What is wrong with the names of the parts: each says the place that it is at.
+    /// Errors in the names of the parts, each of which must name its place.
     fn misplaced(&self, place: &str, complaints: &mut Vec<String>) {
         if &*self.name != place {
             complaints.push(format!(

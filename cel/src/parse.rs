@@ -233,7 +233,7 @@ impl Parser<'_> {
         self.postfix(primary)
     }
 
-    /// What follows a value: `.field`, `.?field`, `.call(…)`, `[index]`, `[?index]`.
+    /// The suffixes of a value: `.field`, `.?field`, `.call(…)`, `[index]`, `[?index]`.
     fn postfix(&mut self, mut expr: Expr) -> Result<Expr, Problem> {
         let mut chain = 0;
         loop {

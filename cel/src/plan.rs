@@ -64,7 +64,7 @@ pub enum Step {
 pub struct Path {
     pub base: Base,
     pub links: Vec<Link>,
-    /// What the chain itself costs.
+    /// The cost of the chain itself.
     pub price: u64,
     /// The last link only asks whether it is there.
     pub test: bool,

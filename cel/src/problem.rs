@@ -1,4 +1,4 @@
-//! What is wrong with an expression, and where, in the form that stock shows it.
+//! An error in an expression and its place, in the form that stock shows it.
 
 /// One error of a compilation. `at` is a place in code points; errors without one concern the whole expression.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,4 +1,4 @@
-//! What a schema says about data: how JSON becomes CEL values, which fields there are, and how large things can get.
+//! The shape of data by its schema: how JSON becomes CEL values, which fields there are, and how large things can get.
 //! Made from the JSON of a structural schema. Source: k8s.io/apiserver 0.36 pkg/cel/common (schemas).
 
 use std::collections::BTreeMap;
@@ -185,7 +185,7 @@ impl Shape {
         }
     }
 
-    /// What is at `path` below this: fields, `@items`, `@keys`, `@values`.
+    /// The shape at `path` below this: fields, `@items`, `@keys`, `@values`.
     pub fn below<'s>(&'s self, path: &[String]) -> Option<&'s Shape> {
         static KEY: Shape = Shape { kind: Kind::String, nullable: false, most: 0, least_bytes: 2 };
         let Some((step, rest)) = path.split_first() else { return Some(self) };

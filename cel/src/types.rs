@@ -27,9 +27,9 @@ pub enum Type {
     Type,
     /// Data with a schema.
     Object(Arc<Object>),
-    /// What expressions make for patches, by its name; see [`super::message`].
+    /// A type of values for patches, by its name; see [`super::message`].
     Message(Arc<str>),
-    /// What a library brings, such as `net.IP`.
+    /// A type of a library, such as `net.IP`.
     Opaque(&'static str),
     /// A type that is still to be found out: of `[]`, or of a function's parameters.
     Variable(u32),
@@ -96,7 +96,7 @@ impl Type {
     }
 }
 
-/// What type variables turned out to be. An attempt that fails is undone with [`Known::back_to`].
+/// The resolved type variables. An attempt that fails is undone with [`Known::back_to`].
 #[derive(Default)]
 pub struct Known {
     found: Vec<Option<Type>>,

@@ -1,4 +1,4 @@
-//! What can be said of literals before anything runs: durations, timestamps, patterns and format strings that are wrong, and
+//! Checks of literals before anything runs: durations, timestamps, patterns and format strings that are wrong, and
 //! lists and maps whose elements are of several types.
 
 use super::ast::{Expr, ExprKind, Literal};

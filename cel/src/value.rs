@@ -181,7 +181,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// What `type(value)` says.
+    /// The result of `type(value)`.
     pub fn type_name(&self) -> &'static str {
         match self {
             Value::Null => "null_type",
@@ -202,7 +202,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// What errors call a value that no loop can go over.
+    /// The name in errors for a value that no loop can go over.
     pub fn go_type(&self) -> &'static str {
         match self {
             Value::Null => "types.Null",
@@ -218,7 +218,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// Characters, bytes, items or entries; 1 for anything else. What costs are counted by.
+    /// Characters, bytes, items or entries; 1 for anything else. Costs are counted by it.
     pub fn size(&self) -> u64 {
         match self {
             Value::String(text) => chars(text) as u64,

@@ -76,7 +76,7 @@ impl Estimator<'_> {
         }
     }
 
-    /// What a function costs without its arguments.
+    /// The cost of a function without its arguments.
     fn function(
         &mut self,
         expr: &Expr,

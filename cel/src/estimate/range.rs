@@ -7,7 +7,7 @@ pub struct Range {
 }
 
 impl Range {
-    /// What is not known at all.
+    /// The range of an unknown amount.
     pub const ANY: Range = Range { least: 0, most: u64::MAX };
     /// Gives way to anything in [`Range::or`].
     pub const NOTHING: Range = Range { least: u64::MAX, most: 0 };

@@ -7,7 +7,7 @@ use super::super::error::{failed, no_such_overload};
 use super::super::value::Value;
 use super::{Native, Opaque, Outcome};
 
-/// Who answers. It must not block: an answer is part of an evaluation.
+/// Answers authorization checks. It must not block: an answer is part of an evaluation.
 pub trait Authorizer: Send + Sync {
     fn authorize(&self, question: &Question) -> Answer;
 }
