@@ -255,3 +255,16 @@ fn schemas_are_checked() {
         assert!(result.contains(wanted), "{expression}: {result}");
     }
 }
+
+#[test]
+fn a_reserved_word_names_its_field_with_and_without_the_escape() {
+    let schema = serde_json::json!({ "type": "object", "properties": { "namespace": { "type": "string" } } });
+    let shape = Arc::new(Shape::of(&schema, false, "self").unwrap());
+    let environment = Environment::new().with("self", Variable::Shaped(shape.clone()));
+    let program =
+        Program::compile("has(self.namespace) && self.namespace + self.__namespace__ == 'aa'", &environment)
+            .unwrap();
+    let object = serde_json::json!({ "namespace": "a" });
+    let variables = Variables::new().typed("self", &object, &shape);
+    assert!(matches!(program.evaluate(&variables, &mut Cost::new(100)), Ok(Value::Bool(true))));
+}

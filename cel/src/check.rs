@@ -176,7 +176,7 @@ impl Checker<'_> {
         match self.known.resolve(operand, false) {
             Type::Optional(inner) => Type::optional(self.field(at, &inner, field)),
             Type::Map(inner) => inner.1.clone(),
-            Type::Object(object) => match object.fields.get(field) {
+            Type::Object(object) => match object.field(field) {
                 Some(field) => field.shape.ty(),
                 None => self.complain(at, format!("undefined field '{field}'")),
             },

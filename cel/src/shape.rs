@@ -75,6 +75,15 @@ impl PartialEq for Object {
 
 static DYN: Shape = Shape { kind: Kind::Dyn, nullable: true, most: u64::MAX, least_bytes: 1 };
 
+impl Object {
+    /// Since Kubernetes 1.31 a reserved word needs no escape: `self.namespace` is `self.__namespace__`.
+    pub fn field(&self, name: &str) -> Option<&Field> {
+        self.fields
+            .get(name)
+            .or_else(|| self.fields.get(&format!("__{name}__")).filter(|field| field.name == name))
+    }
+}
+
 impl Shape {
     /// The shape of data that nothing is known about.
     pub fn any() -> &'static Shape {
@@ -195,7 +204,7 @@ impl Shape {
             (Kind::Map(_) | Kind::Domains(_), "@keys") => KEY.below(rest),
             // The attributes of a device are also selected like fields.
             (Kind::Map(each), _) if matches!(each.kind, Kind::Dyn | Kind::Attribute) => each.below(rest),
-            (Kind::Object(object), field) => object.fields.get(field)?.shape.below(rest),
+            (Kind::Object(object), field) => object.field(field)?.shape.below(rest),
             _ => None,
         }
     }

@@ -301,7 +301,7 @@ impl<'a> Map<'a> {
                         None => Ok(Value::map(BTreeMap::new())),
                     }),
                     Kind::Object(object) => {
-                        let field = object.fields.get(&**name)?;
+                        let field = object.field(name)?;
                         let member = members.get(&field.name).filter(|member| !member.is_null())?;
                         Some(Value::of(member, &field.shape))
                     }
