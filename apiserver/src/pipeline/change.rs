@@ -40,7 +40,7 @@ pub enum Aspect {
 pub enum Ownership {
     /// Compare before and after, and give the difference to the writer.
     Track,
-    /// Apply has done it.
+    /// Apply has done it, or the write gives no field an owner, as a binding does in stock.
     Done,
 }
 

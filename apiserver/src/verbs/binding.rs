@@ -14,7 +14,7 @@ pub async fn bind(api: &Api, target: &Target, writer: &Writer, binding: &Value) 
     let binding = &api.admit_body(&context, binding).await?;
     let node = node_of(target, binding)?;
     let change =
-        Change { target, writer, aspect: Aspect::Exact, ownership: Ownership::Track, seen: Seen::Body };
+        Change { target, writer, aspect: Aspect::Exact, ownership: Ownership::Done, seen: Seen::Body };
     change.run(api, |base, old| bound(target, binding, node, base, old)).await.map(drop)
 }
 
