@@ -19,6 +19,18 @@ pub fn operating_system(pod: &Pod) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// The containers of such a pod would start without their devices.
+pub fn no_device_claims(pod: &Pod) -> Result<(), Refusal> {
+    let has_generated =
+        pod.status.as_ref().is_some_and(|status| status.extended_resource_claim_status.is_some());
+    if has_generated || facts::spec(pod).resource_claims.as_ref().is_some_and(|claims| !claims.is_empty()) {
+        let message =
+            "this node agent cannot prepare resource claims: run the pod on a node with a stock kubelet";
+        return Err(Refusal::new("PodFeatureUnsupported", message));
+    }
+    Ok(())
+}
+
 pub fn placement(pod: &Pod, demand: &Demand, others: &[&Demand], node: Option<&Node>) -> Result<(), Refusal> {
     let (name, why) = if node.is_some_and(|node| !is_selected(pod, node)) {
         ("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
