@@ -42,8 +42,15 @@ pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
         ("400m", "30Mi", " 400m 30Mi 1 true", 30),
     ];
     for (cpu, memory, status, mebibytes) in steps {
-        let patch = json!({ "spec": { "containers": [sized(cpu, memory)] } }).to_string();
-        cluster.kubectl_ok(&["patch", "pod", "elastic", "--subresource=resize", "-p", &patch])?;
+        // Debian's kubectl has no --subresource.
+        let mut pod: Value =
+            serde_json::from_str(&cluster.kubectl_ok(&["get", "pod", "elastic", "-o", "json"])?)?;
+        pod["metadata"]["resourceVersion"].take();
+        pod["spec"]["containers"][0]["resources"] = sized(cpu, memory)["resources"].take();
+        let file = cluster.scratch().join("resized.json");
+        std::fs::write(&file, pod.to_string())?;
+        let path = "/api/v1/namespaces/default/pods/elastic/resize";
+        cluster.kubectl_ok(&["replace", "--raw", path, "-f", &file.to_string_lossy()])?;
         until(cluster, "elastic", shown, status)?;
         let limit = cluster.kubectl_ok(&["exec", "elastic", "--", "sh", "-c", MEMORY_LIMIT])?;
         ensure!(limit.trim().parse() == Ok(mebibytes << 20), "the kernel has {limit} for {memory}");
