@@ -26,6 +26,7 @@ fn deployment(cluster: &KubeCluster) -> Result<()> {
     kubectl(cluster, "set env deployment/web VERSION=2")?;
     await_field(cluster, "pods -l app=web", ".items[*].spec.containers[0].env[0].value", "2 2 2 2")?;
     await_field(cluster, "endpointslices", ".items[*].endpoints[*].conditions.ready", "true true true true")?;
+    await_field(cluster, "service web", ".status.loadBalancer.ingress[*].ipMode", "VIP")?;
     await_output(cluster, "exec deployment/web -- wget -qO- http://web/version", "2")
 }
 

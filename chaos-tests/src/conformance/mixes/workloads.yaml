@@ -21,7 +21,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: { name: web, namespace: mix }
-spec: { selector: { app: web }, ports: [{ port: 80 }] }
+spec: { type: LoadBalancer, selector: { app: web }, ports: [{ port: 80 }] }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
