@@ -107,10 +107,19 @@ impl KubeCluster {
             let machine = cluster.make_machine(&plan).with_context(|| format!("make {}", plan.name))?;
             cluster.machines.push(machine);
         }
-        for unit in 0..cluster.units.len() {
+        let late = cluster.stock_clients_to_start();
+        for unit in (0..cluster.units.len()).filter(|unit| !late.contains(unit)) {
             cluster.start_unit(unit)?;
         }
         Ok(cluster)
+    }
+
+    /// A stock component exits if the API is not ready, and no kubelet restarts it here. So `wait_ready` starts these.
+    fn stock_clients_to_start(&self) -> Vec<usize> {
+        let waits = |unit: &Unit| {
+            unit.life.is_none() && unit.role != Role::Apiserver && self.stock.contains_key(&unit.role)
+        };
+        (0..self.units.len()).filter(|unit| waits(&self.units[*unit])).collect()
     }
 
     /// With what runs already, because an earlier process has left it running.
@@ -376,6 +385,7 @@ impl KubeCluster {
         if self.stock.contains_key(&Role::Apiserver) {
             self.apply(include_str!("../../../examples/stock-apiserver.yaml"))?;
         }
+        self.stock_clients_to_start().into_iter().try_for_each(|unit| self.start_unit(unit))?;
         self.wait_for("kube-dns is there", timeout, Self::ensure_dns_service)?;
         self.wait_for("the nodes are ready", timeout, Self::check_nodes)
     }
