@@ -26,8 +26,11 @@ use crate::lab::cluster::make_busybox_image;
 use crate::lab::{Gateway, Host, Network, Target, binary, eventually};
 use crate::scenario::Disk;
 
-/// Our API server has this default; the stock one has none.
-const STOCK_ISSUER: &str = "--service-account-issuer=https://kubernetes.default.svc.cluster.local";
+/// Our API server has these defaults, and the stock one has others.
+const STOCK_API_FLAGS: [&str; 2] = [
+    "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+    "--kubelet-preferred-address-types=InternalIP",
+];
 
 /// How a cluster is to be, and where it keeps its files.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -268,7 +271,9 @@ impl KubeCluster {
             }
             (role, _) if self.stock.contains_key(&role) => {
                 arguments.remove(0);
-                arguments.extend((role == Role::Apiserver).then(|| STOCK_ISSUER.to_owned()));
+                arguments.extend(
+                    STOCK_API_FLAGS.into_iter().filter(|_| role == Role::Apiserver).map(str::to_owned),
+                );
                 absolute(&self.stock[&role])?
             }
             _ => absolute(&binary("balsa")?)?,
@@ -384,6 +389,10 @@ impl KubeCluster {
         })?;
         if self.stock.contains_key(&Role::Apiserver) {
             self.apply(include_str!("../../../examples/stock-apiserver.yaml"))?;
+            // An installer gives the API server this right, for logs and exec.
+            let (role, user) =
+                ("--clusterrole=system:kubelet-api-admin", "--user=kube-apiserver-kubelet-client");
+            self.kubectl_ok(&["create", "clusterrolebinding", "kubelet-client", role, user])?;
         }
         self.stock_clients_to_start().into_iter().try_for_each(|unit| self.start_unit(unit))?;
         self.wait_for("kube-dns is there", timeout, Self::ensure_dns_service)?;
