@@ -24,14 +24,14 @@ struct Ledger {
     quota: Value,
     /// The time of the last plan.
     now: Timestamp,
-    /// Each pod with the time at which it was measured. Measuring it again gives the amounts to subtract.
-    pods: BTreeMap<String, (Arc<Pod>, Timestamp)>,
+    /// The amounts of each pod, and its entry in `ends`.
+    pods: BTreeMap<String, (Arc<Amounts>, Option<Timestamp>)>,
     total: Amounts,
     /// When each terminating pod stops counting, whether its node confirms the end or not.
     ends: BTreeSet<(Timestamp, String)>,
 }
 
-/// What the pods use now, and when that next changes by time alone.
+/// Returns the usage of the pods, and when it next changes by time alone.
 pub fn usage(world: &World, quota: &ResourceQuota, now: Timestamp) -> (Amounts, Option<Timestamp>) {
     let shared = world.memory.recall::<Mutex<Ledger>>(quota).unwrap_or_default();
     world.memory.keep(uid_of(&quota.metadata).to_owned(), shared.clone());
@@ -40,7 +40,7 @@ pub fn usage(world: &World, quota: &ResourceQuota, now: Timestamp) -> (Amounts, 
     ledger.now = now;
     if ledger.quota["spec"] != quota["spec"] {
         *ledger = Ledger { quota, now, ..Ledger::default() };
-        world.pods.in_namespace(namespace).into_iter().for_each(|pod| ledger.insert(pod));
+        world.pods.keys_in(namespace).iter().for_each(|key| ledger.refresh(world, namespace, &key.name));
     }
     while ledger.ends.first().is_some_and(|(end, _)| *end <= now)
         && let Some((_, name)) = ledger.ends.pop_first()
@@ -62,29 +62,30 @@ pub fn follow(world: &World, pod: &Pod) {
 
 impl Ledger {
     fn refresh(&mut self, world: &World, namespace: &str, name: &str) {
-        if let Some((old, at)) = self.pods.remove(name) {
-            for (resource, amount) in self.measure(&old, at) {
-                let rest = amount_of(&self.total, &resource) - amount;
-                self.total.insert(resource, rest);
+        if let Some((used, end)) = self.pods.remove(name) {
+            for (resource, amount) in used.iter() {
+                let rest = amount_of(&self.total, resource) - *amount;
+                self.total.insert(resource.clone(), rest);
             }
-            if let Some(end) = end_of(&old) {
+            if let Some(end) = end {
                 self.ends.remove(&(end, name.to_owned()));
             }
         }
         if let Some(pod) = world.pods.get(namespace, name) {
-            self.insert(pod);
+            self.insert(&pod);
         }
     }
 
-    fn insert(&mut self, pod: Arc<Pod>) {
-        let (name, used) = (name_of(&pod.metadata).to_owned(), self.measure(&pod, self.now));
+    fn insert(&mut self, pod: &Pod) {
+        let name = name_of(&pod.metadata).to_owned();
+        let used = measure(PODS, &json(pod), self.now).counted_by(&self.quota).cloned().unwrap_or_default();
         add(&mut self.total, &used);
-        self.ends.extend(end_of(&pod).filter(|end| *end > self.now).map(|end| (end, name.clone())));
-        self.pods.insert(name, (pod, self.now));
-    }
-
-    fn measure(&self, pod: &Pod, at: Timestamp) -> Amounts {
-        measure(PODS, &json(pod), at).counted_by(&self.quota).cloned().unwrap_or_default()
+        // Replicas are neighbours by name, and share their amounts.
+        let neighbour = self.pods.range::<String, _>(..&name).next_back().map(|(_, (used, _))| used.clone());
+        let used = neighbour.filter(|theirs| **theirs == used).unwrap_or_else(|| Arc::new(used));
+        let end = end_of(pod).filter(|end| *end > self.now);
+        self.ends.extend(end.map(|end| (end, name.clone())));
+        self.pods.insert(name, (used, end));
     }
 }
 

@@ -4,7 +4,10 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, Event, MetadataReflector, PartialObject, Reflector, ResourceType, Scope};
+use balsa_proto::client::{
+    Client, Event, MetadataReflector, ObjectKey, PartialObject, Reflector, ResourceType, Scope,
+};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
@@ -66,7 +69,10 @@ impl Feeds {
         if scope.namespace.is_empty() && scope.field_selector.is_empty() {
             K::table(&self.world).mark_whole();
         }
-        let mut reflector = Reflector::new(self.client.clone(), scope).trim(K::trim);
+        let mut reflector = Reflector::digesting(self.client.clone(), scope, |mut object: K| {
+            object.trim();
+            Delivery { key: ObjectKey::of(&object), object: Mutex::new(Some(Arc::new(object))) }
+        });
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
@@ -106,9 +112,15 @@ impl Feeds {
     }
 }
 
+/// An object on its way into a table. The feed takes it out, so the reflector keeps only the key.
+struct Delivery<K> {
+    key: ObjectKey,
+    object: Mutex<Option<Arc<K>>>,
+}
+
 async fn feed_table<K: Tabled>(
     world: Arc<World>,
-    mut events: mpsc::Receiver<Event<K>>,
+    mut events: mpsc::Receiver<Event<Delivery<K>>>,
     changes: mpsc::Sender<Change>,
     synced: oneshot::Sender<()>,
 ) {
@@ -116,6 +128,7 @@ async fn feed_table<K: Tabled>(
     while let Some(event) = events.recv().await {
         let delta = match event {
             Event::Applied { new, .. } => {
+                let new = new.object.lock().take().expect("each state is delivered once");
                 let old = K::table(&world).apply(new.clone(), (world.clock)());
                 if let Some(replaced) = old.as_ref().filter(|old| old.metadata().uid != new.metadata().uid) {
                     world.memory.forget(uid_of(replaced.metadata()));
@@ -123,6 +136,9 @@ async fn feed_table<K: Tabled>(
                 Delta { old, new: Some(new) }
             }
             Event::Deleted(last) => {
+                // A deletion that only a list reveals repeats the last delivery.
+                let delivered = last.object.lock().take();
+                let Some(last) = delivered.or_else(|| K::table(&world).find(&last.key)) else { continue };
                 K::table(&world).remove(&last);
                 world.memory.forget(uid_of(last.metadata()));
                 world.findings.set_create_failure(uid_of(last.metadata()), None);

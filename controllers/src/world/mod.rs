@@ -9,6 +9,7 @@ pub mod findings;
 pub mod graph;
 pub mod graph_feeds;
 pub mod memory;
+mod packed;
 #[cfg(test)]
 pub mod source;
 pub mod table;
@@ -151,7 +152,7 @@ impl<K: Resource> Progress for Table<K> {
 /// One line per kind: variant of [`Change`], field of [`World`], type, indexes. A macro, since every line declares a
 /// field, a variant and an impl, which no function can.
 macro_rules! tables {
-    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(trim $trim:ident)? $(scopes $scope:expr)?;)*) => {
+    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(.$storage:ident())? $(trim $trim:ident)? $(scopes $scope:expr)?;)*) => {
         pub struct World {
             pub settings: Settings,
             /// The wall clock. The simulator replaces it.
@@ -170,7 +171,7 @@ macro_rules! tables {
                     graph: Graph::default(),
                     findings: Findings::default(),
                     memory: memory::Memory::default(),
-                    $($field: Table::new(vec![$(($index, $function)),*]),)*
+                    $($field: Table::new(vec![$(($index, $function)),*])$(.$storage())?,)*
                 }
             }
 
@@ -265,7 +266,7 @@ macro_rules! tables {
 
 tables! {
     Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, ENDED: ended, LABEL: labels,
-        POD_GROUP: pod_group, DISK: inline_disks] trim pod;
+        POD_GROUP: pod_group, DISK: inline_disks].packed() trim pod;
     Node nodes [UNREADY: unready];
     Namespace namespaces [];
     Deployment deployments [];

@@ -17,6 +17,7 @@ use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
+use super::packed::{Decoded, Stored};
 use crate::object::{key_of, namespace_of, revision_of};
 use crate::selector;
 
@@ -29,6 +30,8 @@ pub type IndexFn<K> = fn(&K) -> Vec<String>;
 pub struct Table<K> {
     rows: RwLock<Rows<K>>,
     indexers: Vec<(&'static str, IndexFn<K>)>,
+    is_packed: bool,
+    decoded: Decoded<K>,
     /// Counts applied changes, so that a reader can wait for the next one.
     changes: watch::Sender<u64>,
     changed: Notify,
@@ -37,7 +40,8 @@ pub struct Table<K> {
 }
 
 struct Row<K> {
-    object: Arc<K>,
+    object: Stored<K>,
+    revision: u64,
     /// By our clock, so that a judgement of silence does not depend on the clock of the silent.
     changed_at: Timestamp,
 }
@@ -53,6 +57,12 @@ struct Rows<K> {
 }
 
 impl<K> Rows<K> {
+    fn in_namespace(&self, namespace: &str) -> impl Iterator<Item = (&Arc<ObjectKey>, &Row<K>)> {
+        self.by_key
+            .range::<ObjectKey, _>(ObjectKey::new(namespace, "")..)
+            .take_while(move |(key, _)| key.namespace == namespace)
+    }
+
     fn saw(&mut self, revision: u64) {
         // A list comes in the order of keys: its revisions say nothing before its end.
         if self.listing_since.is_none() {
@@ -73,10 +83,17 @@ impl<K: Resource> Table<K> {
         Self {
             rows: RwLock::new(rows),
             indexers,
+            is_packed: false,
+            decoded: Decoded::new(),
             changes: watch::Sender::new(0),
             changed: Notify::new(),
             whole: AtomicBool::new(false),
         }
+    }
+
+    /// Trades time for memory, as `packed.rs` describes.
+    pub fn packed(self) -> Self {
+        Self { is_packed: true, ..self }
     }
 
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
@@ -85,7 +102,7 @@ impl<K: Resource> Table<K> {
 
     pub fn find(&self, key: &ObjectKey) -> Option<Arc<K>> {
         Self::note_read(1);
-        self.rows.read().by_key.get(key).map(|row| row.object.clone())
+        self.rows.read().by_key.get(key).map(|row| self.decoded.read(&row.object))
     }
 
     /// When, by our clock, the object was last seen to change.
@@ -97,23 +114,25 @@ impl<K: Resource> Table<K> {
 
     /// All objects, ordered by key.
     pub fn list(&self) -> Vec<Arc<K>> {
-        Self::objects(self.rows.read().by_key.values())
+        self.objects(self.rows.read().by_key.values())
     }
 
     /// The objects of one namespace, ordered by name.
     pub fn in_namespace(&self, namespace: &str) -> Vec<Arc<K>> {
-        let first = ObjectKey::new(namespace, "");
-        let rows = self.rows.read();
-        let range =
-            rows.by_key.range::<ObjectKey, _>(first..).take_while(|(key, _)| key.namespace == namespace);
-        Self::objects(range.map(|(_, row)| row))
+        self.objects(self.rows.read().in_namespace(namespace).map(|(_, row)| row))
+    }
+
+    /// For a walk over a namespace that must not hold all its objects decoded at once.
+    pub fn keys_in(&self, namespace: &str) -> Vec<Arc<ObjectKey>> {
+        Self::note_read(0);
+        self.rows.read().in_namespace(namespace).map(|(key, _)| key.clone()).collect()
     }
 
     /// The objects that `index` puts under `value`, ordered by key.
     pub fn by_index(&self, index: &'static str, value: &str) -> Vec<Arc<K>> {
         let rows = self.rows.read();
         let keys = rows.by_index.get(&(index, value.to_owned()));
-        Self::objects(keys.into_iter().flatten().filter_map(|key| rows.by_key.get(key)))
+        self.objects(keys.into_iter().flatten().filter_map(|key| rows.by_key.get(key)))
     }
 
     /// How many objects `index` puts under `value`.
@@ -149,13 +168,14 @@ impl<K: Resource> Table<K> {
             .map(sets)
             .min_by_key(|sets| sets.iter().map(|set| set.len()).sum::<usize>())?;
         let keys: BTreeSet<_> = rarest.into_iter().flatten().collect();
-        Some(Self::objects(keys.into_iter().filter_map(|key| rows.by_key.get(key))))
+        Some(self.objects(keys.into_iter().filter_map(|key| rows.by_key.get(key))))
     }
 
-    fn objects<'a>(rows: impl Iterator<Item = &'a Row<K>>) -> Vec<Arc<K>> {
-        let objects: Vec<_> = rows.map(|row| row.object.clone()).collect();
-        Self::note_read(objects.len());
-        objects
+    fn objects<'a>(&self, rows: impl Iterator<Item = &'a Row<K>>) -> Vec<Arc<K>> {
+        let rows: Vec<_> = rows.collect();
+        Self::note_read(rows.len());
+        self.decoded.expect_read(rows.len());
+        rows.iter().map(|row| self.decoded.read(&row.object)).collect()
     }
 
     fn note_read(_rows: usize) {
@@ -226,14 +246,16 @@ impl<K: Resource> Table<K> {
     pub fn apply(&self, object: Arc<K>, now: Timestamp) -> Option<Arc<K>> {
         let key = key_of(object.metadata());
         let revision = revision_of(object.metadata());
+        let stored =
+            if self.is_packed { self.decoded.pack(object.clone()) } else { Stored::Plain(object.clone()) };
         let mut rows = self.rows.write();
         rows.saw(revision);
         let key = rows.by_key.get_key_value(&key).map_or_else(|| Arc::new(key), |(shared, _)| shared.clone());
         // A relist repeats what is known: that is no change.
-        let unchanged = rows.by_key.get(&key).filter(|row| revision_of(row.object.metadata()) == revision);
+        let unchanged = rows.by_key.get(&key).filter(|row| row.revision == revision);
         let changed_at = unchanged.map_or(now, |row| row.changed_at);
-        let old = rows.by_key.insert(key.clone(), Row { object: object.clone(), changed_at });
-        let old = old.map(|row| row.object);
+        let old = rows.by_key.insert(key.clone(), Row { object: stored, revision, changed_at });
+        let old = old.map(|row| self.decoded.read(&row.object));
         if let Some(old) = &old {
             self.unindex(&mut rows, &key, old);
         }
@@ -252,7 +274,7 @@ impl<K: Resource> Table<K> {
         let key = key_of(last.metadata());
         let mut rows = self.rows.write();
         rows.saw(revision_of(last.metadata()));
-        let old = rows.by_key.remove(&key).map(|row| row.object);
+        let old = rows.by_key.remove(&key).map(|row| self.decoded.read(&row.object));
         if let Some(old) = &old {
             self.unindex(&mut rows, &key, old);
         }
