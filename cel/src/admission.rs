@@ -45,7 +45,7 @@ pub static NAMESPACE: LazyLock<Arc<Shape>> = LazyLock::new(|| {
     )
 });
 
-/// What expressions of policies and match conditions can name. `params` is there if the policy has a kind for it.
+/// Declares the variables of policies and match conditions. `params` is there if the policy has a kind for it.
 pub fn environment(has_params: bool, has_authorizer: bool) -> Environment {
     let mut environment = Environment::new()
         .with_dyn("object")

@@ -1,4 +1,4 @@
-//! What must hold of the writes of a run, one property per file. None of them uses the controllers' code.
+//! Checks the writes of a run, one property per file. None of them uses the controllers' code.
 
 mod addresses_unique;
 mod completions_exact;
