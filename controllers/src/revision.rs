@@ -78,7 +78,8 @@ impl<'s, K: Revised> History<'s, K> {
         let Some(present) = self.revisions.iter().find(same) else {
             return Err(Box::new(Action::create(revision(self.set, &hash, data, newest + 1))));
         };
-        if present.revision < newest {
+        // Of equal revisions the pods carry the oldest one. It needs no new number if its copy is the newest.
+        if present.revision < newest && !self.revisions.last().is_some_and(|last| same(&last)) {
             return Err(Box::new(Action::patch(&**present, json!({ "revision": newest + 1 }))));
         }
         Ok(present)
@@ -130,5 +131,22 @@ fn revision(set: &impl Revised, hash: &str, data: Value, number: i64) -> Control
         },
         data: Some(RawExtension(data)),
         revision: number,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_revision_is_renumbered_for_a_rollback_but_not_for_its_copy() {
+        let set = DaemonSet::default();
+        let current = |newer| {
+            let revisions = [revision(&set, "a", data(&set), 1), revision(&set, "b", newer, 2)];
+            let history =
+                History { set: &set, revisions: revisions.map(Arc::new).into(), adoptions: Vec::new() };
+            history.current().ok().map(|revision| revision.revision)
+        };
+        assert_eq!((current(data(&set)), current(json!({}))), (Some(1), None));
     }
 }
