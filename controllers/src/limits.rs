@@ -131,5 +131,5 @@ pub const REST_MAX: Duration = Duration::from_secs(1);
 /// Pause before this process stands for election again. Work that ends at once must not make it an endless loop.
 pub const LEAD_AGAIN_WAIT: Duration = Duration::from_secs(1);
 
-/// Pods that stay decoded beside those of the largest workload: some 20 MB.
-pub const DECODED_ROWS: usize = 2048;
+/// Rows of a packed table that stay decoded beside its largest read. They cover the workloads that are changing.
+pub const DECODED_ROWS: usize = 256;

@@ -278,8 +278,8 @@ tables! {
     Job jobs [OWNER: owner];
     CronJob cron_jobs [];
     Service services [SELECTS: selects];
-    Endpoints endpoints [];
-    EndpointSlice endpoint_slices [SERVICE: service];
+    Endpoints endpoints [].packed();
+    EndpointSlice endpoint_slices [SERVICE: service].packed();
     ServiceAccount service_accounts [];
     PersistentVolumeClaim volume_claims [VOLUME: claimed_volume];
     PersistentVolume volumes [CLAIM: reserving_claim, DISK: disk, NODE: node_of_volume];
