@@ -31,7 +31,8 @@ fn a_short_run_ends_well_and_a_planted_violation_is_found() {
     let verdict = judge(&scenario, &history);
     assert_eq!(verdict.ending, Ending::Violated, "{}", verdict.text());
     let check = &verdict.checks["linearizable"];
-    assert!(check.violations.iter().any(|violation| violation.text.contains(&told)), "{}", verdict.text());
+    let is_found = check.violations.iter().any(|violation| violation.text.contains(&told));
+    assert!(is_found, "the planted stale read of {told} was not found: {}", verdict.text());
 }
 
 #[test]
@@ -81,17 +82,24 @@ fn judge(scenario: &Scenario, history: &History) -> Verdict {
     Verdict::judge(history, &Demands { properties, writes_resume_within: scenario.writes_resume_within })
 }
 
-/// The last linearizable read that saw something says that it saw nothing. Returns the key that it speaks of.
+/// Makes a linearizable read say that it saw nothing, and returns its key.
+///
+/// The read began after a put of its key was acknowledged. A read that overlaps the first put may see nothing.
 fn make_a_read_stale(history: &mut History) -> String {
-    let read = history
-        .operations
-        .iter_mut()
-        .rev()
-        .find(|operation| {
-            matches!(&operation.request, Request::Get { serializable: false, .. })
-                && matches!(operation.reply(), Some(Reply::Range { kvs, .. }) if !kvs.is_empty())
+    let is_put_before = |wanted: &str, time_us| {
+        history.operations.iter().any(|operation| {
+            matches!(&operation.request, Request::Put { key, .. } if key == wanted)
+                && operation.reply().is_some()
+                && operation.return_us < time_us
         })
-        .expect("a run of seconds has reads that see something");
+    };
+    let position = history.operations.iter().rposition(|operation| {
+        // Registers are never deleted.
+        matches!(&operation.request, Request::Get { key, serializable: false }
+            if key.starts_with("register/") && is_put_before(key, operation.call_us))
+            && operation.reply().is_some()
+    });
+    let read = &mut history.operations[position.expect("a run of seconds has a read that follows a put")];
     let Request::Get { key, .. } = read.request.clone() else { unreachable!("found by this shape") };
     let revision = read.revision().unwrap_or_default();
     read.outcome = Outcome::Ok { revision, reply: Reply::Range { kvs: Vec::new(), count: 0 } };
