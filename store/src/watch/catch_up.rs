@@ -3,11 +3,13 @@
 //! One pass serves all watchers of a stream that are behind. It stops between two revisions once a bound is reached.
 //! Never a gap: history is checked *after* the view is taken, and records go only after their compaction is announced.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::event::Event;
+use super::routes::Routes;
 use super::watcher::Watcher;
 use crate::backend::{BackendError, Column, View};
 use crate::mvcc::codec::{self, Kind};
@@ -60,6 +62,11 @@ fn read_events(view: &dyn View, newest: i64, followers: &[&Follower]) -> Result<
     let mut events: Vec<Vec<Arc<Event>>> = vec![Vec::new(); followers.len()];
     let mut budget = Budget { revision: from - 1, revisions: 0, events: 0, bytes: 0 };
     let mut reached = newest;
+    let (mut routes, mut places, mut wanting) = (Routes::default(), HashMap::new(), Vec::new());
+    for (place, follower) in followers.iter().enumerate() {
+        routes.insert(follower.watcher.clone());
+        places.insert(follower.watcher.token, place);
+    }
     let mut cursor = view.cursor(Column::Log, &lower, &upper);
     cursor.seek(&lower)?;
     while let Some((at, bytes)) = cursor.item() {
@@ -69,19 +76,16 @@ fn read_events(view: &dyn View, newest: i64, followers: &[&Follower]) -> Result<
             break;
         }
         let (meta, key) = log_record(at, bytes)?;
-        let wanting = |f: &&Follower| {
-            f.next_revision <= revision.main
-                && f.watcher.wants_kind(meta.kind)
-                && f.watcher.range.contains(key)
-        };
-        if followers.iter().any(wanting) {
+        routes.visit(key, |watcher| {
+            let place = places[&watcher.token];
+            if followers[place].next_revision <= revision.main && watcher.wants_kind(meta.kind) {
+                wanting.push(place);
+            }
+        });
+        if !wanting.is_empty() {
             let event = Arc::new(read_event(view, key, revision, meta.kind)?);
             budget.spend(&event);
-            for (follower, events) in followers.iter().zip(&mut events) {
-                if wanting(follower) {
-                    events.push(event.clone());
-                }
-            }
+            wanting.drain(..).for_each(|place| events[place].push(event.clone()));
         }
         cursor.next()?;
     }

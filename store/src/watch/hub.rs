@@ -188,7 +188,7 @@ impl State {
         self.history.push(change);
     }
 
-    fn matches(&mut self, change: &Revisioned) -> Vec<(Arc<Watcher>, Vec<Arc<Event>>)> {
+    fn matches(&self, change: &Revisioned) -> Vec<(Arc<Watcher>, Vec<Arc<Event>>)> {
         let mut matches: Vec<(Arc<Watcher>, Vec<Arc<Event>>)> = Vec::new();
         let mut places: BTreeMap<Token, usize> = BTreeMap::new();
         let starts = &self.starts;

@@ -20,6 +20,7 @@ pub mod event;
 pub mod fragment;
 pub mod hub;
 pub mod inbox;
+mod intervals;
 pub mod routes;
 pub mod stream;
 pub mod watcher;

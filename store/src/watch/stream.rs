@@ -57,6 +57,10 @@ pub struct WatchStream {
     inbox: Arc<Inbox>,
     counts: Listed,
     watchers: BTreeMap<Token, Entry>,
+    /// The watchers that the hub does not serve, and the revision that each catches up from.
+    behind: BTreeMap<Token, i64>,
+    /// The number of watchers with `progress_notify`.
+    notified: usize,
     ids: BTreeMap<i64, Token>,
     next_id: i64,
     ready: VecDeque<Ready>,
@@ -77,8 +81,6 @@ struct Entry {
     progress_notify: bool,
     /// Nothing was sent since the last tick.
     quiet: bool,
-    /// Where to catch up from; `None` while the hub serves it.
-    behind: Option<i64>,
 }
 
 impl WatchStream {
@@ -93,6 +95,8 @@ impl WatchStream {
             options,
             inbox,
             watchers: BTreeMap::new(),
+            behind: BTreeMap::new(),
+            notified: 0,
             ids: BTreeMap::new(),
             next_id: 0,
             ready: VecDeque::new(),
@@ -123,12 +127,11 @@ impl WatchStream {
                 return response;
             }
             self.start_catching_up();
-            let ticking = self.watchers.values().any(|entry| entry.progress_notify);
             tokio::select! {
                 biased;
                 () = self.inbox.filled() => {}
                 caught = finished(&mut self.catching_up) => self.caught_up(caught),
-                () = tokio::time::sleep_until(self.next_tick), if ticking => self.tick(),
+                () = tokio::time::sleep_until(self.next_tick), if self.notified > 0 => self.tick(),
             }
         }
     }
@@ -158,8 +161,8 @@ impl WatchStream {
             fragment: request.fragment,
             progress_notify: request.progress_notify,
             quiet: true,
-            behind: None,
         };
+        self.notified += usize::from(entry.progress_notify);
         self.ids.insert(id, token);
         self.watchers.insert(token, entry);
         self.counts.watchers.fetch_add(1, Ordering::Relaxed);
@@ -202,8 +205,9 @@ impl WatchStream {
     /// Answered only if every watcher is up to date; else silently not, and the client asks again.
     fn request_progress(&mut self) {
         let start = self.watchers.values().map(|entry| entry.start_revision).max();
-        let all_synced = self.watchers.values().all(|entry| entry.behind.is_none());
-        if let (Some(start), true) = (start, all_synced) {
+        if let Some(start) = start
+            && self.behind.is_empty()
+        {
             self.hub.progress(&self.inbox, None, start);
         }
     }
@@ -211,7 +215,7 @@ impl WatchStream {
     fn tick(&mut self) {
         self.next_tick = Instant::now() + self.tick_interval;
         for (token, entry) in &mut self.watchers {
-            if entry.progress_notify && entry.quiet && entry.behind.is_none() {
+            if entry.progress_notify && entry.quiet && !self.behind.contains_key(token) {
                 self.hub.progress(&self.inbox, Some(*token), entry.start_revision);
             }
             entry.quiet = true;
@@ -230,13 +234,11 @@ impl WatchStream {
 
     /// Notes where the watcher catches up from, or that it need not.
     fn stands(&mut self, token: Token, behind: Option<i64>) {
-        let Some(entry) = self.watchers.get_mut(&token) else { return };
-        match (entry.behind, behind) {
-            (None, Some(_)) => self.counts.behind.fetch_add(1, Ordering::Relaxed),
-            (Some(_), None) => self.counts.behind.fetch_sub(1, Ordering::Relaxed),
-            (None, None) | (Some(_), Some(_)) => 0,
+        match behind.filter(|_| self.watchers.contains_key(&token)) {
+            Some(revision) => self.behind.insert(token, revision),
+            None => self.behind.remove(&token),
         };
-        entry.behind = behind;
+        self.counts.behind.store(self.behind.len() as _, Ordering::Relaxed);
     }
 
     fn end_compacted(&mut self, token: Token, compact_revision: i64) {
@@ -250,6 +252,7 @@ impl WatchStream {
         self.stands(token, None);
         let entry = self.watchers.remove(&token)?;
         self.counts.watchers.fetch_sub(1, Ordering::Relaxed);
+        self.notified -= usize::from(entry.progress_notify);
         self.ids.remove(&entry.id);
         self.hub.leave(&entry.watcher.range, token);
         Some(entry)
@@ -260,10 +263,11 @@ impl WatchStream {
         if self.catching_up.is_some() {
             return;
         }
-        let follower = |entry: &Entry| {
-            entry.behind.map(|next_revision| Follower { watcher: entry.watcher.clone(), next_revision })
+        let follower = |(token, &next_revision)| Follower {
+            watcher: self.watchers[token].watcher.clone(),
+            next_revision,
         };
-        let followers: Vec<Follower> = self.watchers.values().filter_map(follower).collect();
+        let followers: Vec<Follower> = self.behind.iter().map(follower).collect();
         if !followers.is_empty() {
             let mvcc = self.hub.mvcc().clone();
             self.catching_up = Some(host::spawn_blocking(move || catch_up::read(&mvcc, &followers)));
@@ -296,13 +300,7 @@ impl WatchStream {
 
     /// The disk failed: the watchers end, and the client starts them anew, perhaps elsewhere.
     fn end_all_behind(&mut self) {
-        let behind: Vec<Token> = self
-            .watchers
-            .iter()
-            .filter(|(_, entry)| entry.behind.is_some())
-            .map(|(token, _)| *token)
-            .collect();
-        for token in behind {
+        for token in std::mem::take(&mut self.behind).into_keys() {
             let Some(entry) = self.forget(token) else { continue };
             let mut ended = WatchResponse { canceled: true, ..response(self.hub.revision(), entry.id) };
             ended.cancel_reason = crate::error::Error::Corrupt.text().into();
