@@ -108,6 +108,12 @@ pub trait View {
 
     /// A cursor that sees only keys in `[lower, upper)`; an empty `upper` is the end of the column.
     fn cursor(&self, column: Column, lower: &[u8], upper: &[u8]) -> Box<dyn Cursor + '_>;
+
+    /// A cursor whose moves are cheap: it may stand nowhere after a move that would pass many deleted records. A seek
+    /// to a key that exists always finds it.
+    fn short_cursor(&self, column: Column) -> Box<dyn Cursor + '_> {
+        self.cursor(column, &[], &[])
+    }
 }
 
 /// A position in a column. A fresh cursor stands nowhere: seek first.

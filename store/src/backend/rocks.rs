@@ -359,13 +359,21 @@ impl View for RocksView<'_> {
             options.set_iterate_upper_bound(upper);
         }
         let rows = self.snapshot.raw_iterator_cf_opt(self.backend.family(column), options);
-        Box::new(RocksCursor { column, rows })
+        Box::new(RocksCursor { column, rows, is_short: false })
+    }
+
+    fn short_cursor(&self, column: Column) -> Box<dyn Cursor + '_> {
+        let mut options = ReadOptions::default();
+        options.set_max_skippable_internal_keys(limits::STEPS_BEFORE_SEEK as u64);
+        let rows = self.snapshot.raw_iterator_cf_opt(self.backend.family(column), options);
+        Box::new(RocksCursor { column, rows, is_short: true })
     }
 }
 
 struct RocksCursor<'a> {
     column: Column,
     rows: DBRawIterator<'a>,
+    is_short: bool,
 }
 
 impl RocksCursor<'_> {
@@ -374,7 +382,10 @@ impl RocksCursor<'_> {
         if self.rows.valid() {
             return Ok(());
         }
-        self.rows.status().map_err(|e| read_failed(self.column, e))
+        match self.rows.status() {
+            Err(error) if self.is_short && error.kind() == rocksdb::ErrorKind::Incomplete => Ok(()),
+            status => status.map_err(|e| read_failed(self.column, e)),
+        }
     }
 }
 

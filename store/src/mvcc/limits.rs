@@ -32,6 +32,16 @@ pub const COMPACTION_PAUSE: Duration = Duration::from_millis(10);
 /// A count at an old revision replays the changes since then; beyond this many, scanning the range is cheaper.
 pub const COUNT_REPLAY_CHANGES: i64 = 100_000;
 
+/// A range at an old revision replays at most this many revisions for each row. Further back, a scan of the range is cheaper.
+pub const REPLAY_REVISIONS_PER_ROW: usize = 8;
+
+/// Bounds the values that are kept for lists.
+pub const VALUE_CACHE_BYTES: usize = 12 << 20;
+/// One list uses the cache for this much, so that a long list does not evict its own beginning.
+pub const VALUE_CACHE_LIST_BYTES: usize = 5 << 20;
+/// Copying a larger value costs more than finding it.
+pub const VALUE_CACHE_LARGEST_BYTES: usize = 16 << 10;
+
 /// Steps over superseded versions of one key before a seek past them: a step is about ten times cheaper than a seek.
 pub const STEPS_BEFORE_SEEK: usize = 8;
 

@@ -21,8 +21,11 @@ pub mod load;
 pub mod range;
 pub mod range_wire;
 pub mod read;
+mod replay;
 pub mod scan;
 pub mod times;
+mod value_cache;
+mod values;
 pub mod write;
 
 use std::sync::Arc;
@@ -46,6 +49,7 @@ use crate::membership::MemberTable;
 use crate::revision::Revision;
 use hash::CompactionHashes;
 use read::{ReadError, Reader};
+use value_cache::ValueCache;
 
 /// The state at one revision. Never changes.
 #[derive(Debug, Clone)]
@@ -75,6 +79,7 @@ struct Shared {
     /// As in the current version, for those who wait for a change.
     members: watch::Sender<Arc<MemberTable>>,
     compaction_hashes: CompactionHashes,
+    values: ValueCache,
 }
 
 /// How far the removal of superseded versions is.
@@ -97,12 +102,17 @@ impl Mvcc {
                 counts: Counts::default(),
                 members,
                 compaction_hashes: CompactionHashes::default(),
+                values: ValueCache::default(),
             }),
         }
     }
 
     pub(crate) fn publish(&self, version: Version) {
         let members = version.members.clone();
+        if !Arc::ptr_eq(&version.backend, &self.shared.current.load().backend) {
+            // A snapshot may replace a damaged state.
+            self.shared.values.clear();
+        }
         self.shared.current.store(Arc::new(version));
         self.shared.members.send_if_modified(|current| {
             let changed = !Arc::ptr_eq(current, &members);
@@ -262,6 +272,8 @@ pub(crate) fn key_value(
     }
 }
 
+#[cfg(test)]
+mod aged_test;
 #[cfg(test)]
 mod index_test;
 #[cfg(test)]

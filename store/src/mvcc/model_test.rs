@@ -8,6 +8,7 @@ use balsa_proto::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 use proptest::prelude::*;
 
+use super::write::Writer;
 use super::{KeyRange, Mvcc};
 use crate::apply::{AppliedPosition, Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
@@ -120,19 +121,24 @@ fn imitate(model: &mut Model, step: &Step) {
     }
 }
 
-fn compare(mvcc: &Mvcc, model: &Model, range: (u8, u8), limit: i64) {
-    let (now, _) = model.now();
-    assert_eq!(mvcc.revision(), now);
-    let keys = KeyRange::new(&[range.0], &[range.1]);
+/// A range that ends where it starts stands for the single key.
+fn compare(
+    read: impl Fn(&pb::RangeRequest) -> Result<pb::RangeResponse, Error>,
+    model: &Model,
+    range: (u8, u8),
+    limit: i64,
+) {
+    let end = if range.0 == range.1 { Bytes::new() } else { single(range.1) };
+    let keys = KeyRange::new(&[range.0], &end);
     for (revision, rows) in &model.history {
         let request = pb::RangeRequest {
             key: single(range.0),
-            range_end: single(range.1),
+            range_end: end.clone(),
             revision: *revision,
             limit,
             ..pb::RangeRequest::default()
         };
-        let answer = mvcc.range(&request);
+        let answer = read(&request);
         if *revision < model.compacted {
             assert_eq!(answer, Err(Error::Compacted), "at {revision}");
             continue;
@@ -191,7 +197,32 @@ proptest! {
                 drop(applier);
                 (applier, mvcc) = open(&backend);
             }
-            compare(&mvcc, &model, range, limit);
+            assert_eq!(mvcc.revision(), model.now().0);
+            compare(|request| mvcc.range(request), &model, range, limit);
         }
+    }
+
+    #[test]
+    fn the_writer_reads_its_pending_records_at_every_revision(
+        steps in proptest::collection::vec(step(), 1..80),
+        range in (1u8..13, 1u8..14), limit in 0i64..4, committed in 0usize..40,
+    ) {
+        let backend: Arc<dyn Backend> = Arc::new(MemoryBackend::new());
+        let mut writer = Writer::new(super::load::load(&backend).expect("loads").version, None);
+        let mut model = Model { history: BTreeMap::from([(1, Rows::new())]), compacted: -1 };
+        for (number, step) in steps.iter().enumerate() {
+            match *step {
+                Step::Put(key, value) => writer.put(&[key], &[value], 0),
+                Step::Txn(key, value) => (key..=key + 1).for_each(|key| writer.put(&[key], &[value], 0)),
+                Step::Delete(start, end) => drop(writer.delete_range(&KeyRange::new(&[start], &[end]))),
+                Step::Compact(_) | Step::Reopen => continue,
+            }
+            writer.finish(0);
+            imitate(&mut model, step);
+            if number < committed {
+                writer.commit(|_| {}).expect("commits");
+            }
+        }
+        compare(|request| Ok(writer.reader().range(request).expect("reads")), &model, range, limit);
     }
 }

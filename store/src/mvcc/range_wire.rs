@@ -11,10 +11,9 @@ use balsa_proto::etcd::etcdserverpb::{RangeRequest, ResponseHeader};
 use bytes::BytesMut;
 use prost::encoding::{WireType, uint64};
 
-use super::codec::{self, Record};
-use super::read::{ReadError, Reader, take_at};
+use super::read::{ReadError, Reader};
+use super::values::Values;
 use super::{KeyRange, Live};
-use crate::backend::{BackendError, Column, Cursor};
 
 /// Fields of RangeResponse.
 const HEADER: u32 = 1;
@@ -59,15 +58,9 @@ impl Reader<'_> {
         let limit = if request.limit > 0 { request.limit as usize } else { usize::MAX };
         prost::encoding::message::encode(HEADER, &header(self.revision), &mut out);
         if count > 0 {
-            self.viewing(|view| {
-                let mut rows = out.clone();
-                let lower = codec::kv_lower_bound(range.start());
-                let mut cursor = view.cursor(Column::Kv, &lower, &[]);
-                cursor.seek(&lower)?;
-                self.rows_wire(&range, count.min(limit), &mut *cursor, &mut rows)?;
-                Ok(rows)
-            })
-            .map(|rows| out = rows)?;
+            self.viewing_at(self.revision, |view| {
+                self.rows_wire(&range, count.min(limit), Values::new(self, view), &mut out)
+            })?;
         }
         if count > limit {
             uint64::encode(MORE, &1, &mut out);
@@ -82,16 +75,15 @@ impl Reader<'_> {
         &self,
         range: &KeyRange,
         rows: usize,
-        cursor: &mut dyn Cursor,
+        mut values: Values<'_>,
         out: &mut BytesMut,
     ) -> Result<(), ReadError> {
-        let (mut written, mut at) = (0, Vec::new());
+        let mut written = 0;
         let stopped = self.index.visit(range, &mut |key, live| {
             if written == rows {
                 return ControlFlow::Break(Ok(()));
             }
-            codec::kv_key_into(key, live.modified, &mut at);
-            if let Err(error) = row_wire(cursor, &at, key, live, out) {
+            if let Err(error) = values.read(key, live.modified, |value| write_row(key, live, value, out)) {
                 return ControlFlow::Break(Err(error));
             }
             written += 1;
@@ -102,23 +94,6 @@ impl Reader<'_> {
             ControlFlow::Continue(())
         });
         stopped.unwrap_or(Ok(()))
-    }
-}
-
-fn row_wire(
-    cursor: &mut dyn Cursor,
-    at: &[u8],
-    key: &[u8],
-    live: &Live,
-    out: &mut BytesMut,
-) -> Result<(), ReadError> {
-    let corrupt = || -> BackendError { super::read::corrupt(Column::Kv, at) };
-    let found =
-        take_at(cursor, at, |bytes| Record::payload(bytes).map(|value| write_row(key, live, value, out)))?;
-    match found {
-        None => Err(ReadError::Vanished),
-        Some(None) => Err(corrupt().into()),
-        Some(Some(())) => Ok(()),
     }
 }
 

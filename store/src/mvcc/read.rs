@@ -1,20 +1,18 @@
-//! Reads at one revision: of the live keys through the index, of the past through a scan of `kv`.
+//! Reads at one revision: of the present and the near past through the index, of the far past through a scan of `kv`.
 //!
 //! The same code serves readers (a published [`Version`]) and the writer, whose newest records are still in the batch:
 //! they come in as `pending` and are laid over what the backend holds.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use balsa_proto::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::codec::{self, Kind, Record};
-use super::limits::{COUNT_REPLAY_CHANGES, STEPS_BEFORE_SEEK};
+use super::limits::{COUNT_REPLAY_CHANGES, REPLAY_REVISIONS_PER_ROW, STEPS_BEFORE_SEEK};
 use super::{Index, KeyRange, Live, Mvcc, Version, key_value};
 use crate::backend::{Backend, BackendError, Column, Cursor, View};
 use crate::error::Error;
-use crate::revision::Revision;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
@@ -93,8 +91,14 @@ impl<'a> Reader<'a> {
 
     /// The version of a key that was live at `revision`, which must be a readable one.
     pub fn value_at(&self, key: &[u8], revision: i64) -> Result<Option<KeyValue>, ReadError> {
-        let range = KeyRange::new(key, b"");
-        Ok(self.rows(&range, revision, 1, true)?.pop())
+        if revision < 1 {
+            return Ok(None);
+        }
+        if revision == self.revision || self.index.get(key).is_some_and(|live| live.modified.main <= revision)
+        {
+            return self.live(key);
+        }
+        self.viewing_at(revision, |view| self.version_at(view, key, revision))
     }
 
     /// The keys of the range that were live at `revision`, in key order; at most `limit` unless it is 0. Without
@@ -109,20 +113,10 @@ impl<'a> Reader<'a> {
         if range.is_empty() {
             return Ok(Vec::new());
         }
-        if revision != self.revision {
-            return self.past_rows(range, revision, limit);
+        if revision == self.revision && !want_values {
+            return Ok(self.index.range(range, limit).iter().map(|(key, live)| bare(key, live)).collect());
         }
-        if range.is_single() {
-            return Ok(match self.index.get(range.start()) {
-                Some(live) if !want_values => vec![bare(range.start(), live)],
-                _ => self.live(range.start())?.into_iter().collect(),
-            });
-        }
-        let keys = self.index.range(range, limit);
-        if !want_values {
-            return Ok(keys.iter().map(|(key, live)| bare(key, live)).collect());
-        }
-        self.live_rows(&keys)
+        self.rows_within(range, revision, Bound { rows: limit, bytes: usize::MAX })
     }
 
     /// How many keys of the range were live at `revision`.
@@ -130,83 +124,50 @@ impl<'a> Reader<'a> {
         if revision == self.revision || range.is_empty() {
             return Ok(if range.is_empty() { 0 } else { self.index.count(range) });
         }
-        if self.pending.is_none() && self.revision - revision <= COUNT_REPLAY_CHANGES {
-            return self.count_by_replay(range, revision);
+        if self.revision - revision <= COUNT_REPLAY_CHANGES && !range.is_single() {
+            return self.viewing_at(revision, |view| self.count_by_replay(view, range, revision));
         }
-        Ok(self.past_rows(range, revision, 0)?.len())
+        Ok(self.rows(range, revision, 0, false)?.len())
     }
 
-    /// Values of live keys by one forward walk: the index says where each record is, the cursor steps or seeks there.
-    fn live_rows(&self, keys: &[(Arc<[u8]>, Live)]) -> Result<Vec<KeyValue>, ReadError> {
-        let Some((first, _)) = keys.first() else { return Ok(Vec::new()) };
-        let lower = codec::kv_lower_bound(first);
-        self.viewing(|view| {
-            let mut cursor = view.cursor(Column::Kv, &lower, &[]);
-            cursor.seek(&lower)?;
-            let mut rows = Vec::with_capacity(keys.len());
-            for (key, live) in keys {
-                let at = codec::kv_key(key, live.modified);
-                let record = match self.pending.and_then(|pending| pending.get(&at[..])) {
-                    Some(bytes) => decode(Column::Kv, &at, bytes.clone())?,
-                    None => {
-                        let bytes = take_at(&mut *cursor, &at, Bytes::copy_from_slice)?;
-                        decode(Column::Kv, &at, bytes.ok_or(ReadError::Vanished)?)?
-                    }
-                };
-                rows.push(key_value(Bytes::copy_from_slice(key), live.modified, record.meta, record.payload));
-            }
-            Ok(rows)
-        })
-    }
-
-    fn past_rows(&self, range: &KeyRange, revision: i64, limit: usize) -> Result<Vec<KeyValue>, ReadError> {
-        let rows = self.viewing(|view| {
-            // Records go only after their compact revision is published, so what is readable now is whole in `view`.
-            if self.live.is_some_and(|mvcc| mvcc.compact_revision() > revision) {
-                return Err(Error::Compacted.into());
-            }
-            let limit = if self.pending.is_some() { 0 } else { limit };
-            scan_at(view, range, revision, Bound { rows: limit, bytes: usize::MAX })
-        })?;
-        Ok(match self.pending {
-            Some(pending) => overlay(rows, pending, range, revision, limit)?,
-            None => rows,
-        })
-    }
-
-    /// Now minus what has changed since: a change of version 1 made a key that was not there, a delete took one away.
-    fn count_by_replay(&self, range: &KeyRange, revision: i64) -> Result<usize, ReadError> {
-        let lower = codec::log_key(Revision::new(revision + 1, 0));
-        let upper = codec::log_key(Revision::new(self.revision + 1, 0));
-        let first_changes = self.viewing(|view| {
-            if self.live.is_some_and(|mvcc| mvcc.compact_revision() > revision) {
-                return Err(Error::Compacted.into());
-            }
-            let mut first_changes: BTreeMap<Vec<u8>, bool> = BTreeMap::new();
-            let mut cursor = view.cursor(Column::Log, &lower, &upper);
-            cursor.seek(&lower)?;
-            while let Some((at, bytes)) = cursor.item() {
-                let (meta, key) = log_record(at, bytes)?;
-                if range.contains(key) {
-                    first_changes
-                        .entry(key.to_vec())
-                        .or_insert(meta.kind == Kind::Delete || meta.version > 1);
-                }
-                cursor.next()?;
-            }
-            Ok(first_changes)
-        })?;
-        let mut count = self.index.count(range);
-        for (key, was_live) in &first_changes {
-            count = count + usize::from(*was_live) - usize::from(self.index.get(key).is_some());
-        }
-        Ok(count)
-    }
-
-    pub(super) fn viewing<T>(
+    /// Reads rows with their values, in the cheapest way for the age of the revision.
+    pub(super) fn rows_within(
         &self,
-        read: impl Fn(&dyn View) -> Result<T, ReadError>,
+        range: &KeyRange,
+        revision: i64,
+        bound: Bound,
+    ) -> Result<Vec<KeyValue>, ReadError> {
+        if range.is_single() {
+            return Ok(self.value_at(range.start(), revision)?.into_iter().collect());
+        }
+        let live = self.index.count(range);
+        let expected = if bound.rows == 0 { live } else { live.min(bound.rows) };
+        let is_near = self.revision - revision <= (expected * REPLAY_REVISIONS_PER_ROW) as i64;
+        self.viewing_at(revision, |view| match self.pending {
+            _ if is_near => self.rows_by_replay(view, range, revision, bound),
+            None => scan_at(view, range, revision, bound),
+            Some(pending) => {
+                // Each pending record may delete one row.
+                let rows = if bound.rows == 0 { 0 } else { bound.rows.saturating_add(pending.len()) };
+                let stored = scan_at(view, range, revision, Bound { rows, ..bound })?;
+                overlay(stored, pending, range, revision, bound.rows)
+            }
+        })
+    }
+
+    /// Calls `read` with a view of the backend. For a past revision the view has all records that the revision needs.
+    pub(super) fn viewing_at<T>(
+        &self,
+        revision: i64,
+        mut read: impl FnMut(&dyn View) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
+        let mut read = |view: &dyn View| {
+            // Records go only after their compact revision is published, so what is readable now is whole in `view`.
+            if revision != self.revision && self.live.is_some_and(|mvcc| mvcc.compact_revision() > revision) {
+                return Err(Error::Compacted.into());
+            }
+            read(view)
+        };
         let mut outcome = None;
         self.backend.view(&mut |view| outcome = Some(read(view)))?;
         outcome.expect("a backend calls the reader exactly once")
@@ -215,24 +176,6 @@ impl<'a> Reader<'a> {
 
 fn bare(key: &[u8], live: &Live) -> KeyValue {
     key_value(Bytes::copy_from_slice(key), live.modified, live.meta(), Bytes::new())
-}
-
-/// What `take` makes of the record at exactly `at`, reached from a position before it.
-pub(super) fn take_at<T>(
-    cursor: &mut dyn Cursor,
-    at: &[u8],
-    take: impl FnOnce(&[u8]) -> T,
-) -> Result<Option<T>, BackendError> {
-    for _ in 0..STEPS_BEFORE_SEEK {
-        match cursor.item() {
-            Some((key, _)) if key < at => cursor.next()?,
-            _ => break,
-        }
-    }
-    if cursor.item().is_some_and(|(key, _)| key < at) {
-        cursor.seek(at)?;
-    }
-    Ok(cursor.item().filter(|(key, _)| *key == at).map(|(_, bytes)| take(bytes)))
 }
 
 /// Where a walk ends before the range does.

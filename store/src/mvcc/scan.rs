@@ -7,9 +7,8 @@ use balsa_proto::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::key_range::{KeyRange, successor};
-use super::read::{Bound, ReadError, scan_at};
+use super::read::Bound;
 use super::{Mvcc, Reader};
-use crate::backend::BackendError;
 use crate::error::Error;
 
 #[derive(Debug)]
@@ -76,22 +75,7 @@ impl Scan {
         if self.rest.is_empty() {
             return Ok(Vec::new());
         }
-        let version = self.mvcc.version();
-        let mut outcome = Ok(Vec::new());
-        let viewed = version.backend.view(&mut |view| {
-            // Records go only after their compact revision is published, so what is readable now is whole in `view`.
-            outcome = if self.mvcc.compact_revision() > self.revision {
-                Err(Error::Compacted.into())
-            } else {
-                scan_at(view, &self.rest, self.revision, bound)
-            };
-        });
-        viewed.map_err(|error| broken(&error))?;
-        outcome.map_err(|error| match error {
-            ReadError::Client(error) => error,
-            ReadError::Backend(error) => broken(&error),
-            ReadError::Vanished => unreachable!("a scan of a view needs no record that it does not see"),
-        })
+        self.mvcc.consistent(|reader| reader.rows_within(&self.rest, reader.resolve(self.revision)?, bound))
     }
 }
 
@@ -101,9 +85,4 @@ fn nothing() -> KeyRange {
 
 fn weight(row: &KeyValue) -> usize {
     row.key.len() + row.value.len()
-}
-
-fn broken(error: &BackendError) -> Error {
-    tracing::error!(error = error as &dyn std::error::Error, "the state cannot be read");
-    Error::Corrupt
 }
