@@ -5,6 +5,7 @@
 //! median with its ends. Beside speed stands the processor time that all three members took per operation, which does
 //! not depend on what else the machine does.
 
+mod aged;
 pub mod fan_out;
 pub mod group;
 pub mod huge;
@@ -12,6 +13,7 @@ pub mod keep_alive;
 pub mod large;
 pub mod line;
 pub mod load;
+mod many_watchers;
 pub mod socket;
 pub mod wire;
 
@@ -132,7 +134,9 @@ pub fn run(options: &Options) -> Result<()> {
     let mut report = Report::new("store", "stock etcd", head);
     report.begin();
     small_state(options, &plan, dir.path(), &runtime, &mut report)?;
+    aged::run(options, &plan, dir.path(), &runtime, &mut report)?;
     if !options.quick {
+        many_watchers::run(options, dir.path(), &runtime, &mut report)?;
         large::run(options, dir.path(), &runtime, &mut report)?;
         huge::run(options, dir.path(), &runtime, &mut report)?;
     }

@@ -1,0 +1,78 @@
+//! One stream with 100,000 watchers, as a Go client makes it: the time to create, serve and cancel them.
+
+use std::convert::identity;
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_proto::etcd::etcdserverpb::{PutRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest};
+use tokio::runtime::Runtime;
+
+use super::group::Group;
+use super::socket::channel;
+use super::{Options, load};
+use crate::measure::report::Report;
+
+const NAME: &str = "100,000 watchers";
+const WATCHERS: u64 = 100_000;
+const EVENTS: u64 = 200;
+const PREFIX: &str = "watched/";
+const FIGURES: [&str; 3] = [
+    "100,000 watchers, half of them of one range: create all, s",
+    "… a new range, a put and its event, ms",
+    "… cancel all, s",
+];
+
+pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
+    if options.only.as_ref().is_some_and(|part| !NAME.contains(part.as_str())) {
+        return Ok(());
+    }
+    let of = |setup| {
+        let group = Group::start(&setup, 1, &dir.join("watchers"), runtime)?;
+        runtime.block_on(measure(&group.endpoint(0)))
+    };
+    let (ours, theirs) = (of(options.ours())?, of(options.stock())?);
+    for ((name, ours), theirs) in FIGURES.into_iter().zip(ours).zip(theirs) {
+        report.figure(name, "", std::iter::once(ours).collect(), std::iter::once(theirs).collect());
+    }
+    Ok(())
+}
+
+async fn measure(endpoint: &str) -> Result<[f64; 3]> {
+    let channel = channel(endpoint, identity).await?;
+    let (requests, outgoing) = futures::channel::mpsc::unbounded();
+    let send = |request| requests.unbounded_send(WatchRequest { request_union: Some(request) });
+    let create = |number| {
+        let (key, range_end) = (load::key(PREFIX, number), load::key(PREFIX, number + 1));
+        send(RequestUnion::CreateRequest(WatchCreateRequest { key, range_end, ..Default::default() }))
+    };
+    (0..WATCHERS).try_for_each(|number| create(number * (number % 2)))?;
+    let began = Instant::now();
+    let mut answers = WatchClient::new(channel.clone()).watch(outgoing).await?.into_inner();
+    let mut receive = async |count| {
+        for _ in 0..count {
+            answers.message().await?.context("the stream ended")?;
+        }
+        anyhow::Ok(())
+    };
+    receive(WATCHERS).await?;
+    let created = began.elapsed().as_secs_f64();
+
+    let (mut kv, began) = (KvClient::new(channel), Instant::now());
+    for number in WATCHERS..WATCHERS + EVENTS {
+        create(number)?;
+        receive(1).await?;
+        kv.put(PutRequest { key: load::key(PREFIX, number), ..Default::default() }).await?;
+        receive(1).await?;
+    }
+    let event_ms = began.elapsed().as_secs_f64() * 1e3 / EVENTS as f64;
+
+    let began = Instant::now();
+    (0..WATCHERS as i64)
+        .try_for_each(|watch_id| send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id })))?;
+    receive(WATCHERS).await?;
+    Ok([created, event_ms, began.elapsed().as_secs_f64()])
+}
