@@ -42,6 +42,15 @@ pub struct Args {
     #[arg(long, env = "ETCD_INITIAL_ADVERTISE_PEER_URLS", default_value = "http://localhost:2380")]
     pub initial_advertise_peer_urls: String,
 
+    /// This member's present peer URLs. If the cluster has recorded others, the member corrects the record.
+    #[arg(long, env = "ETCD_ADVERTISE_PEER_URLS")]
+    pub advertise_peer_urls: Option<String>,
+
+    /// Vote and keep the data, but serve no client: the third member beside two full ones.
+    #[arg(long, env = "ETCD_WITNESS", num_args = 0..=1, require_equals = true,
+          default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set)]
+    pub witness: bool,
+
     /// The members of the new cluster: `name=url,name=url,…`; this member alone if not given.
     #[arg(long, env = "ETCD_INITIAL_CLUSTER")]
     pub initial_cluster: Option<String>,
@@ -189,6 +198,10 @@ impl Args {
                 "initial-advertise-peer-urls",
                 &self.initial_advertise_peer_urls,
             )?,
+            advertise_peer_urls: self
+                .advertise_peer_urls
+                .map_or(Ok(Vec::new()), |urls| parse_urls("advertise-peer-urls", &urls))?,
+            witness: self.witness,
             initial_cluster: parse_initial_cluster(&initial_cluster)?,
             initial_cluster_token: self.initial_cluster_token,
             joins_existing_cluster: self.initial_cluster_state == "existing",

@@ -87,6 +87,11 @@ client_errors! {
     DowngradeInProcess FailedPrecondition "etcdserver: cluster has a downgrade job in progress",
     NoInflightDowngrade FailedPrecondition "etcdserver: no inflight downgrade job",
 
+    // etcd has no witnesses, so these three texts are ours.
+    NotSupportedForWitness FailedPrecondition "etcdserver: this member is a witness and serves no clients; use the endpoint of another member",
+    WitnessTransferee FailedPrecondition "etcdserver: a witness does not take over leadership; name another member",
+    OnlyWitnessesLeft FailedPrecondition "etcdserver: only witnesses would be left; add and start another member first",
+
     WatchCanceled Cancelled "etcdserver: watch canceled",
     Canceled Cancelled "etcdserver: request canceled",
 

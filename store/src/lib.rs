@@ -29,6 +29,7 @@ pub mod member;
 pub mod membership;
 pub mod metrics;
 pub mod mvcc;
+pub mod overview;
 pub mod revision;
 pub mod run;
 pub mod server;

@@ -55,6 +55,15 @@ pub const MAX_BATCHES_IN_FLIGHT: usize = 1;
 /// A new member votes once it lacks no more entries than this: some moments of a busy leader's work.
 pub const MAX_VOTER_LAG_ENTRIES: u64 = 1_000;
 
+/// A witness hands leadership to a member that lacks at most this many entries. A busy leader is always ahead by its clients'
+/// batches in flight, and perhaps by one of its own.
+pub const MAX_HEIR_LAG_ENTRIES: u64 = MAX_BATCHES_IN_FLIGHT as u64 + 1;
+
+/// A witness's `LOG_SNAPSHOT_BYTES`. Each sync empties the state's write buffers, so it trades disk writes for memory.
+pub const WITNESS_LOG_SNAPSHOT_BYTES: u64 = 4 * 1024 * 1024;
+/// A witness's `LOG_CACHE_BYTES`. It rarely has followers that read the cache.
+pub const WITNESS_LOG_CACHE_BYTES: usize = 1024 * 1024;
+
 /// Between two looks at whether the cluster uses the level that all of its members have. A new one is needed at an upgrade only,
 /// and may come some seconds after it.
 pub const LEVEL_LOOK_INTERVAL: Duration = Duration::from_secs(5);

@@ -60,6 +60,10 @@ pub enum StartError {
     RaftThread(#[source] io::Error),
     #[error(transparent)]
     Inconsistent(#[from] Inconsistent),
+    #[error(
+        "--advertise-peer-urls: another member is recorded at {urls}; update or remove that member first"
+    )]
+    PeerUrlTaken { urls: String },
     #[error("raft stopped: {reason}")]
     RaftStopped { reason: String },
 }

@@ -18,6 +18,8 @@ pub enum ConfigError {
         "--{prefix}cert-allowed names need --{prefix}client-cert-auth, or nobody is asked for a certificate"
     )]
     NamesWithoutAuth { prefix: &'static str },
+    #[error("--force-new-cluster would leave a witness alone, which serves no clients: leave --witness out")]
+    LoneWitness,
     #[error("--tls-min-version is newer than --tls-max-version")]
     TlsVersions,
     #[error("--cipher-suites have no effect without TLS 1.2: leave them out, or --tls-min-version")]
@@ -103,6 +105,9 @@ impl Config {
     }
 
     fn validate_cluster(&self) -> Result<(), ConfigError> {
+        if self.witness && self.force_new_cluster {
+            return Err(ConfigError::LoneWitness);
+        }
         check_named(&self.name, &self.initial_cluster, &self.initial_advertise_peer_urls)?;
         let mut seen = BTreeSet::new();
         match self.initial_cluster.values().flatten().find(|url| !seen.insert(*url)) {

@@ -26,6 +26,10 @@ pub struct Config {
     pub advertise_client_urls: Vec<Url>,
     pub listen_peer_urls: Vec<Url>,
     pub initial_advertise_peer_urls: Vec<Url>,
+    /// Replace the peer URLs that the cluster has recorded for this member, unless there are none.
+    pub advertise_peer_urls: Vec<Url>,
+    /// The member votes and keeps the data, but serves no client.
+    pub witness: bool,
     /// Peer URLs by member name.
     pub initial_cluster: BTreeMap<String, Vec<Url>>,
     pub initial_cluster_token: String,
@@ -145,6 +149,8 @@ impl Default for Config {
             advertise_client_urls: vec![url(2379)],
             listen_peer_urls: vec![url(2380)],
             initial_advertise_peer_urls: vec![url(2380)],
+            advertise_peer_urls: Vec::new(),
+            witness: false,
             initial_cluster: BTreeMap::from([(name.clone(), vec![url(2380)])]),
             name,
             initial_cluster_token: "etcd-cluster".to_owned(),

@@ -10,18 +10,22 @@
 //! Safety does not depend on any of this: it is an election like every other one. *Not* promised: that the heir wins it. But
 //! raft takes no more commands in this term and sends no more heartbeats, so that somebody will.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::raft::{Raft, peer_views};
 use super::write_clock::WriteClock;
+use crate::host::watch;
+use crate::membership::{MemberTable, heir};
 
 /// Looks at the disk while this member leads.
 pub struct HandOver {
     raft: Raft,
     writing: WriteClock,
     election_timeout: Duration,
+    table: watch::Receiver<Arc<MemberTable>>,
     asked: Option<Asked>,
 }
 
@@ -35,7 +39,12 @@ struct Asked {
 
 impl HandOver {
     pub fn new(raft: Raft, writing: WriteClock, election_timeout: Duration) -> Self {
-        HandOver { raft, writing, election_timeout, asked: None }
+        HandOver { raft, writing, election_timeout, table: watch::channel(Arc::default()).1, asked: None }
+    }
+
+    /// Passes over the members that `table` shows to be witnesses.
+    pub fn sparing_witnesses(self, table: watch::Receiver<Arc<MemberTable>>) -> Self {
+        HandOver { table, ..self }
     }
 
     /// True if the leadership of `term` is given away, for ever. To be called again and again meanwhile: what is asked for may get lost.
@@ -69,11 +78,8 @@ impl HandOver {
         let peers = peer_views(&self.raft, self.election_timeout);
         let own_id = *self.raft.node_id();
         let on_own_disk = peers.get(&own_id).map_or(0, |own| own.matched_index);
-        let fit = self.raft.voter_ids().filter_map(|id| {
-            let view = peers.get(&id)?;
-            (id != own_id && view.is_heard && view.matched_index > on_own_disk)
-                .then_some((view.matched_index, id))
-        });
-        fit.max().map(|(_, id)| id)
+        let others = self.raft.voter_ids().filter(|id| *id != own_id);
+        let (heir, view) = heir::choose(&self.table.borrow(), others, |id| peers.get(&id).copied())?;
+        (view.matched_index > on_own_disk).then_some(heir)
     }
 }

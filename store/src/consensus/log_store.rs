@@ -9,6 +9,7 @@ use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::future::BoxFuture;
 use openraft::entry::RaftEntry;
@@ -29,7 +30,7 @@ use super::wal::{self, Disk, HostDisk, Index, Opened};
 use super::write_clock::WriteClock;
 use crate::failpoint::{self, Point};
 use crate::host;
-use crate::limits::{LOG_WRITER_QUEUE, MAX_APPEND_BYTES};
+use crate::limits::{LOG_CACHE_BYTES, LOG_WRITER_QUEUE, MAX_APPEND_BYTES};
 use crate::metrics::LogMetrics;
 
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +58,7 @@ pub enum ReadError {
 /// What the reader side and the writer thread share.
 pub struct Shared {
     pub cache: RwLock<LogCache>,
+    pub max_cache_bytes: AtomicUsize,
     index: Arc<RwLock<Index>>,
     vote: RwLock<Option<Vote>>,
     purged: RwLock<Option<LogId>>,
@@ -94,6 +96,7 @@ impl LogStore {
         let cache = RwLock::new(load_tail(&index)?);
         let shared = Arc::new(Shared {
             cache,
+            max_cache_bytes: AtomicUsize::new(LOG_CACHE_BYTES),
             index,
             vote: RwLock::new(meta.vote),
             purged: RwLock::new(meta.purged),
@@ -110,6 +113,11 @@ impl LogStore {
     pub fn is_pristine(&self) -> bool {
         let nothing_purged = self.shared.purged.read().is_none();
         nothing_purged && self.shared.vote.read().is_none() && self.shared.cache.read().last().is_none()
+    }
+
+    /// Replaces the bound [`LOG_CACHE_BYTES`].
+    pub fn limit_cache(&self, bytes: usize) {
+        self.shared.max_cache_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub fn write_clock(&self) -> WriteClock {

@@ -6,6 +6,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use openraft::storage::IOFlushed;
 use tokio::sync::{mpsc, oneshot};
@@ -14,7 +15,7 @@ use super::log_store::Shared;
 use super::types::{Entry, LogId, TypeConfig, Vote};
 use super::wal::Wal;
 use super::wal::record::Records;
-use crate::limits::{LOG_CACHE_BYTES, LOG_CACHE_ENTRIES, MAX_LOG_WRITE_BYTES};
+use crate::limits::{LOG_CACHE_ENTRIES, MAX_LOG_WRITE_BYTES};
 
 pub enum Job {
     Append {
@@ -123,7 +124,11 @@ impl Pending {
             }
         }
         if let (Ok(()), Some(last)) = (&result, last_appended) {
-            shared.cache.write().evict(last, LOG_CACHE_ENTRIES, LOG_CACHE_BYTES);
+            shared.cache.write().evict(
+                last,
+                LOG_CACHE_ENTRIES,
+                shared.max_cache_bytes.load(Ordering::Relaxed),
+            );
         }
     }
 }

@@ -10,6 +10,7 @@
 //! before it was called.
 //! *Not* promised: an order among commands of concurrent callers.
 
+pub mod addresses;
 pub mod apply_thread;
 pub mod codec;
 pub mod hand_over;
@@ -97,6 +98,9 @@ pub trait Consensus: Send + Sync + 'static {
 
     /// What this member, while it leads, knows of the others; nothing otherwise.
     fn peers(&self) -> BTreeMap<u64, PeerView>;
+
+    /// The member best fit to take over from this leader, if there is one.
+    fn heir(&self) -> Option<u64>;
 
     /// Takes one step in the membership, and returns once it is complete. Only while this member leads.
     fn reconfigure(&self, step: Reconfiguration) -> BoxFuture<'_, Result<(), Error>>;
@@ -212,12 +216,9 @@ impl dyn Consensus {
 
     /// Gives leadership away before a stop, so that the cluster need not wait for an election timeout.
     pub async fn step_aside(&self, patience: Duration) {
-        let own = self.member_id();
-        let members = self.members();
-        let Some(heir) = members.iter().find(|member| member.id != own && !member.is_learner) else { return };
-        if self.leadership().is_leader {
+        if let Some(heir) = self.heir() {
             // Best effort: without an answer the others elect a leader by themselves.
-            drop(tokio::time::timeout(patience, self.transfer_leader(heir.id)).await);
+            drop(tokio::time::timeout(patience, self.transfer_leader(heir)).await);
         }
     }
 

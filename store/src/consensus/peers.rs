@@ -4,8 +4,7 @@
 //! heartbeats, nor a burst of forwarded writes the replication. Connections are made when first used, mend
 //! themselves, and die when the other side stops answering pings.
 //!
-//! A member is called where the table of members says that it is; raft's own note of its address serves only while the
-//! table does not know it. The stamp makes a wrong address harmless: who is not meant refuses.
+//! [`Addresses`] says where a member is called. The stamp makes a wrong address harmless: any other member refuses the call.
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -23,6 +22,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
+use super::addresses::Addresses;
 use super::peer_traffic::Outbound;
 use super::{ConsensusHandle, MemberNode};
 use crate::config::parse_urls;
@@ -42,6 +42,8 @@ pub use super::peer_channel::{Dialer, PeerChannel};
 pub const CLUSTER_ID_KEY: &str = "balsa-cluster-id";
 pub const TARGET_KEY: &str = "balsa-target";
 pub const FROM_KEY: &str = "balsa-from";
+/// The first of the caller's `--advertise-peer-urls`, if it has any.
+const FROM_URL_KEY: &str = "balsa-from-url";
 
 /// What a removed member is told; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";
@@ -61,12 +63,14 @@ pub enum Lane {
 #[derive(Clone)]
 pub struct Peers {
     inner: Arc<Inner>,
+    own_url: Option<MetadataValue<Ascii>>,
 }
 
 struct Inner {
     cluster_id: u64,
     own_id: u64,
     table: watch::Receiver<Arc<MemberTable>>,
+    addresses: Addresses,
     dialer: Dialer,
     /// A silent connection is given up after twice this, unless it sends a snapshot.
     ping_interval: Duration,
@@ -90,8 +94,14 @@ impl Peers {
         metrics: PeerMetrics,
     ) -> Self {
         let channels = Mutex::default();
-        let inner = Inner { cluster_id, own_id, table, dialer, ping_interval, channels, metrics };
-        Peers { inner: Arc::new(inner) }
+        let addresses = Addresses::new(table.clone());
+        let inner = Inner { cluster_id, own_id, table, addresses, dialer, ping_interval, channels, metrics };
+        Peers { inner: Arc::new(inner), own_url: None }
+    }
+
+    /// Names `own_url` in every call, so that the others find this member after a move.
+    pub fn announcing(self, own_url: Option<&str>) -> Self {
+        Peers { own_url: own_url.and_then(|url| url.parse().ok()), ..self }
     }
 
     /// What this member has to do with another one, counted.
@@ -100,10 +110,15 @@ impl Peers {
     }
 
     pub fn client(&self, lane: Lane, target: u64, node: &MemberNode) -> Result<Client, BadUrl> {
-        let inner = self.channel(lane, self.url(target, node))?;
+        let inner = self.channel(lane, self.inner.addresses.url(target, node))?;
         let channel = Outbound { inner, peer: self.counts(target) };
         let Inner { cluster_id, own_id, .. } = *self.inner;
-        let stamp = Stamp { cluster_id: cluster_id.into(), target: target.into(), from: own_id.into() };
+        let stamp = Stamp {
+            cluster_id: cluster_id.into(),
+            target: target.into(),
+            from: own_id.into(),
+            from_url: self.own_url.clone(),
+        };
         let max_answer_bytes = match lane {
             Lane::Forward => MAX_FORWARDED_REPLY_BYTES,
             Lane::Raft | Lane::Snapshot => MAX_PEER_MESSAGE_BYTES,
@@ -118,10 +133,8 @@ impl Peers {
         self.inner.table.borrow().level()
     }
 
-    fn url(&self, target: u64, node: &MemberNode) -> String {
-        let table = self.inner.table.borrow();
-        let urls = table.get(target).map_or(&node.peer_urls, |member| &member.peer_urls);
-        urls.first().cloned().unwrap_or_default()
+    pub fn addresses(&self) -> Addresses {
+        self.inner.addresses.clone()
     }
 
     fn channel(&self, lane: Lane, url: String) -> Result<PeerChannel, BadUrl> {
@@ -168,6 +181,7 @@ pub struct Stamp {
     cluster_id: MetadataValue<Ascii>,
     target: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
+    from_url: Option<MetadataValue<Ascii>>,
 }
 
 impl Interceptor for Stamp {
@@ -175,6 +189,9 @@ impl Interceptor for Stamp {
         request.metadata_mut().insert(CLUSTER_ID_KEY, self.cluster_id.clone());
         request.metadata_mut().insert(TARGET_KEY, self.target.clone());
         request.metadata_mut().insert(FROM_KEY, self.from.clone());
+        if let Some(url) = &self.from_url {
+            request.metadata_mut().insert(FROM_URL_KEY, url.clone());
+        }
         Ok(request)
     }
 }
@@ -186,6 +203,8 @@ pub struct StampCheck {
     pub member_id: u64,
     pub table: watch::Receiver<Arc<MemberTable>>,
     pub consensus: ConsensusHandle,
+    /// Learns the URLs that callers announce.
+    pub addresses: Addresses,
 }
 
 impl StampCheck {
@@ -198,15 +217,20 @@ impl StampCheck {
 
 impl Interceptor for StampCheck {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let number = |key: &str| request.metadata().get(key)?.to_str().ok()?.parse::<u64>().ok();
+        let text = |key: &str| request.metadata().get(key)?.to_str().ok();
+        let number = |key: &str| text(key)?.parse::<u64>().ok();
         if number(CLUSTER_ID_KEY) != Some(self.cluster_id) {
             return Err(Error::ClusterIdMismatch.into());
         }
         if number(TARGET_KEY) != Some(self.member_id) {
             return Err(Error::MemberNotFound.into());
         }
-        if number(FROM_KEY).is_some_and(|from| self.is_removed(from)) {
+        let from = number(FROM_KEY);
+        if from.is_some_and(|from| self.is_removed(from)) {
             return Err(Status::permission_denied(REMOVED));
+        }
+        if let Some(caller) = self.consensus.members().iter().find(|member| Some(member.id) == from) {
+            self.addresses.announce(caller.id, &caller.node, text(FROM_URL_KEY));
         }
         Ok(request)
     }

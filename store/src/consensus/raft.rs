@@ -30,6 +30,7 @@ use super::{
 use crate::auth::Caller;
 use crate::error::Error;
 use crate::host::watch;
+use crate::membership::heir;
 use crate::membership::level::TooNew;
 use crate::metrics::Metrics;
 
@@ -173,6 +174,13 @@ impl Consensus for RaftConsensus {
 
     fn peers(&self) -> BTreeMap<u64, PeerView> {
         peer_views(&self.inner.raft, self.inner.election_timeout)
+    }
+
+    fn heir(&self) -> Option<u64> {
+        let table = self.inner.stamp.table.borrow().clone();
+        let peers = self.peers();
+        let others = self.inner.raft.voter_ids().filter(|id| *id != self.member_id());
+        heir::choose(&table, others, |id| peers.get(&id).copied()).map(|(id, _)| id)
     }
 
     fn reconfigure(&self, step: Reconfiguration) -> BoxFuture<'_, Result<(), Error>> {

@@ -2,7 +2,7 @@
 //!
 //! raft syncs the state after a number of entries (`--snapshot-count`). Entries are batches here, of a few bytes or of
 //! hundreds of kilobytes, so that a number alone bounds neither the disk nor a start, which reads the log: the state is
-//! synced after [`LOG_SNAPSHOT_BYTES`] too. Behind it stay the entries that followers may still need, as many as
+//! synced after [`Retention::snapshot_bytes`] too. Behind it stay the entries that followers may still need, as many as
 //! `--snapshot-catchup-entries` says and no more than [`LOG_KEEP_BYTES`].
 //!
 //! While a member is sent the state, the log that it needs next stays too ([`super::transfers`]), up to [`LOG_TRANSFER_BYTES`] and
@@ -19,13 +19,22 @@ use super::raft::Raft;
 use super::transfers::Transfers;
 use super::types::LogId;
 use super::wal::Index;
-use crate::limits::{LOG_KEEP_BYTES, LOG_SNAPSHOT_BYTES, LOG_TRANSFER_BYTES, LOG_TRANSFER_ENTRIES};
+use crate::limits::{LOG_KEEP_BYTES, LOG_TRANSFER_BYTES, LOG_TRANSFER_ENTRIES};
 
 pub struct Retention {
     pub raft: Raft,
     pub log: Arc<RwLock<Index>>,
     pub transfers: Transfers,
     pub catch_up_entries: u64,
+    /// Appended bytes after which the state is synced.
+    pub snapshot_bytes: u64,
+}
+
+/// The two bounds of [`Retention`].
+#[derive(Clone, Copy)]
+struct Bounds {
+    catch_up_entries: u64,
+    snapshot_bytes: u64,
 }
 
 /// Indexes of the log.
@@ -63,6 +72,7 @@ impl Retention {
         let (mut applied, mut snapshots) =
             (self.raft.watch_apply_progress(), self.raft.watch_snapshot_progress());
         let mut memory = Memory::default();
+        let bounds = Bounds { catch_up_entries: self.catch_up_entries, snapshot_bytes: self.snapshot_bytes };
         loop {
             let snapshot = index(snapshots.get());
             let seen = Positions {
@@ -71,7 +81,7 @@ impl Retention {
                 purged: index(self.raft.data_metrics().borrow_watched().purged),
                 not_needed: self.not_needed(snapshot.unwrap_or(0)),
             };
-            let step = step(&mut memory, seen, &self.log, self.catch_up_entries);
+            let step = step(&mut memory, seen, &self.log, bounds);
             let asked = match step {
                 Step::Nothing => Ok(()),
                 Step::Snapshot => self.raft.trigger().snapshot().await,
@@ -108,7 +118,8 @@ fn index(log_id: Option<LogId>) -> Option<u64> {
     log_id.map(|log_id| log_id.index)
 }
 
-fn step(memory: &mut Memory, seen: Positions, log: &RwLock<Index>, catch_up_entries: u64) -> Step {
+fn step(memory: &mut Memory, seen: Positions, log: &RwLock<Index>, bounds: Bounds) -> Step {
+    let Bounds { catch_up_entries, snapshot_bytes } = bounds;
     let log = log.read();
     if seen.snapshot != memory.snapshot {
         *memory = Memory { snapshot: seen.snapshot, appended_bytes: log.appended_bytes(), held: None };
@@ -126,7 +137,7 @@ fn step(memory: &mut Memory, seen: Positions, log: &RwLock<Index>, catch_up_entr
     if memory.held.is_some() && seen.not_needed.is_none_or(|not_needed| Some(not_needed) >= memory.held) {
         return purge(seen, memory.held.take());
     }
-    if log.appended_bytes() - memory.appended_bytes > LOG_SNAPSHOT_BYTES && seen.applied > seen.snapshot {
+    if log.appended_bytes() - memory.appended_bytes > snapshot_bytes && seen.applied > seen.snapshot {
         memory.appended_bytes = log.appended_bytes();
         return Step::Snapshot;
     }
@@ -150,6 +161,7 @@ fn purge(seen: Positions, upto: Option<u64>) -> Step {
 mod tests {
     use super::super::wal::record::Effect;
     use super::*;
+    use crate::limits::LOG_SNAPSHOT_BYTES;
 
     const MIB: u64 = 1 << 20;
 
@@ -165,6 +177,10 @@ mod tests {
 
     fn at(applied: u64, snapshot: Option<u64>, purged: Option<u64>) -> Positions {
         Positions { applied: Some(applied), snapshot, purged, not_needed: None }
+    }
+
+    fn step(memory: &mut Memory, seen: Positions, log: &RwLock<Index>, catch_up_entries: u64) -> Step {
+        super::step(memory, seen, log, Bounds { catch_up_entries, snapshot_bytes: LOG_SNAPSHOT_BYTES })
     }
 
     #[test]

@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::addresses::Addresses;
 use super::hand_over::HandOver;
 use super::leader_stamp::LeaderStamp;
 use super::leadership::{Herald, Silence};
@@ -44,6 +45,10 @@ pub struct Settings {
     pub heartbeat_interval: Duration,
     pub election_timeout: Duration,
     pub pre_vote: bool,
+    /// A witness stands for election late, and keeps less in memory.
+    pub is_witness: bool,
+    /// The peer URL that this member announces in its calls.
+    pub own_url: Option<String>,
     /// Applied entries between two snapshots.
     pub snapshot_count: u64,
     /// An apply that takes longer is logged.
@@ -95,6 +100,10 @@ impl Started {
         Arc::new(self.raft.clone())
     }
 
+    pub fn addresses(&self) -> Addresses {
+        self.raft.inner.routes.peers.addresses()
+    }
+
     /// What the other members ask of this one.
     pub fn peer_service(&self, leases: LeaderLeases, members: LeaderMembers) -> PeerService {
         PeerService {
@@ -126,7 +135,11 @@ pub async fn start(
         settings.dialer.clone(),
         settings.election_timeout / 2,
         metrics.peers.clone(),
-    );
+    )
+    .announcing(settings.own_url.as_deref());
+    if settings.is_witness {
+        log.limit_cache(limits::WITNESS_LOG_CACHE_BYTES);
+    }
 
     let state = apply_thread::applied_state(&applier).map_err(StartError::AppliedPosition)?;
     check_whole(&mut log, state.last_applied).await?;
@@ -163,7 +176,8 @@ pub async fn start(
         leadership: leadership_sender,
         members: members_sender,
         metrics: metrics.clone(),
-        hand_over: HandOver::new(raft.clone(), writing, settings.election_timeout),
+        hand_over: HandOver::new(raft.clone(), writing, settings.election_timeout)
+            .sparing_witnesses(settings.table.clone()),
         election_timeout: settings.election_timeout,
         silence: Silence::default(),
         stopped: stopped.clone(),
@@ -174,6 +188,11 @@ pub async fn start(
         log: log_index,
         transfers,
         catch_up_entries: settings.catch_up_entries.min(settings.snapshot_count),
+        snapshot_bytes: if settings.is_witness {
+            limits::WITNESS_LOG_SNAPSHOT_BYTES
+        } else {
+            limits::LOG_SNAPSHOT_BYTES
+        },
     };
     tracker.spawn(retention.run(shutdown.clone()));
     let stamp =
@@ -278,7 +297,12 @@ fn raft_config(settings: &Settings) -> Result<RaftConfig, openraft::ConfigError>
         cluster_name: format!("{:x}", settings.cluster_id),
         heartbeat_interval: ms(settings.heartbeat_interval),
         heartbeat_min_interval: Some(0),
-        election_timeout_min: election_ms / 3,
+        // A witness waits almost the whole lease, so that a full member usually stands first.
+        election_timeout_min: if settings.is_witness {
+            election_ms * 2 / 3 * 9 / 10
+        } else {
+            election_ms / 3
+        },
         election_timeout_max: election_ms * 2 / 3,
         // The earliest that openraft allows: a lease and an election must fit in between.
         quorum_loss_probe_interval: Some(2 * election_ms),

@@ -1,4 +1,4 @@
-//! `member add | remove | update | promote | list`.
+//! `member add | remove | update | promote | list | status`.
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
@@ -40,6 +40,8 @@ pub enum Verb {
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
     },
+    /// Shows each member's role, lag and level (Balsa only)
+    Status,
     /// Lists all members in the cluster
     List {
         /// Linearizable(l) or Serializable(s)
@@ -57,6 +59,7 @@ pub async fn run(flags: &Flags, verb: Verb) -> Result<(), Failure> {
             update(flags, id, urls(&peer_urls)?).await
         }
         Verb::Promote { words } => promote(flags, id(&words)?).await,
+        Verb::Status => super::member_status::run(flags).await,
         Verb::List { consistency } => {
             let linearizable = match consistency.as_str() {
                 "l" => true,

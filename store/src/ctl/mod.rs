@@ -30,6 +30,7 @@ pub mod lease;
 pub mod load;
 pub mod lock;
 pub mod member;
+pub mod member_status;
 pub mod mirror;
 pub mod move_leader;
 pub mod offline;
@@ -75,10 +76,14 @@ struct Cli {
     verb: Verb,
 }
 
+/// The command line, for man pages and shell completion.
+pub fn command() -> clap::Command {
+    go_flags::command::<Cli>()
+}
+
 /// The whole program.
 pub fn main() -> ExitCode {
-    let parsed =
-        go_flags::command::<Cli>().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
+    let parsed = command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
     let cli = match parsed {
         Ok(cli) => cli,
         Err(error) if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
@@ -143,6 +148,6 @@ pub fn say(text: impl AsRef<[u8]>) -> Result<(), Failure> {
 mod tests {
     #[test]
     fn the_command_line_is_well_formed() {
-        super::go_flags::command::<super::Cli>().debug_assert();
+        super::command().debug_assert();
     }
 }

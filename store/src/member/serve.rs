@@ -18,8 +18,8 @@ use crate::consensus::peers::StampCheck;
 use crate::consensus::raft_thread::RaftThread;
 use crate::http::{Doors, GatewayLimits, NoGrpc, Pages, Port};
 use crate::limits::{GRPC_OVERHEAD_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES};
-use crate::membership::Publisher;
 use crate::membership::level::LEVEL;
+use crate::membership::{Publisher, witness};
 use crate::run::StartError;
 use crate::server;
 use crate::server::client_version::ClientVersion;
@@ -31,11 +31,17 @@ use crate::server::learner::LearnerGuard;
 use crate::server::need_leader::NeedLeader;
 use crate::server::observe::{Observe, Observed};
 use crate::server::ports::Ports;
+use crate::server::witness::WitnessGuard;
 use crate::status::Identity;
 
 /// The services of the client port with all that stands before them.
 pub type ClientServices = Observed<
-    Inflate<Guarded<ClientVersion, Guarded<NeedLeader, Doored<Guarded<LearnerGuard, server::Services>>>>>,
+    Inflate<
+        Guarded<
+            ClientVersion,
+            Guarded<WitnessGuard, Guarded<NeedLeader, Doored<Guarded<LearnerGuard, server::Services>>>>,
+        >,
+    >,
 >;
 
 impl Member {
@@ -46,7 +52,8 @@ impl Member {
         let server = PeerServer::new(service)
             .max_decoding_message_size(MAX_PEER_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_FORWARDED_REPLY_BYTES);
-        let check = StampCheck { cluster_id, member_id, table: mvcc.watch_members(), consensus };
+        let addresses = self.started.addresses();
+        let check = StampCheck { cluster_id, member_id, table: mvcc.watch_members(), consensus, addresses };
         let inner = Routes::new(InterceptedService::new(server, check));
         Inbound { inner, peers: self.metrics.peers.clone() }
     }
@@ -94,7 +101,8 @@ impl Member {
         let door = Door { gate: self.shared.gate.clone() };
         let inflate =
             InflateLayer { max_bytes: self.shared.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES) };
-        let services = GuardLayer(ClientVersion).layer(guard.layer(door.layer(services)));
+        let witness = GuardLayer(WitnessGuard { is_witness: self.shared.is_witness });
+        let services = GuardLayer(ClientVersion).layer(witness.layer(guard.layer(door.layer(services))));
         observe.layer(inflate.layer(services))
     }
 
@@ -114,7 +122,7 @@ impl Member {
                 say_removed();
                 return Ok(());
             }
-            () = self.publish(config) => {}
+            registered = self.register(config) => registered?,
         }
         if config.maintenance.initial_corrupt_check {
             CorruptionChecker { identity: self.shared.identity.clone() }.initial().await?;
@@ -155,20 +163,36 @@ impl Member {
     /// Tells the cluster what this member is, and again whenever its members need it. That the first time succeeds also shows that
     /// there is a majority.
     pub async fn publish(&self, config: &Config) {
-        let attributes = MemberAttributes {
-            member_id: self.shared.identity.member_id,
-            name: config.name.clone(),
-            client_urls: config.advertise_client_urls.iter().map(ToString::to_string).collect(),
-            level: LEVEL,
-        };
-        let publisher = Publisher {
-            consensus: self.consensus().clone(),
-            table: self.shared.identity.mvcc.watch_members(),
-            attributes,
-            retry_interval: config.heartbeat_interval,
-        };
+        let publisher = self.publisher(config);
         publisher.publish().await;
         self.tracker.spawn(publisher.run(self.core.clone()));
+    }
+
+    /// Publishes the member, and its `--advertise-peer-urls` if it has any.
+    async fn register(&self, config: &Config) -> Result<(), StartError> {
+        self.publish(config).await;
+        let urls: Vec<String> = config.advertise_peer_urls.iter().map(ToString::to_string).collect();
+        if urls.is_empty() {
+            return Ok(());
+        }
+        let moved = self.publisher(config).move_to(urls.clone()).await;
+        moved.map_err(|_| StartError::PeerUrlTaken { urls: urls.join(",") })
+    }
+
+    fn publisher(&self, config: &Config) -> Publisher {
+        let (name, client_urls) = if config.witness {
+            (witness::published_name(&config.name), Vec::new())
+        } else {
+            (config.name.clone(), config.advertise_client_urls.iter().map(ToString::to_string).collect())
+        };
+        let member_id = self.shared.identity.member_id;
+        Publisher {
+            consensus: self.consensus().clone(),
+            table: self.shared.identity.mvcc.watch_members(),
+            attributes: MemberAttributes { member_id, name, client_urls, level: LEVEL },
+            data_dir: config.data_dir.clone(),
+            retry_interval: config.heartbeat_interval,
+        }
     }
 
     fn raft_stopped(&self) -> StartError {

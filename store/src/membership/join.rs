@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use balsa_proto::store::MemberRecord;
 use serde::{Deserialize, Serialize};
 
-use super::peer_page;
+use super::{peer_page, witness};
 use crate::config::{Config, Url};
 use crate::consensus::ConsensusHandle;
 use crate::limits::FOREIGN_PEER_INTERVAL;
@@ -133,7 +133,8 @@ async fn is_etcd(url: &Url, connector: &Connector) -> bool {
 
 /// A member that served once has promised things that an empty disk forgot.
 fn has_served(running: &RunningCluster, id: u64) -> bool {
-    running.members.iter().any(|member| member.id == id && !member.client_urls.is_empty())
+    let own = running.members.iter().find(|member| member.id == id);
+    own.is_some_and(|own| !own.client_urls.is_empty() || witness::is_witness(&own.name, &own.client_urls))
 }
 
 fn find(config: &Config, running: &RunningCluster) -> Result<(u64, u64), JoinError> {
@@ -218,6 +219,14 @@ mod tests {
         );
         let other = find(&config(flags), &running(&["http://a:1", "http://b:1"]));
         assert!(matches!(other, Err(JoinError::Unmatched { .. })), "{other:?}");
+    }
+
+    #[test]
+    fn a_witness_has_served_although_it_has_no_client_urls() {
+        let mut running = running(&["http://a:1", "http://b:1"]);
+        running.members[0].name = "a".to_owned();
+        running.members[1].name = witness::published_name("b");
+        assert_eq!([1, 2].map(|id| has_served(&running, id)), [false, true]);
     }
 
     #[test]

@@ -134,6 +134,7 @@ impl LeaderMembers {
                 self.only_if_strict(|| enough_started(&table, Candidate::Learner(*id)))
             }
             Change::Add { is_learner, .. } => self.only_if_strict(|| may_add(&table, *is_learner, &health)),
+            Change::Remove(id) if leaves_only_witnesses(&table, *id) => Err(Error::OnlyWitnessesLeft),
             Change::Remove(id) => self.only_if_strict(|| may_remove(&table, *id, &health)),
             Change::Update { .. } => Ok(()),
         }
@@ -195,6 +196,13 @@ fn may_add(table: &MemberTable, is_learner: bool, health: &Health<'_>) -> Result
     }
     let all_heard = table.voters().all(|member| health.is_heard(member.member_id));
     if all_heard { Ok(()) } else { Err(Error::Unhealthy) }
+}
+
+/// Witnesses alone could not even be asked to add a member.
+fn leaves_only_witnesses(table: &MemberTable, removed: u64) -> bool {
+    let mut left =
+        table.voters().filter(|member| member.member_id != removed && is_started(member)).peekable();
+    left.peek().is_some() && left.all(|member| table.is_witness(member.member_id))
 }
 
 fn may_remove(table: &MemberTable, id: u64, health: &Health<'_>) -> Result<(), Error> {

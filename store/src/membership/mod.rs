@@ -8,17 +8,20 @@
 //! A member that was added without being a learner counts for the majority only once it has started and caught up: until
 //! then raft treats it as a learner. So adding a member never makes a cluster more fragile than it was.
 
+pub mod heir;
 pub mod id_file;
 pub mod identity;
 pub mod join;
 pub mod leader;
 pub mod level;
+pub mod level_hold;
 pub mod peer_page;
 pub mod plan;
 pub mod probe;
 pub mod publisher;
 pub mod steward;
 pub mod table;
+pub mod witness;
 
 pub use identity::{cluster_id, member_id};
 pub use leader::{Change, LeaderMembers, Rules};

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use super::MemberTable;
+use super::{MemberTable, heir};
 use crate::consensus::{MemberNode, MemberView, PeerView, Reconfiguration};
+use crate::limits::MAX_HEIR_LAG_ENTRIES;
 
 /// What a leader looks at.
 pub struct Situation<'a> {
@@ -26,7 +27,7 @@ pub struct Situation<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     Reconfigure(Reconfiguration),
-    /// This leader is to be removed: the heir does that.
+    /// This leader is a witness, or is to be removed, which the heir then does.
     HandOver(u64),
 }
 
@@ -36,7 +37,22 @@ pub fn next(situation: &Situation<'_>) -> Option<Action> {
     if table.is_empty() {
         return None;
     }
-    nodes(table, members).or_else(|| voters(situation)).or_else(|| leftovers(situation))
+    nodes(table, members)
+        .or_else(|| voters(situation))
+        .or_else(|| leftovers(situation))
+        .or_else(|| relieve_witness(situation))
+}
+
+/// A witness leads only until a full member has caught up.
+fn relieve_witness(situation: &Situation<'_>) -> Option<Action> {
+    let Situation { own_id, table, members, peer, last_index, .. } = *situation;
+    if !table.is_witness(own_id) {
+        return None;
+    }
+    let voters = members.iter().filter(|view| !view.is_learner).map(|view| view.id);
+    let (heir, view) = heir::choose(table, voters, peer)?;
+    let has_caught_up = last_index.saturating_sub(view.matched_index) <= MAX_HEIR_LAG_ENTRIES;
+    has_caught_up.then_some(Action::HandOver(heir))
 }
 
 /// Members that raft does not know, or knows at another place.
@@ -70,8 +86,12 @@ fn voters(situation: &Situation<'_>) -> Option<Action> {
     if wanted.contains(&situation.own_id) {
         return Some(Action::Reconfigure(Reconfiguration::SetVoters(wanted)));
     }
-    let progress = |id: &u64| (situation.peer)(*id).map_or(0, |peer| peer.matched_index);
-    wanted.into_iter().filter(|id| now.contains(id)).max_by_key(progress).map(Action::HandOver)
+    match heir::choose(situation.table, wanted.intersection(&now).copied(), situation.peer) {
+        Some((heir, _)) => Some(Action::HandOver(heir)),
+        None if wanted.is_subset(&now) => None,
+        // A new member must vote before it can take over.
+        None => Some(Action::Reconfigure(Reconfiguration::SetVoters(&wanted | &now))),
+    }
 }
 
 /// Started, answering, and nearly level with the leader (etcd #15096).

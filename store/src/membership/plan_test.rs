@@ -5,6 +5,7 @@ use std::sync::Arc;
 use balsa_proto::store::MemberRecord;
 
 use super::*;
+use crate::membership::witness;
 
 fn url(id: u64) -> Vec<String> {
     vec![format!("http://m{id}")]
@@ -14,10 +15,13 @@ fn node(id: u64) -> MemberNode {
     MemberNode { name: String::new(), peer_urls: url(id) }
 }
 
+const WITNESS: i64 = 9;
+
 /// `3` is a voter, `-3` a learner.
 fn record(signed: i64) -> MemberRecord {
     let id = signed.unsigned_abs();
-    MemberRecord { member_id: id, peer_urls: url(id), is_learner: signed < 0, ..Default::default() }
+    let name = if signed == WITNESS { witness::published_name("w") } else { String::new() };
+    MemberRecord { member_id: id, name, peer_urls: url(id), is_learner: signed < 0, ..Default::default() }
 }
 
 fn view(signed: i64) -> MemberView {
@@ -68,6 +72,12 @@ fn one_step_at_a_time() {
             plan(&[2, 3], &[1, 2, 3], &[3], false),
             Some(Action::HandOver(3)),
         ),
+        ("a witness is no heir", plan(&[2, 9], &[1, 2, 9], &[2, 9], false), Some(Action::HandOver(2))),
+        (
+            "the only heir gets its vote first",
+            plan(&[2, 9], &[1, -2, 9], &[2, 9], false),
+            set_voters(&[1, 2, 9]),
+        ),
         ("not even when nobody is there", plan(&[2], &[1, -2], &[], false), None),
     ];
     for (name, have, want) in cases {
@@ -92,4 +102,26 @@ fn a_member_that_moved_is_told_to_raft() {
     };
     let step = Reconfiguration::SetNode { id: 2, node: node(7) };
     assert_eq!(next(&situation), Some(Action::Reconfigure(step)));
+}
+
+#[test]
+fn a_witness_leads_until_a_voter_has_caught_up() {
+    for (other, matched_index, is_heard, want) in [
+        (2, 100, true, Some(Action::HandOver(2))),
+        (2, 99, true, Some(Action::HandOver(2))),
+        (2, 90, true, None),
+        (2, 100, false, None),
+        (-2, 100, true, None),
+    ] {
+        let situation = Situation {
+            own_id: WITNESS.unsigned_abs(),
+            table: &MemberTable::new([other, WITNESS].map(record), BTreeSet::new()),
+            members: &[other, WITNESS].map(view),
+            changing: false,
+            peer: &|_| Some(PeerView { matched_index, is_heard }),
+            last_index: 100,
+            max_voter_lag_entries: 10,
+        };
+        assert_eq!(next(&situation), want, "{other} at {matched_index}, heard: {is_heard}");
+    }
 }

@@ -80,7 +80,10 @@ impl Steward {
             Action::Reconfigure(step) => {
                 tokio::time::timeout(patience, self.consensus.reconfigure(step)).await.ok()
             }
-            Action::HandOver(heir) => Some(self.consensus.transfer_leader(heir).await),
+            Action::HandOver(heir) => {
+                // Writes wait during a transfer, so a lost request is repeated soon.
+                tokio::time::timeout(self.election_timeout, self.consensus.transfer_leader(heir)).await.ok()
+            }
         };
         match done {
             Some(Ok(())) => true,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use balsa_proto::store::{MemberAttributes, MemberRecord};
 
+use super::witness;
 use crate::error::Error;
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -56,6 +57,11 @@ impl MemberTable {
 
     pub fn is_learner(&self, id: u64) -> bool {
         self.get(id).is_some_and(|member| member.is_learner)
+    }
+
+    /// False until the witness has published itself for the first time.
+    pub fn is_witness(&self, id: u64) -> bool {
+        self.get(id).is_some_and(|member| witness::is_witness(&member.name, &member.client_urls))
     }
 
     pub fn is_empty(&self) -> bool {

@@ -1,5 +1,6 @@
 //! `etcdserverpb.Maintenance`: status, alarms, hashes, snapshots, and handing over leadership.
 
+use std::path::PathBuf;
 use std::time::Instant;
 
 use balsa_proto::etcd::etcdserverpb::alarm_request::AlarmAction;
@@ -23,10 +24,12 @@ use crate::apply::Reply;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::error::Error;
 use crate::host;
+use crate::overview::{self, Overview};
 use crate::status::{CLUSTER_VERSION, Identity};
 
 pub struct MaintenanceService {
     identity: Identity,
+    data_dir: PathBuf,
     gate: Gate,
     snapshots: SnapshotRoot,
     defragmenter: Defragmenter,
@@ -38,6 +41,7 @@ impl MaintenanceService {
         let Shared { identity, gate, snapshots, defragmenter, shutdown, .. } = shared;
         MaintenanceService {
             identity: identity.clone(),
+            data_dir: shared.data_dir.clone(),
             gate: gate.clone(),
             snapshots: snapshots.clone(),
             defragmenter: defragmenter.clone(),
@@ -56,8 +60,12 @@ fn is_version(text: &str) -> bool {
 impl Maintenance for MaintenanceService {
     type SnapshotStream = BoxStream<'static, Result<SnapshotResponse, Status>>;
 
-    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        Ok(Response::new(self.identity.status()))
+    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let mut response = Response::new(self.identity.status());
+        if overview::is_wanted(request.metadata()) {
+            Overview::of(&self.identity, &self.data_dir).attach(response.metadata_mut());
+        }
+        Ok(response)
     }
 
     async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
@@ -82,7 +90,11 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<MoveLeaderRequest>,
     ) -> Result<Response<MoveLeaderResponse>, Status> {
-        self.identity.consensus.transfer_leader(request.into_inner().target_id).await?;
+        let target = request.into_inner().target_id;
+        if self.identity.mvcc.members().is_witness(target) {
+            return Err(Error::WitnessTransferee.into());
+        }
+        self.identity.consensus.transfer_leader(target).await?;
         Ok(Response::new(MoveLeaderResponse { header: Some(self.identity.header()) }))
     }
 

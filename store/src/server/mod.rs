@@ -36,6 +36,7 @@ pub mod snapshot;
 pub mod tls;
 pub mod turns;
 pub mod watch;
+pub mod witness;
 pub mod wording;
 
 use balsa_proto::etcd::etcdserverpb::auth_server::AuthServer;
@@ -48,6 +49,7 @@ use balsa_proto::etcd::v3electionpb::election_server::ElectionServer;
 use balsa_proto::etcd::v3lockpb::lock_server::LockServer;
 use balsa_proto::health::health_server::HealthServer;
 use balsa_proto::store::history_server::HistoryServer;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -73,6 +75,8 @@ pub struct Shared {
     pub quota: quota::Quota,
     pub defragmenter: defragment::Defragmenter,
     pub gate: gate::Gate,
+    pub is_witness: bool,
+    pub data_dir: PathBuf,
     pub bcrypt_cost: u32,
     pub max_request_bytes: usize,
     pub max_txn_ops: usize,

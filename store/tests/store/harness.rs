@@ -11,10 +11,11 @@ use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
 use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_proto::etcd::etcdserverpb::{PutRequest, RangeRequest, StatusRequest};
+use balsa_proto::etcd::etcdserverpb::{MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest};
 use balsa_store::Config;
 use balsa_store::backend::{Backend, Column, RocksBackend, View, WriteBatch};
 use balsa_store::config::{Access, Url};
+use balsa_store::overview::{self, Overview};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
@@ -279,6 +280,32 @@ impl Cluster {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         })
+    }
+
+    /// Makes `member` the leader.
+    pub fn elect(&self, member: usize) {
+        let request = MoveLeaderRequest { target_id: self.config(member).own_id() };
+        self.runtime.block_on(eventually("the member leads", PATIENCE, async || {
+            for asked in (0..self.members.len()).filter(|asked| *asked != member) {
+                // Only the leader accepts; the status below tells the outcome.
+                drop(self.maintenance(asked).move_leader(request).await);
+            }
+            self.leads(member).await
+        }));
+    }
+
+    pub async fn leads(&self, member: usize) -> bool {
+        let status = self.maintenance(member).status(StatusRequest {}).await;
+        status.is_ok_and(|status| status.get_ref().leader == self.config(member).own_id())
+    }
+
+    pub async fn overview(&self, member: usize) -> Overview {
+        overview::ask(&mut self.maintenance(member)).await.unwrap().1.unwrap()
+    }
+
+    /// Repeats a write until it is acknowledged.
+    pub async fn put_patiently(&self, member: usize, key: &str) {
+        eventually("a write", PATIENCE, async || self.put(member, key, "x").await.is_ok()).await;
     }
 
     /// The revision of the write.

@@ -17,10 +17,11 @@ use balsa_store::auth::Caller;
 use balsa_store::backend::{Backend, Column, MemoryBackend, RocksBackend, WriteBatch};
 use balsa_store::consensus::peers::{CLUSTER_ID_KEY, TARGET_KEY};
 use balsa_store::membership::level::LEVEL;
+use balsa_store::membership::level_hold;
 use tonic::Request;
 use tonic::transport::Endpoint;
 
-use crate::harness::{Cluster, run_to_error};
+use crate::harness::{Cluster, PATIENCE, eventually, run_to_error};
 
 const SENTENCE: &str = "all members were upgraded to a newer Balsa";
 
@@ -150,4 +151,24 @@ fn a_snapshot_of_a_newer_program_ends_the_member() {
     });
     let error = cluster.ended(0).unwrap_err();
     assert!(error.contains(SENTENCE), "{error}");
+}
+
+#[test]
+fn one_follower_holds_the_level_until_it_is_released() {
+    let cluster = Cluster::prepared(2, |config| {
+        if config.name == "m1" {
+            std::fs::create_dir_all(&config.data_dir).unwrap();
+            level_hold::hold(&config.data_dir).unwrap();
+        }
+    });
+    cluster.elect(0);
+    cluster.block_on(async |cluster| {
+        // Without the hold this write would raise the level.
+        cluster.put_patiently(1, "k").await;
+        let held = cluster.overview(1).await;
+        assert_eq!((held.cluster_level, held.program_level, held.holds_level), (0, LEVEL, true));
+        level_hold::release(&cluster.config(1).data_dir).unwrap();
+        eventually("the level rises", PATIENCE, async || cluster.overview(0).await.cluster_level == LEVEL)
+            .await;
+    });
 }

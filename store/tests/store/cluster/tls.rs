@@ -235,8 +235,8 @@ fn who_is_revoked_stays_out_from_then_on() {
         config.client_tls = PemFiles { crl: Some(list.clone()), ..server.clone() };
     });
     let endpoint = cluster.endpoint(0);
-    let get = |files: &PemFiles| get(env!("CARGO_BIN_EXE_balsactl"), &endpoint, files, dir.path());
-    let put = std::process::Command::new(env!("CARGO_BIN_EXE_balsactl"))
+    let get = |files: &PemFiles| get(env!("CARGO_BIN_EXE_store-test-ctl"), &endpoint, files, dir.path());
+    let put = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"))
         .args(["--endpoints", &endpoint, "put", "a", "1", "--cacert"])
         .args([client.trusted_ca.as_ref().unwrap(), Path::new("--cert"), client.cert.as_ref().unwrap()])
         .args([Path::new("--key"), client.key.as_ref().unwrap()])
@@ -264,7 +264,7 @@ fn a_socket_of_the_file_system_carries_tls() {
     cluster.block_on(async |cluster| cluster.put(0, "a", "1").await.unwrap());
     let get = |program: &str, files: &PemFiles| get(program, endpoint, files, dir.path());
     let without = PemFiles { cert: None, key: None, ..client.clone() };
-    for program in ["etcdctl", env!("CARGO_BIN_EXE_balsactl")] {
+    for program in ["etcdctl", env!("CARGO_BIN_EXE_store-test-ctl")] {
         assert_eq!(get(program, &client), "a\n1\n", "{program}");
         assert_eq!(get(program, &without), "", "{program} has no certificate");
     }

@@ -1,7 +1,5 @@
 //! balsactl: a command line client for etcd v3 stores.
 
-use std::process::ExitCode;
-
-fn main() -> ExitCode {
+fn main() -> std::process::ExitCode {
     balsa_store::ctl::main()
 }

@@ -1,0 +1,103 @@
+//! Levels, roles and lag of all members, which etcd's API has no fields for.
+//!
+//! A client asks for the overview in the metadata of `Maintenance.Status`, and gets it as JSON in the metadata of the answer.
+//! An etcd or an older Balsa ignores the question. The call needs no majority.
+
+use std::path::Path;
+
+use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_proto::etcd::etcdserverpb::{StatusRequest, StatusResponse};
+use balsa_proto::store::MemberRecord;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tonic::client::GrpcService;
+use tonic::codegen::StdError;
+use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::{Request, Status};
+
+use crate::consensus::PeerView;
+use crate::membership::{level, level_hold, witness};
+use crate::status::Identity;
+
+const KEY: &str = "balsa-overview-bin";
+
+/// The cluster as one member sees it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Overview {
+    /// The level in force: a program of a lower level cannot take part.
+    pub cluster_level: u32,
+    /// The level of the answering member's program.
+    pub program_level: u32,
+    /// Whether the answering member keeps the cluster's level from rising.
+    pub holds_level: bool,
+    pub members: Vec<MemberOverview>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MemberOverview {
+    pub id: u64,
+    /// Its `--name`; empty until an added member has started.
+    pub name: String,
+    pub is_learner: bool,
+    pub is_witness: bool,
+    /// The level that it published: its program's, or the level in force while it holds that.
+    pub level: u32,
+    /// Entries of the leader's log that it has not confirmed. Only the leader knows this.
+    pub lag_entries: Option<u64>,
+    /// Whether it answered within the last election timeout. Only the leader knows this.
+    pub is_heard: Option<bool>,
+}
+
+/// A member's status, and its overview if its program has one.
+pub async fn ask<T>(client: &mut MaintenanceClient<T>) -> Result<(StatusResponse, Option<Overview>), Status>
+where
+    T: GrpcService<tonic::body::Body>,
+    T::ResponseBody: http_body::Body<Data = Bytes> + Send + 'static,
+    <T::ResponseBody as http_body::Body>::Error: Into<StdError> + Send,
+{
+    let mut request = Request::new(StatusRequest {});
+    request.metadata_mut().insert_bin(KEY, MetadataValue::from_bytes(b"1"));
+    let response = client.status(request).await?;
+    let json = response.metadata().get_bin(KEY).and_then(|value| value.to_bytes().ok());
+    Ok((response.into_inner(), json.and_then(|json| serde_json::from_slice(&json).ok())))
+}
+
+pub(crate) fn is_wanted(request: &MetadataMap) -> bool {
+    request.get_bin(KEY).is_some()
+}
+
+impl Overview {
+    pub(crate) fn of(identity: &Identity, data_dir: &Path) -> Overview {
+        let Identity { consensus, mvcc, member_id, .. } = identity;
+        let (table, last_index) = (mvcc.members(), consensus.progress().last_index);
+        let leads = consensus.leadership().is_leader;
+        let mut peers = consensus.peers();
+        peers.insert(*member_id, PeerView { matched_index: last_index, is_heard: true });
+        let member = |record: &MemberRecord| {
+            let peer = peers.get(&record.member_id).filter(|_| leads);
+            let witness = witness::own_name(&record.name, &record.client_urls);
+            MemberOverview {
+                id: record.member_id,
+                name: witness.unwrap_or(&record.name).to_owned(),
+                is_learner: record.is_learner,
+                is_witness: witness.is_some(),
+                level: record.level,
+                lag_entries: peer.map(|peer| last_index.saturating_sub(peer.matched_index)),
+                is_heard: peer.map(|peer| peer.is_heard),
+            }
+        };
+        Overview {
+            cluster_level: table.level(),
+            program_level: level::LEVEL,
+            holds_level: level_hold::is_held(data_dir),
+            members: table.iter().map(member).collect(),
+        }
+    }
+
+    pub(crate) fn attach(&self, response: &mut MetadataMap) {
+        let json = serde_json::to_vec(self).expect("strings and numbers become JSON");
+        response.insert_bin(KEY, MetadataValue::from_bytes(&json));
+    }
+}
