@@ -15,6 +15,9 @@ use crate::revision::Revision;
 /// Bytes after which a batch is written.
 const BATCH_BYTES: usize = 4 << 20;
 
+/// Picks keys by their names.
+pub type KeyFilter<'a> = &'a dyn Fn(&[u8]) -> bool;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Imported {
     pub revision: i64,
@@ -22,13 +25,22 @@ pub struct Imported {
 }
 
 pub fn import(file: &BoltFile, backend: &dyn Backend) -> Result<Imported, FileError> {
+    import_without(file, backend, &|_| false)
+}
+
+/// Skips every version of the keys that `is_left_out` names. They still count in [`Imported`].
+pub fn import_without(
+    file: &BoltFile,
+    backend: &dyn Backend,
+    is_left_out: KeyFilter<'_>,
+) -> Result<Imported, FileError> {
     let mut target = Target { backend, batch: WriteBatch::default(), bytes: 0 };
     let mut imported = Imported { revision: Revision::FRESH_STORE, changes: 0 };
     let buckets = file.buckets()?;
     let named = |name: &'static str| buckets.iter().find(|bucket| bucket.name == name.as_bytes());
     let key = named(records::KEY).ok_or(FileError::NoBucket(records::KEY))?;
     file.visit(key, |key, value| {
-        let at = change(&mut target, key, value)?;
+        let at = change(&mut target, key, value, is_left_out)?;
         imported.revision = imported.revision.max(at.main);
         imported.changes += 1;
         Ok::<(), FileError>(())
@@ -89,7 +101,12 @@ fn damaged(bucket: &'static str, key: &[u8]) -> FileError {
     FileError::Record { bucket, key: key.escape_ascii().to_string() }
 }
 
-fn change(target: &mut Target<'_>, key: &[u8], value: &[u8]) -> Result<Revision, FileError> {
+fn change(
+    target: &mut Target<'_>,
+    key: &[u8],
+    value: &[u8],
+    is_left_out: KeyFilter<'_>,
+) -> Result<Revision, FileError> {
     let bad = || damaged(records::KEY, key);
     let (at, kind) = records::parse_revision(key).ok_or_else(bad)?;
     let kv = KeyValue::decode(value).map_err(|_| bad())?;
@@ -99,6 +116,9 @@ fn change(target: &mut Target<'_>, key: &[u8], value: &[u8]) -> Result<Revision,
         Kind::Put => Meta { kind, create_revision: kv.create_revision, version: kv.version, lease: kv.lease },
         Kind::Delete => Meta::TOMBSTONE,
     };
+    if is_left_out(&kv.key) {
+        return Ok(at);
+    }
     target.put(Column::Kv, codec::kv_key(&kv.key, at), Record::encode(meta, &kv.value))?;
     target.put(Column::Log, codec::log_key(at), Record::encode(meta, &kv.key))?;
     Ok(at)

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use balsa_proto::store::MemberRecord;
 use prost::Message;
 
-use super::import::{self, Imported};
+use super::import::{self, Imported, KeyFilter};
 use super::{BoltFile, FileError, seal};
 use crate::apply::applier;
 use crate::backend::{Backend, BackendError, Column, RocksBackend, WriteBatch};
@@ -74,6 +74,11 @@ impl From<BackendError> for RestoreError {
 }
 
 pub fn restore(options: &Options) -> Result<Restored, RestoreError> {
+    restore_without(options, &|_| false)
+}
+
+/// Restores everything but the keys that `is_left_out` names. Their revisions still count.
+pub fn restore_without(options: &Options, is_left_out: KeyFilter<'_>) -> Result<Restored, RestoreError> {
     config::check_named(&options.name, &options.initial_cluster, &options.initial_advertise_peer_urls)?;
     let file = open(options)?;
     let failed = |source| RestoreError::DataDir { path: options.data_dir.clone(), source };
@@ -82,7 +87,7 @@ pub fn restore(options: &Options) -> Result<Restored, RestoreError> {
     }
     let unfinished = options.data_dir.join("restoring");
     make_private(&options.data_dir).and_then(|()| make_private(&unfinished)).map_err(failed)?;
-    let restored = build(options, &file, &unfinished)?;
+    let restored = build(options, &file, &unfinished, is_left_out)?;
     std::fs::rename(&unfinished, options.data_dir.join("member")).map_err(failed)?;
     sync_dir(&options.data_dir).map_err(failed)?;
     Ok(restored)
@@ -94,13 +99,18 @@ fn open(options: &Options) -> Result<BoltFile, FileError> {
     BoltFile::of(file)
 }
 
-fn build(options: &Options, file: &BoltFile, dir: &Path) -> Result<Restored, RestoreError> {
+fn build(
+    options: &Options,
+    file: &BoltFile,
+    dir: &Path,
+    is_left_out: KeyFilter<'_>,
+) -> Result<Restored, RestoreError> {
     let members = members(options);
     let member_id = id_of(options, &options.name);
     let cluster_id = membership::cluster_id(members.keys().copied());
     let seed = stored::seed(members.clone()).map_err(RestoreError::Seed)?;
     let backend = RocksBackend::open(&dir.join("state"), None)?;
-    let Imported { mut revision, changes } = import::import(file, &backend)?;
+    let Imported { mut revision, changes } = import::import_without(file, &backend, is_left_out)?;
     let mut last = WriteBatch::default();
     if options.bump_revision > 0 {
         revision = bump(revision, options.bump_revision)?;

@@ -18,6 +18,7 @@ use balsa_proto::etcd::etcdserverpb::{
     watch_request::RequestUnion,
 };
 use balsa_store::Config;
+use balsa_store::snapshot_file::restore;
 use futures::StreamExt;
 use tonic::transport::{Channel, Endpoint};
 
@@ -276,4 +277,41 @@ async fn serves(channel: &Channel) -> bool {
 
 fn path(path: &Path) -> &str {
     path.to_str().unwrap()
+}
+
+#[test]
+fn a_restore_can_leave_keys_out() {
+    let dir = tempfile::tempdir().unwrap();
+    let snapshot = dir.path().join("backup.db");
+    let source = Cluster::start(1, |_| {});
+    for key in ["token", "kept", "token"] {
+        source.block_on(async |source| source.put(0, key, "x").await.unwrap());
+    }
+    tools::balsactl(&["--endpoints", &source.endpoint(0), "snapshot", "save", snapshot.to_str().unwrap()]);
+    let restored = Cluster::prepared(1, |config| {
+        let Config {
+            data_dir,
+            name,
+            initial_cluster,
+            initial_cluster_token,
+            initial_advertise_peer_urls,
+            ..
+        } = config.clone();
+        let options = restore::Options {
+            snapshot: snapshot.clone(),
+            data_dir,
+            name,
+            initial_cluster,
+            initial_cluster_token,
+            initial_advertise_peer_urls,
+            skip_hash_check: false,
+            bump_revision: 0,
+        };
+        restore::restore_without(&options, &|key| key == b"token").unwrap();
+    });
+    restored.block_on(async |restored| {
+        assert_eq!(restored.get(0, "token", false).await.unwrap(), None);
+        assert!(restored.get(0, "kept", false).await.unwrap().is_some());
+        assert_eq!(restored.put(0, "next", "x").await.unwrap(), 5);
+    });
 }
