@@ -1,5 +1,6 @@
 //! Processes of `balsa store` on loopback ports, armed or not.
 
+use std::cell::RefCell;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use balsa_store::failpoint::{self, Point};
 use nix::sys::signal::Signal;
 use rand::rngs::StdRng;
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
 use crate::load;
 
@@ -154,10 +156,16 @@ impl Members {
     }
 }
 
-/// Below the ports that outgoing connections get, so that nobody can be given it meanwhile.
+/// Reserves a loopback port until the calling thread, and so its test, ends.
+///
+/// The port stays bound by a socket that never listens. Linux then gives it to no other process and to no outgoing connection,
+/// also while its member is down. A server that sets SO_REUSEADDR, as ours and etcd do, can still listen on it.
 pub fn free_port() -> u16 {
-    let mut ports = std::iter::repeat_with(|| rand::random_range(10_000..32_000));
-    ports
-        .find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok())
-        .expect("some port of many thousands is free")
+    thread_local!(static RESERVED: RefCell<Vec<TcpSocket>> = RefCell::default());
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).expect("SO_REUSEADDR exists");
+    socket.bind(([127, 0, 0, 1], 0).into()).expect("loopback has a free port");
+    let port = socket.local_addr().expect("a bound socket has an address").port();
+    RESERVED.with_borrow_mut(|reserved| reserved.push(socket));
+    port
 }

@@ -1,6 +1,7 @@
 //! Members on loopback ports. Each has a runtime of its own, so that it can be killed: all of its tasks are dropped
 //! where they stand.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,7 @@ use balsa_store::backend::{Backend, Column, RocksBackend, View, WriteBatch};
 use balsa_store::config::{Access, Url};
 use balsa_store::overview::{self, Overview};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -45,14 +47,18 @@ struct Member {
 
 type Outcome = std::sync::mpsc::Receiver<Result<(), String>>;
 
-/// Below the ports that outgoing connections get: a member that calls another one which is down could else be given the
-/// very port that it calls, talk to itself, and keep the port taken. No port is given twice: its member may be down, or not up yet.
+/// Reserves a loopback port until the calling thread, and so its test, ends.
+///
+/// The port stays bound by a socket that never listens. Linux then gives it to no other process and to no outgoing connection,
+/// also while its member is down. A server that sets SO_REUSEADDR, as ours and etcd do, can still listen on it.
 pub fn free_port() -> u16 {
-    static GIVEN: std::sync::Mutex<std::collections::BTreeSet<u16>> =
-        std::sync::Mutex::new(std::collections::BTreeSet::new());
-    let drawn = std::iter::repeat_with(|| rand::random_range(10_000..32_000));
-    let mut ports = drawn.filter(|port| GIVEN.lock().unwrap().insert(*port));
-    ports.find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
+    thread_local!(static RESERVED: RefCell<Vec<TcpSocket>> = RefCell::default());
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).expect("SO_REUSEADDR exists");
+    socket.bind(([127, 0, 0, 1], 0).into()).expect("loopback has a free port");
+    let port = socket.local_addr().expect("a bound socket has an address").port();
+    RESERVED.with_borrow_mut(|reserved| reserved.push(socket));
+    port
 }
 
 pub fn local_url() -> Url {

@@ -15,7 +15,8 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::run::PATIENCE;
-use super::servers::{Ours, Stock, free_port, spawn_stock};
+use super::servers::{Ours, Stock, spawn_stock};
+use crate::harness::free_port;
 use crate::harness::local_url;
 
 /// What our store says when it does not start.

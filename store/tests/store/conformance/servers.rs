@@ -9,6 +9,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use crate::harness::free_port;
+
 /// Our store, in this process.
 pub struct Ours {
     pub endpoint: String,
@@ -138,9 +140,4 @@ fn flags(dir: &TempDir) -> Flags {
         peer_url: peer,
         words: words.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).collect(),
     }
-}
-
-pub fn free_port() -> u16 {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
-    listener.local_addr().expect("a bound socket has an address").port()
 }
