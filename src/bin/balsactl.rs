@@ -1,5 +1,7 @@
-//! balsactl: a command line client for etcd v3 stores.
+//! balsactl: a command line client for etcd v3 stores, which also decodes the protobuf that a stock apiserver stores.
 
-fn main() -> std::process::ExitCode {
-    balsa_store::ctl::main()
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    balsa_store::ctl::main_with(|value| balsa_apiserver::protobuf::to_value(value).ok())
 }

@@ -78,6 +78,11 @@ pub async fn run(
     shutdown: CancellationToken,
 ) -> Result<(), StartError> {
     data_dir::check(&config.data_dir)?;
+    if config.serving.wants_profiles {
+        tracing::warn!(
+            "--enable-pprof has no effect: there are no Go profiles to serve; use `perf record -p PID`"
+        );
+    }
     let config = with_certificates(config)?;
     let connector = connector(&config)?;
     let ids = identify(&config, &connector).await?;

@@ -92,6 +92,8 @@ pub struct Serving {
     pub slow_request: Duration,
     pub slow_apply: Duration,
     pub watch_progress_interval: Duration,
+    /// `--enable-pprof`, which is answered with a warning.
+    pub wants_profiles: bool,
     pub catch_up_entries: u64,
 }
 
@@ -112,6 +114,7 @@ impl Default for Serving {
             slow_request: Duration::from_millis(300),
             slow_apply: Duration::from_millis(100),
             watch_progress_interval: Duration::from_secs(10 * 60),
+            wants_profiles: false,
             catch_up_entries: limits::MAX_CATCH_UP_ENTRIES,
         }
     }

@@ -151,7 +151,7 @@ impl ApplyThread {
     }
 }
 
-fn decode(entry: &Entry) -> io::Result<(AppliedPosition, CommandBatch)> {
+pub(super) fn decode(entry: &Entry) -> io::Result<(AppliedPosition, CommandBatch)> {
     let (batch, membership) = match &entry.payload {
         Payload::Blank => (CommandBatch::default(), None),
         Payload::Normal(EncodedBatch { bytes }) => {

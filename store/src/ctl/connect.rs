@@ -22,7 +22,7 @@ use tonic::{Request, Status};
 
 use super::failure::{BAD_ARGS, BAD_CONNECTION, ERROR, Failure};
 use super::flags::Flags;
-use super::tls;
+use super::{tls, tls_mistakes};
 use crate::config::{Address, Url};
 use crate::error::Error;
 
@@ -133,6 +133,9 @@ async fn open(flags: &Flags, endpoint: &str) -> Result<Connection, Failure> {
         .await
         .map_err(|_| Failure::error(format!("connect to {endpoint}: no answer in time")))?
         .map_err(|error| Failure::error(format!("connect to {endpoint}: {}", root_cause(&error))))?;
+    if !is_secure(flags, endpoint) {
+        flags.plain_endpoints.note(endpoint);
+    }
     let token = log_in(flags, &channel).await?;
     Ok(InterceptedService::new(channel, token))
 }
@@ -194,7 +197,7 @@ fn target(flags: &Flags, endpoint: &str) -> Result<Endpoint, Failure> {
         .initial_connection_window_size(8 << 20);
     if !secure {
         // Files that are named must be there, also where the endpoint does not use them.
-        identity(flags)?;
+        identity_files(flags)?.into_iter().flatten().try_for_each(|path| read(path).map(drop))?;
         flags.cacert.as_deref().map(read).transpose()?;
     } else {
         let config = tls_config(flags)?;
@@ -252,22 +255,30 @@ fn tls_config(flags: &Flags) -> Result<ClientTlsConfig, Failure> {
     let mut config = ClientTlsConfig::new();
     if !flags.insecure_skip_tls_verify {
         let bundle = match &flags.cacert {
-            Some(path) => read(path)?,
+            Some(path) => {
+                let bundle = read(path)?;
+                tls_mistakes::check_certificate("--cacert", path, &bundle)?;
+                bundle
+            }
             None => tls::system_bundle().ok_or_else(|| {
                 Failure::bad_args("this machine has no bundle of certificate authorities: give --cacert")
             })?,
         };
         config = config.ca_certificate(Certificate::from_pem(bundle));
     }
-    if let Some(identity) = identity(flags)? {
-        config = config.identity(identity);
+    if let Some([cert, key]) = identity_files(flags)? {
+        let (cert_pem, key_pem) = (read(cert)?, read(key)?);
+        tls_mistakes::check_certificate("--cert", cert, &cert_pem)?;
+        tls_mistakes::check_key(key, &key_pem)?;
+        config = config.identity(Certified::from_pem(cert_pem, key_pem));
     }
     Ok(config)
 }
 
-fn identity(flags: &Flags) -> Result<Option<Certified>, Failure> {
+/// The files of `--cert` and `--key`.
+fn identity_files(flags: &Flags) -> Result<Option<[&Path; 2]>, Failure> {
     match (&flags.cert, &flags.key) {
-        (Some(cert), Some(key)) => Ok(Some(Certified::from_pem(read(cert)?, read(key)?))),
+        (Some(cert), Some(key)) => Ok(Some([cert, key])),
         (None, None) => Ok(None),
         (cert, key) => {
             let word = |path: &Option<PathBuf>| {

@@ -13,6 +13,7 @@ use super::connect::{self, Connection};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::json_patch::{self, Step};
+use super::readable::{Readable, ValueFlags, printable};
 use super::say;
 use crate::mvcc::prefix_end;
 
@@ -30,6 +31,8 @@ pub struct Args {
     /// Only which keys changed, and how
     #[arg(long)]
     keys_only: bool,
+    #[command(flatten)]
+    values: ValueFlags,
 }
 
 /// A key that is not the same at both revisions.
@@ -53,6 +56,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     };
     let mut old = Listing::new(&args.prefix, args.from);
     let mut new = Listing::new(&args.prefix, to);
+    let readable = args.values.is_pretty(flags).then(|| args.values.readable(flags));
     let mut rows = Vec::new();
     loop {
         let changed = match (old.peek(flags, &mut kv).await?, new.peek(flags, &mut kv).await?) {
@@ -75,7 +79,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         };
         match format {
             Format::Json => rows.push(json(&changed)),
-            _ => say(simple(&changed, args.keys_only))?,
+            _ => say(simple(&changed, args.keys_only, readable))?,
         }
     }
     if format == Format::Json { say(Value::Array(rows).to_string() + "\n") } else { Ok(()) }
@@ -172,13 +176,17 @@ impl Changed {
     }
 }
 
-fn simple(changed: &Changed, keys_only: bool) -> String {
+fn simple(changed: &Changed, keys_only: bool, readable: Option<Readable>) -> String {
     let key = String::from_utf8_lossy(changed.key());
     let revision = |kv: &Option<KeyValue>| kv.as_ref().map_or("-".into(), |kv| kv.mod_revision.to_string());
     let head =
         format!("{} {key} ({} -> {})\n", changed.kind(), revision(&changed.old), revision(&changed.new));
     if keys_only {
         return head;
+    }
+    if let Some(readable) = readable {
+        let [old, new] = [&changed.old, &changed.new].map(|kv| kv.as_ref().map(|kv| &kv.value[..]));
+        return printable(head.as_bytes()) + &readable.difference(old, new);
     }
     let body: String = match changed.steps() {
         Some(steps) => steps.iter().map(|step| format!("    {step}\n")).collect(),

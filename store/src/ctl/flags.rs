@@ -7,6 +7,8 @@ use clap::Args;
 
 use super::connect::Identity;
 use super::failure::{BAD_FEATURE, Failure};
+use super::readable::Decoder;
+use super::tls_mistakes::PlainEndpoints;
 use super::{duration, terminal};
 
 #[derive(Debug, Clone, Args)]
@@ -93,7 +95,7 @@ pub struct Flags {
     /// Say on stderr what the client does: which endpoint answers, which does not, and why
     #[arg(long, global = true, env = "ETCDCTL_DEBUG")]
     pub debug: bool,
-    /// Set the output format (fields, json, protobuf, simple, table)
+    /// Set the output format (fields, json, protobuf, simple, table; yaml for get)
     #[arg(
         short = 'w',
         long = "write-out",
@@ -108,6 +110,12 @@ pub struct Flags {
     /// Who asks; known once [`Flags::resolve`] has run.
     #[arg(skip)]
     pub identity: Option<Identity>,
+    /// Set by [`super::main_with`].
+    #[arg(skip)]
+    pub decoder: Option<Decoder>,
+    /// Shared by all copies of the flags.
+    #[arg(skip)]
+    pub plain_endpoints: PlainEndpoints,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,6 +125,7 @@ pub enum Format {
     Protobuf,
     Simple,
     Table,
+    Yaml,
 }
 
 impl Flags {
@@ -145,6 +154,7 @@ impl Flags {
             "protobuf" => Ok(Format::Protobuf),
             "simple" => Ok(Format::Simple),
             "table" => Ok(Format::Table),
+            "yaml" => Ok(Format::Yaml),
             _ => Err(Failure::new(BAD_FEATURE, "unsupported output format")),
         }
     }

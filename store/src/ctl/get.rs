@@ -2,9 +2,11 @@
 
 use balsa_proto::etcd::etcdserverpb::RangeRequest;
 
+use super::display::decoded::{self, Parts};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
-use super::{Answer, connect, print};
+use super::readable::ValueFlags;
+use super::{Answer, connect, print, say};
 use crate::mvcc::prefix_end;
 
 #[derive(Debug, clap::Args)]
@@ -54,13 +56,21 @@ pub struct Args {
     /// Maximum revision of modification
     #[arg(long, default_value_t = 0)]
     pub max_mod_rev: i64,
+    #[command(flatten)]
+    pub values: ValueFlags,
 }
 
 pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     let value_only = args.print_value_only;
     let count_only = args.count_only;
+    let (is_pretty, readable) = (args.values.is_pretty(flags), args.values.readable(flags));
+    let parts = match (value_only, args.keys_only) {
+        (true, _) => Parts::Value,
+        (false, true) => Parts::Key,
+        (false, false) => Parts::Both,
+    };
     let request = request(args)?;
-    if value_only && flags.format() != Format::Simple {
+    if value_only && !matches!(flags.format(), Format::Simple | Format::Yaml) {
         return Err(Failure::bad_args("print-value-only is only for `--write-out=simple`"));
     }
     if count_only && flags.format() != Format::Fields {
@@ -68,6 +78,12 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     }
     let mut client = connect::kv(flags, connect::any(flags).await?);
     let response = connect::ask(flags, client.range(request)).await?;
+    if flags.format() == Format::Yaml {
+        return response.kvs.iter().try_for_each(|kv| say(decoded::yaml(kv, parts, readable)?));
+    }
+    if flags.format() == Format::Simple && is_pretty {
+        return response.kvs.iter().try_for_each(|kv| say(decoded::text(kv, parts, readable)));
+    }
     print(flags, &Answer::Get { response, value_only })
 }
 

@@ -49,7 +49,7 @@ fn show(hash: &FileHash, format: Format) -> Option<String> {
         Format::Fields => format!(
             "\"Hash\" : {hash}\n\"Hash revision\" : {hash_revision}\n\"Compact revision\" : {compact_revision}\n"
         ),
-        Format::Protobuf => return None,
+        Format::Protobuf | Format::Yaml => return None,
     })
 }
 

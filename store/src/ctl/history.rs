@@ -1,4 +1,5 @@
 //! `history KEY`: every retained version of a key, newest first, with the time that the leader gave it.
+//! On a terminal each version is shown as its difference from the one before, with its [`writer`].
 //!
 //! Any etcd keeps the versions since the last compaction; a watch from there tells them all, in order. The times come from
 //! our own `balsa.store.v1.History` service: a stock etcd keeps none, and then the times are not known.
@@ -20,7 +21,8 @@ use tonic::Code;
 use super::connect::{self, Connection};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
-use super::{say, watch};
+use super::readable::{Readable, ValueFlags, printable};
+use super::{say, watch, writer};
 
 /// Revisions per question for times.
 const TIMES_PER_REQUEST: usize = 1_000;
@@ -38,6 +40,8 @@ pub struct Args {
     /// Without values
     #[arg(long)]
     keys_only: bool,
+    #[command(flatten)]
+    values: ValueFlags,
 }
 
 /// One version of the key.
@@ -53,11 +57,9 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         return Err(Failure::new(BAD_FEATURE, "history is printed as simple or json"));
     }
     let connection = connect::any(flags).await?;
-    let mut changes = changes(flags, &connection, args.name.into_bytes().into()).await?;
-    changes.reverse();
-    if args.limit > 0 {
-        changes.truncate(args.limit);
-    }
+    let mut all = changes(flags, &connection, args.name.into_bytes().into()).await?;
+    all.reverse();
+    let changes = if args.limit > 0 { &all[..args.limit.min(all.len())] } else { &all };
     let revisions: Vec<i64> = changes.iter().map(|change| change.kv.mod_revision).collect();
     let times = times(flags, connection, &revisions).await?;
     if times.is_none() {
@@ -65,7 +67,11 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     }
     let times = times.unwrap_or_default();
     match format {
-        Format::Json => say(json(&changes, &times)),
+        Format::Json => say(json(changes, &times)),
+        _ if args.values.is_pretty(flags) => {
+            let readable = args.values.readable(flags);
+            (0..changes.len()).try_for_each(|at| say(pretty(&all[at..], &times, args.keys_only, readable)))
+        }
         _ => say(changes.iter().map(|change| simple(change, &times, args.keys_only)).collect::<String>()),
     }
 }
@@ -216,15 +222,39 @@ fn time_text(times: &BTreeMap<i64, i64>, revision: i64) -> Option<String> {
     jiff::Timestamp::from_millisecond(*unix_ms).ok().map(|time| format!("{time:.3}"))
 }
 
-fn simple(change: &Change, times: &BTreeMap<i64, i64>, keys_only: bool) -> String {
+fn head(change: &Change, times: &BTreeMap<i64, i64>) -> String {
     let Change { deleted, kv } = change;
     let time = time_text(times, kv.mod_revision).unwrap_or_else(|| "time not known".into());
     if *deleted {
-        return format!("revision {}  {time}  DELETE\n", kv.mod_revision);
+        return format!("revision {}  {time}  DELETE", kv.mod_revision);
     }
     let lease = if kv.lease == 0 { String::new() } else { format!("  lease {:016x}", kv.lease) };
-    let head = format!("revision {}  {time}  PUT  version {}{lease}\n", kv.mod_revision, kv.version);
-    if keys_only { head } else { format!("{head}{}\n", String::from_utf8_lossy(&kv.value)) }
+    format!("revision {}  {time}  PUT  version {}{lease}", kv.mod_revision, kv.version)
+}
+
+fn simple(change: &Change, times: &BTreeMap<i64, i64>, keys_only: bool) -> String {
+    let head = head(change, times) + "\n";
+    if keys_only || change.deleted {
+        head
+    } else {
+        format!("{head}{}\n", String::from_utf8_lossy(&change.kv.value))
+    }
+}
+
+/// The first of `versions`, compared with the older one behind it.
+fn pretty(versions: &[Change], times: &BTreeMap<i64, i64>, keys_only: bool, readable: Readable) -> String {
+    let Change { deleted, kv } = &versions[0];
+    let before = versions.get(1).filter(|before| !before.deleted).map(|before| &before.kv.value[..]);
+    // A version whose predecessor was compacted has no known writer.
+    let old = if kv.version == 1 {
+        Some(serde_json::Value::Null)
+    } else {
+        before.and_then(|value| readable.decode(value))
+    };
+    let writer = old.zip(readable.decode(&kv.value)).and_then(|(old, new)| writer::of(&old, &new));
+    let by = writer.map(|writer| format!("  by {}", printable(writer.as_bytes()))).unwrap_or_default();
+    let head = format!("{}{by}\n", head(&versions[0], times));
+    if keys_only || *deleted { head } else { head + &readable.difference(before, Some(&kv.value)) }
 }
 
 fn json(changes: &[Change], times: &BTreeMap<i64, i64>) -> String {

@@ -1,16 +1,24 @@
 //! `inspect DATA_DIR`: what is in a member's data directory, without a server and without changing a file.
+//!
+//! The state reaches the disk long after the log, so the entries that it lacks are replayed in memory first.
+
+mod overlay;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use self::overlay::Overlay;
 use super::failure::{BAD_ARGS, Failure};
 use super::flags::{Flags, Format};
 use super::say;
-use crate::apply::applier;
+use crate::apply::{Applier, ApplyOptions, applier};
 use crate::backend::{Backend, BackendError, Column, RocksBackend};
 use crate::consensus::wal::look::{self, EntryLook, Look};
 use crate::data_dir;
 use crate::mvcc::load::{self, Loaded};
+
+/// The shortest lease changes no figure that is printed.
+const REPLAY_OPTIONS: ApplyOptions = ApplyOptions { min_lease_ttl_seconds: 1 };
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -24,7 +32,9 @@ pub struct Args {
 
 /// What the state says of itself.
 struct State {
+    /// Of the state on disk. The fields below include the replayed entries.
     applied_index: u64,
+    replayed_entries: u64,
     revision: i64,
     compact_revision: i64,
     keys: usize,
@@ -36,7 +46,7 @@ pub fn run(flags: &Flags, args: &Args) -> Result<(), Failure> {
     data_dir::check(&args.data_dir).map_err(|error| unreadable(&args.data_dir, &error))?;
     let member = args.data_dir.join("member");
     let log = look::look(&member.join("wal")).map_err(|error| unreadable(&member, &error))?;
-    let state = state(&member.join("state")).map_err(|error| unreadable(&member, &error))?;
+    let state = state(&member.join("state"), &log).map_err(|error| unreadable(&member, &error))?;
     let entries = log.last(args.entries);
     match flags.format() {
         Format::Json => say(json(&log, &state, &entries)),
@@ -54,8 +64,22 @@ fn unreadable(member: &Path, error: &dyn std::error::Error) -> Failure {
     Failure::new(BAD_ARGS, text)
 }
 
-fn state(dir: &Path) -> Result<State, BackendError> {
-    let backend: Arc<dyn Backend> = Arc::new(RocksBackend::open_read_only(dir)?);
+/// Applies the log to its end: the commit index on disk lags, so stopping there would miss acknowledged writes.
+fn replay(backend: &Arc<dyn Backend>, log: &Look) -> Result<(), Box<dyn std::error::Error>> {
+    let (mut applier, ..) = Applier::open(backend.clone(), REPLAY_OPTIONS)?;
+    // The state counts from 1 and the log from 0, so this is the first entry that the state lacks.
+    for batch in log.batches(applier.applied_index()) {
+        applier.apply(&[batch?])?;
+    }
+    Ok(())
+}
+
+fn state(dir: &Path, log: &Look) -> Result<State, BackendError> {
+    let backend: Arc<dyn Backend> = Arc::new(Overlay::new(Arc::new(RocksBackend::open_read_only(dir)?)));
+    let applied_index = applier::applied_index(&*backend)?;
+    if let Err(error) = replay(&backend, log) {
+        eprintln!("the log is not replayed to its end: {error}");
+    }
     let Loaded { version, .. } = load::load(&backend)?;
     let leases = backend.read(|view| {
         let mut cursor = view.cursor(Column::Lease, &[], &[]);
@@ -68,7 +92,8 @@ fn state(dir: &Path) -> Result<State, BackendError> {
         Ok(leases)
     })?;
     Ok(State {
-        applied_index: applier::applied_index(&*backend)?,
+        applied_index,
+        replayed_entries: applier::applied_index(&*backend)? - applied_index,
         revision: version.revision,
         compact_revision: version.compact_revision,
         keys: version.index.len(),
@@ -94,7 +119,7 @@ fn text(log: &Look, state: &State, entries: &[EntryLook]) -> String {
     let mut out = format!(
         "cluster id        {cluster:x}\nmember id         {member:x}\nvote              {vote}\nentries           {range}\n\
          purged up to      {}\ncommitted         {}\napplied           {}\nrevision          {}\ncompact revision  {}\n\
-         keys              {}\nleases            {}\n",
+         keys              {}\nleases            {}\nreplayed entries  {}\n",
         position(&log.meta.purged),
         position(&log.meta.committed),
         state.applied_index,
@@ -102,6 +127,7 @@ fn text(log: &Look, state: &State, entries: &[EntryLook]) -> String {
         state.compact_revision,
         state.keys,
         state.leases,
+        state.replayed_entries,
     );
     for (id, name) in &state.members {
         out.push_str(&format!("member            {id:x} {name}\n"));
@@ -131,6 +157,7 @@ fn json(log: &Look, state: &State, entries: &[EntryLook]) -> String {
         "purged_index": index(&log.meta.purged),
         "committed_index": index(&log.meta.committed),
         "applied_index": state.applied_index,
+        "replayed_entries": state.replayed_entries,
         "revision": state.revision,
         "compact_revision": state.compact_revision,
         "keys": state.keys,

@@ -36,6 +36,7 @@ pub mod move_leader;
 pub mod offline;
 pub mod progress;
 pub mod put;
+pub mod readable;
 pub mod report;
 pub mod role;
 pub mod session;
@@ -43,6 +44,7 @@ pub mod signal;
 pub mod snapshot;
 pub mod terminal;
 pub mod tls;
+pub mod tls_mistakes;
 pub mod top;
 pub mod turn;
 pub mod txn;
@@ -54,6 +56,7 @@ pub mod version;
 pub mod watch;
 pub mod watch_exec;
 pub mod watch_interactive;
+pub mod writer;
 
 use std::process::ExitCode;
 
@@ -67,7 +70,12 @@ pub use flags::Flags;
 use verbs::Verb;
 
 #[derive(Debug, Parser)]
-#[command(name = "balsactl", about = "A simple command line client for etcd3.", disable_version_flag = true)]
+#[command(
+    name = "balsactl",
+    bin_name = "balsactl",
+    about = "A simple command line client for etcd3.",
+    disable_version_flag = true
+)]
 #[command(arg_required_else_help = true)]
 struct Cli {
     #[command(flatten)]
@@ -81,8 +89,13 @@ pub fn command() -> clap::Command {
     go_flags::command::<Cli>()
 }
 
-/// The whole program.
+/// The whole program, decoding JSON values only.
 pub fn main() -> ExitCode {
+    main_with(|_| None)
+}
+
+/// The whole program, with `decoder` for values that are not JSON.
+pub fn main_with(decoder: readable::Decoder) -> ExitCode {
     let parsed = command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
     let cli = match parsed {
         Ok(cli) => cli,
@@ -108,7 +121,7 @@ pub fn main() -> ExitCode {
             return ExitCode::from(failure::ERROR);
         }
     };
-    let done = runtime.block_on(run(cli));
+    let done = runtime.block_on(run(cli, decoder));
     // A thread may sit in a read of stdin, which nothing wakes.
     runtime.shutdown_background();
     match done {
@@ -122,10 +135,17 @@ pub fn main() -> ExitCode {
     }
 }
 
-async fn run(cli: Cli) -> Result<(), Failure> {
+async fn run(cli: Cli, decoder: readable::Decoder) -> Result<(), Failure> {
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
-    verbs::run(&flags, verb).await
+    flags.decoder = Some(decoder);
+    if flags.format() == flags::Format::Yaml && !matches!(verb, Verb::Get(_)) {
+        return Err(Failure::new(failure::BAD_FEATURE, "only get is printed as yaml: use -w json"));
+    }
+    match verbs::run(&flags, verb).await {
+        Ok(()) => Ok(()),
+        Err(failure) => Err(flags.plain_endpoints.explain(failure, flags.dial_timeout).await),
+    }
 }
 
 /// Shows an answer in the format of the flags.

@@ -51,7 +51,10 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     let mut request = request(&args)?;
     loop {
         match follow(flags, &mut request, &args.exec).await {
-            Err(Broken::Connection) => tokio::time::sleep(RECONNECT_PAUSE).await,
+            Err(Broken::Connection) => match flags.plain_endpoints.remedy(flags.dial_timeout).await {
+                Some(remedy) => return Err(Failure::error(remedy)),
+                None => tokio::time::sleep(RECONNECT_PAUSE).await,
+            },
             Err(Broken::Failed(failure)) => return Err(failure),
             Ok(()) => return Err(Failure::new(INTERRUPTED, "watch is canceled by the server")),
         }

@@ -17,7 +17,6 @@ const BBOLT: &str = "there is no bbolt database whose pages or batches could be 
 const COMPACTION: &str = "old versions are removed in the background by RocksDB, without batches to tune";
 const PROXY: &str = "there is no proxy mode; put a TCP load balancer in front of the members";
 const V2: &str = "there is no v2 API; its clients must move to v3 first";
-const PROFILES: &str = "there are no Go profiles to serve; use `perf record -p PID`";
 
 pub const REFUSALS: &[Refusal] = &[
     no("wal-dir", &[""], "the raft log lives in the data directory; put --data-dir on the faster disk"),
@@ -50,11 +49,11 @@ pub const REFUSALS: &[Refusal] = &[
     no("discovery-cacert", &[""], DISCOVERY),
     no("discovery-user", &[""], DISCOVERY),
     no("discovery-password", &[""], DISCOVERY),
-    no("discovery-fallback", &["exit"], DISCOVERY),
+    // Either value applies only after a discovery has failed.
+    no("discovery-fallback", &["exit", "proxy"], DISCOVERY),
     no("discovery-proxy", &[""], DISCOVERY),
     no("discovery-srv", &[""], "members are not looked up in DNS; name them with --initial-cluster"),
     no("discovery-srv-name", &[""], "members are not looked up in DNS; name them with --initial-cluster"),
-    no("enable-pprof", OFF, PROFILES),
     no("grpc-keepalive-min-time", &["5s", "0", "0s"], "how often clients ping is not limited"),
     no("socket-reuse-address", &["true", "false"], "ports are always bound with SO_REUSEADDR"),
     no("client-cert-file", &[""], "nobody is called on the client port"),

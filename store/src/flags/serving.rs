@@ -67,6 +67,12 @@ pub struct ServingFlags {
     /// Entries kept behind a snapshot for followers that lag.
     #[arg(long, env = "ETCD_SNAPSHOT_CATCHUP_ENTRIES", default_value_t = limits::MAX_CATCH_UP_ENTRIES)]
     pub snapshot_catchup_entries: u64,
+
+    /// Only logs a warning, since there are no Go profiles. etcd's sample configuration sets it.
+    #[arg(long, env = "ETCD_ENABLE_PPROF", num_args = 0..=1, require_equals = true,
+          default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set,
+          value_parser = clap::builder::FalseyValueParser::new())]
+    pub enable_pprof: bool,
 }
 
 impl ServingFlags {
@@ -91,6 +97,7 @@ impl ServingFlags {
             watch_progress_interval: self
                 .watch_progress_notify_interval
                 .max(limits::MIN_WATCH_PROGRESS_INTERVAL),
+            wants_profiles: self.enable_pprof,
             catch_up_entries: self.snapshot_catchup_entries,
         })
     }

@@ -4,6 +4,7 @@
 //! opening it in earnest ([`super::open`]) is what tells these apart.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
@@ -16,8 +17,9 @@ use super::frame::{self, Found};
 use super::open::OpenError;
 use super::record::{self, Effect, Head, Meta};
 use super::segment;
-use crate::consensus::codec;
+use crate::apply::AppliedPosition;
 use crate::consensus::types::{Entry, Payload};
+use crate::consensus::{apply_thread, codec};
 
 /// What a log says of itself.
 #[derive(Debug, Default)]
@@ -70,6 +72,16 @@ impl Look {
             self.entries.iter().rev().take(most).map(|(index, record)| describe(*index, record)).collect();
         last.reverse();
         last
+    }
+
+    /// The entries from index `first` on, decoded for apply. A gap in the log is an error.
+    pub fn batches(&self, first: u64) -> impl Iterator<Item = io::Result<(AppliedPosition, CommandBatch)>> {
+        self.entries.range(first..).zip(first..).map(|((index, record), expected)| {
+            if *index != expected {
+                return Err(io::Error::other(format!("entry {expected} is missing")));
+            }
+            apply_thread::decode(&codec::decode_entry(record).map_err(io::Error::other)?)
+        })
     }
 
     fn read(&mut self, dir: &Path, number: u64) -> Result<(), OpenError> {

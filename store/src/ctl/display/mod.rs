@@ -1,5 +1,6 @@
 //! How an answer looks in each format. What stock etcdctl has no look for is refused in its words.
 
+pub mod decoded;
 pub mod fields;
 pub mod json;
 pub mod protobuf;
@@ -89,11 +90,12 @@ impl Display {
     /// What goes to stdout, with its line ends.
     pub fn show(&self, answer: &Answer) -> Result<Vec<u8>, Failure> {
         match self.format {
-            Format::Simple => Ok(simple::show(answer, self.hex).into()),
+            Format::Simple => Ok(simple::exact(answer, self.hex)),
             Format::Json => Ok(json::show(answer, self.hex).into()),
             Format::Fields => supported(fields::show(answer, self.hex).map(String::into_bytes), "fields"),
             Format::Table => supported(table::show(answer).map(String::into_bytes), "table"),
             Format::Protobuf => supported(protobuf::show(answer), "protobuf"),
+            Format::Yaml => supported(None, "yaml"),
         }
     }
 }

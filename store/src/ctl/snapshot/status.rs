@@ -63,6 +63,7 @@ fn show(status: &Status, format: Format) -> Result<String, Failure> {
         Format::Fields => format!(
             "\"Hash\" : {hash}\n\"Revision\" : {revision}\n\"Keys\" : {total_keys}\n\"Size\" : {total_bytes}\n\"Version\" : {version}\n"
         ),
+        Format::Yaml => return Err(Failure::new(BAD_FEATURE, "yaml not supported as output format")),
         Format::Protobuf => {
             return Err(Failure::new(BAD_FEATURE, "protobuf not supported as output format"));
         }

@@ -5,6 +5,7 @@
 pub mod prefixes;
 pub mod view;
 
+use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use balsa_proto::etcd::etcdserverpb as pb;
@@ -13,6 +14,7 @@ use super::endpoint::{each, status_of};
 use super::failure::Failure;
 use super::flags::Flags;
 use super::{duration, member, say, signal};
+use crate::membership::witness;
 use prefixes::Prefix;
 
 /// Puts the cursor at the top left and clears what is below it, so that the picture does not flicker.
@@ -64,14 +66,17 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         if args.once {
             return say(picture);
         }
-        say(format!("{HOME}{picture}"))?;
+        let separator = if std::io::stdout().is_terminal() { HOME } else { "\n" };
+        say(format!("{separator}{picture}"))?;
         before = now;
     }
 }
 
 /// All members at once, each at its first client URL.
 async fn look(flags: &Flags) -> Result<Sample, Failure> {
-    let members = member::list(flags, false).await?.members;
+    let mut members = member::list(flags, false).await?.members;
+    // A witness publishes no client URL; `member status` shows it.
+    members.retain(|member| !witness::is_witness(&member.name, &member.client_ur_ls));
     let (names, endpoints): (Vec<String>, Vec<String>) = members
         .into_iter()
         .map(|member| (member.name, member.client_ur_ls.into_iter().next().unwrap_or_default()))

@@ -269,3 +269,35 @@ fn a_socket_of_the_file_system_carries_tls() {
         assert_eq!(get(program, &without), "", "{program} has no certificate");
     }
 }
+
+#[test]
+fn balsactl_says_what_to_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = Authority::new(dir.path(), "ours").issue("both");
+    let cluster = Cluster::start(1, |config| {
+        with_tls(&mut config.listen_client_urls);
+        config.client_tls = files.clone();
+    });
+    let [ca, cert, key] =
+        [files.trusted_ca, files.cert, files.key].map(|path| path.unwrap().display().to_string());
+    let secure = cluster.endpoint(0);
+    let (plain, use_https) =
+        (secure.replace("https", "http"), format!("use --endpoints={secure} with --cacert"));
+    for (endpoint, line, want) in [
+        (&plain, "get a", use_https.as_str()),
+        (&plain, "get a --user a:b", &use_https),
+        (&plain, "watch a", &use_https),
+        (&plain, "endpoint health", &use_https),
+        (&secure, &format!("get a --cacert {ca} --cert {key} --key {cert}"), "which belongs to --key"),
+        (&secure, &format!("get a --cacert {ca} --cert {cert} --key {cert}"), "which belongs to --cert"),
+        (&secure, &format!("get a --cacert {key}"), "give --cacert the file with BEGIN CERTIFICATE"),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"));
+        command.args(["--endpoints", endpoint, "--dial-timeout=60s", "--command-timeout=60s"]);
+        let output = command.args(line.split(' ')).output().unwrap();
+        assert!(
+            !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(want),
+            "{line}: {output:?}"
+        );
+    }
+}

@@ -144,6 +144,7 @@ async fn inspect_reads_the_directory_of_a_member_that_runs() {
     let dir = server.data_dir().display().to_string();
     let said = ok(&tool, &format!("inspect {dir}"));
     assert!(said.contains("put seen-in-the-log (5 bytes)"), "{said}");
+    assert!(said.contains("keys              2\n") && said.contains("revision          3\n"), "{said}");
     let said = tool.run("inspect /no-such-file-anywhere", &mut String::new());
     assert!(said.contains("does not read") && said.ends_with("exit Some(128)"), "{said}");
     server.stop().await;

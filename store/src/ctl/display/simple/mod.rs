@@ -12,13 +12,24 @@ use super::{Answer, text};
 pub use auth::interval;
 pub use cluster::{hash_cells, health_line, human_size, member_cells, status_cells};
 
-pub fn show(answer: &Answer, hex: bool) -> String {
+/// The output with keys and values byte for byte, as etcdctl writes them.
+pub fn exact(answer: &Answer, hex: bool) -> Vec<u8> {
     match answer {
         Answer::Get { response, value_only } => get(response, hex, *value_only),
         Answer::Put(response) => put(response, hex),
         Answer::Del(response) => del(response, hex),
         Answer::Txn(response) => txn(response, hex),
         Answer::Watch(response) => watch(response, hex),
+        other => show(other, hex).into(),
+    }
+}
+
+/// The output as text; invalid UTF-8 becomes the replacement character.
+pub fn show(answer: &Answer, hex: bool) -> String {
+    match answer {
+        Answer::Get { .. } | Answer::Put(_) | Answer::Del(_) | Answer::Txn(_) | Answer::Watch(_) => {
+            text(&exact(answer, hex))
+        }
         Answer::LeaseGrant(lease) => format!("lease {:016x} granted with TTL({}s)\n", lease.id, lease.ttl),
         Answer::LeaseRevoke { id, .. } => format!("lease {id:016x} revoked\n"),
         Answer::LeaseTimeToLive { response, keys } => time_to_live(response, *keys),
@@ -50,49 +61,58 @@ pub fn show(answer: &Answer, hex: bool) -> String {
     }
 }
 
-fn bytes(bytes: &[u8], hex: bool) -> String {
-    if hex { bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect() } else { text(bytes) }
+fn line(bytes: &[u8], hex: bool) -> Vec<u8> {
+    let escaped = |byte: &u8| format!("\\x{byte:02x}").into_bytes();
+    let mut line = if hex { bytes.iter().flat_map(escaped).collect() } else { bytes.to_vec() };
+    line.push(b'\n');
+    line
 }
 
-fn pair(kv: &KeyValue, hex: bool) -> String {
-    format!("{}\n{}\n", bytes(&kv.key, hex), bytes(&kv.value, hex))
+fn pairs<'a>(head: &str, kvs: impl IntoIterator<Item = &'a KeyValue>, hex: bool) -> Vec<u8> {
+    let mut out = Vec::from(head);
+    for kv in kvs {
+        out.extend(line(&kv.key, hex));
+        out.extend(line(&kv.value, hex));
+    }
+    out
 }
 
-fn get(response: &pb::RangeResponse, hex: bool, value_only: bool) -> String {
-    let value = |kv: &KeyValue| format!("{}\n", bytes(&kv.value, hex));
-    response.kvs.iter().map(|kv| if value_only { value(kv) } else { pair(kv, hex) }).collect()
+fn get(response: &pb::RangeResponse, hex: bool, value_only: bool) -> Vec<u8> {
+    if value_only {
+        response.kvs.iter().flat_map(|kv| line(&kv.value, hex)).collect()
+    } else {
+        pairs("", &response.kvs, hex)
+    }
 }
 
-fn put(response: &pb::PutResponse, hex: bool) -> String {
-    let previous: String = response.prev_kv.iter().map(|kv| pair(kv, hex)).collect();
-    format!("OK\n{previous}")
+fn put(response: &pb::PutResponse, hex: bool) -> Vec<u8> {
+    pairs("OK\n", &response.prev_kv, hex)
 }
 
-fn del(response: &pb::DeleteRangeResponse, hex: bool) -> String {
-    let previous: String = response.prev_kvs.iter().map(|kv| pair(kv, hex)).collect();
-    format!("{}\n{previous}", response.deleted)
+fn del(response: &pb::DeleteRangeResponse, hex: bool) -> Vec<u8> {
+    pairs(&format!("{}\n", response.deleted), &response.prev_kvs, hex)
 }
 
-fn txn(response: &pb::TxnResponse, hex: bool) -> String {
-    let mut out = String::from(if response.succeeded { "SUCCESS\n" } else { "FAILURE\n" });
+fn txn(response: &pb::TxnResponse, hex: bool) -> Vec<u8> {
+    let mut out = Vec::from(if response.succeeded { "SUCCESS\n" } else { "FAILURE\n" });
     for op in &response.responses {
-        out.push('\n');
-        out.push_str(&match &op.response {
+        out.push(b'\n');
+        out.extend(match &op.response {
             Some(Response::ResponseRange(response)) => get(response, hex, false),
             Some(Response::ResponsePut(response)) => put(response, hex),
             Some(Response::ResponseDeleteRange(response)) => del(response, hex),
             Some(Response::ResponseTxn(response)) => txn(response, hex),
-            None => String::new(),
+            None => Vec::new(),
         });
     }
     out
 }
 
-fn watch(response: &pb::WatchResponse, hex: bool) -> String {
-    let mut out = String::new();
+fn watch(response: &pb::WatchResponse, hex: bool) -> Vec<u8> {
+    let mut out = Vec::new();
     for event in &response.events {
-        out.push_str(if event.r#type == 0 { "PUT\n" } else { "DELETE\n" });
-        event.prev_kv.iter().chain(&event.kv).for_each(|kv| out.push_str(&pair(kv, hex)));
+        let head = if event.r#type == 0 { "PUT\n" } else { "DELETE\n" };
+        out.extend(pairs(head, event.prev_kv.iter().chain(&event.kv), hex));
     }
     out
 }

@@ -1,0 +1,64 @@
+# The keys and values of etcd 3.6's sample configuration, grouped by subject.
+name: 'default'
+data-dir:
+wal-dir:
+max-snapshots: 5
+max-wals: 5
+snapshot-count: 10000
+quota-backend-bytes: 0
+auto-compaction-mode: periodic
+auto-compaction-retention: "1"
+
+listen-client-urls: http://localhost:2379
+advertise-client-urls: http://localhost:2379
+listen-peer-urls: http://localhost:2380
+initial-advertise-peer-urls: http://localhost:2380
+cors:
+
+initial-cluster:
+initial-cluster-state: 'new'
+initial-cluster-token: 'etcd-cluster'
+force-new-cluster: false
+strict-reconfig-check: false
+election-timeout: 1000
+heartbeat-interval: 100
+
+client-transport-security:
+  auto-tls: false
+  cert-file:
+  client-cert-auth: false
+  key-file:
+  trusted-ca-file:
+peer-transport-security:
+  allowed-cn:
+  allowed-hostname:
+  auto-tls: false
+  cert-file:
+  client-cert-auth: false
+  key-file:
+  trusted-ca-file:
+self-signed-cert-validity: 1
+tls-min-version: 'TLS1.2'
+tls-max-version: 'TLS1.3'
+# The closing bracket is not indented, which strict YAML parsers refuse.
+cipher-suites: [
+  TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+  TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384
+]
+
+logger: zap
+log-level: debug
+log-outputs: [stderr]
+
+# Balsa has none of these features.
+enable-pprof: true
+discovery:
+discovery-fallback: 'proxy'
+discovery-proxy:
+discovery-srv:
+proxy: 'off'
+proxy-dial-timeout: 1000
+proxy-failure-wait: 5000
+proxy-read-timeout: 0
+proxy-refresh-interval: 30000
+proxy-write-timeout: 5000
