@@ -1,9 +1,8 @@
 //! The one thread that owns the [`Applier`]: disk work stays away from the async workers.
 //!
-//! In: committed entries and snapshot work, one after the other. Out: one answer each; what was proposed here is answered from
-//! this very thread, so that no other has to wake in between.
-//! Promised: the applied position that readers wait for moves after a change is visible to them and before its proposer hears
-//! of it.
+//! In: committed entries and snapshot jobs, in order. Out: one answer each. This thread answers local proposals itself, which
+//! saves waking another one.
+//! Promised: the applied index advances after a change is visible to readers, and before its proposer gets the reply.
 
 use std::io;
 use std::path::PathBuf;
@@ -34,7 +33,7 @@ enum Job {
     Lend { done: Done<Syncer> },
 }
 
-/// Entries, and who waits for what becomes of each.
+/// Committed entries, each with the responder of its proposal, if any.
 #[derive(Default)]
 pub struct Committed {
     pub entries: Vec<Entry>,
@@ -51,7 +50,7 @@ pub struct ApplyHandle {
     jobs: mpsc::Sender<Job>,
 }
 
-/// Where the state stood when the member started.
+/// The applied position and membership at the member's start.
 pub struct AppliedState {
     pub last_applied: Option<LogId>,
     pub membership: StoredMembership,
@@ -64,7 +63,7 @@ pub fn applied_state(applier: &Applier) -> Result<AppliedState, codec::DecodeErr
     Ok(AppliedState { last_applied, membership })
 }
 
-/// `applied_index` is told the index of the last applied entry.
+/// Starts the thread. It publishes the index of the last applied entry on `applied_index`.
 pub fn spawn(applier: Applier, applied_index: watch::Sender<u64>) -> io::Result<ApplyHandle> {
     let (jobs, receiver) = mpsc::channel(QUEUE);
     host::spawn_thread("apply", ApplyThread { applier, applied_index }.run(receiver))?;
@@ -72,13 +71,13 @@ pub fn spawn(applier: Applier, applied_index: watch::Sender<u64>) -> io::Result<
 }
 
 impl ApplyHandle {
-    /// Returns once all of it is applied and answered.
+    /// Returns once all entries are applied and their proposals answered.
     pub async fn apply(&self, committed: Committed) -> io::Result<()> {
         self.ask(|done| Job::Apply { committed, done }).await
     }
 
     pub async fn checkpoint(&self, dir: PathBuf) -> io::Result<()> {
-        // A checkpoint is made of files: what has come to the disk by now need not be waited for by those who apply.
+        // A checkpoint flushes the state on the apply thread. Syncing first keeps that pause short.
         self.sync().await?;
         self.ask(|done| Job::Checkpoint { dir, done }).await
     }
@@ -108,7 +107,7 @@ struct ApplyThread {
 }
 
 impl ApplyThread {
-    /// An answer that nobody waits for any more is dropped: the work counts, not the asker.
+    /// Runs each job even if its caller has stopped waiting for the answer.
     async fn run(mut self, mut jobs: mpsc::Receiver<Job>) {
         while let Some(job) = jobs.recv().await {
             match job {
@@ -167,7 +166,7 @@ pub(super) fn decode(entry: &Entry) -> io::Result<(AppliedPosition, CommandBatch
     Ok((position(entry.log_id, membership), batch))
 }
 
-/// The log begins with the members of the new cluster: they are the first that the state knows.
+/// Turns the log's first membership into the commands that fill the table of members.
 fn first_members(membership: &Membership) -> CommandBatch {
     let command = |(id, node): (&u64, &MemberNode)| {
         let member = MemberRecord {

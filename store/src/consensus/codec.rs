@@ -1,4 +1,4 @@
-//! How node-local records look on disk and between members: bincode inside a versioned, checksummed envelope.
+//! Encodes raft's records for disk and for other members: bincode inside a versioned, checksummed envelope.
 //!
 //! ```text
 //! magic u16 | codec u8 | schema u16 | flags u8 | len u32 | crc32c u32 | body      (little endian)

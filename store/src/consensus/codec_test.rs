@@ -1,4 +1,4 @@
-//! Golden bytes: what is on a disk today must be read by every later version.
+//! Golden bytes: every later version must read the records that this one writes.
 
 use super::*;
 

@@ -1,14 +1,13 @@
 //! A leader whose disk hangs gives leadership away.
 //!
-//! Raft here does not wait for the leader's own disk: heartbeats go on, and what a majority of the others has on disk is
-//! committed. But the queue of writes grows ([`crate::limits::LOG_WRITER_QUEUE`]), until raft waits as well and the others
-//! hear nothing more. etcd's leader falls silent at once, and another is elected after an election timeout; ours asks for
-//! that election as soon as one write has taken as long, and clients hardly notice.
+//! Raft does not wait for the leader's own disk: heartbeats go on, and entries commit once a majority has synced them. But the
+//! write queue ([`crate::limits::LOG_WRITER_QUEUE`]) fills, and then raft blocks too. etcd's leader falls silent at once and is
+//! replaced after an election timeout. Ours asks for that election as soon as one write has taken as long.
 //!
-//! The heir is a voter that answers and has more of the log on its disk than this member, so that its disk does not hang too.
-//! Without one this member goes on to lead: an election would change nothing.
-//! Safety does not depend on any of this: it is an election like every other one. *Not* promised: that the heir wins it. But
-//! raft takes no more commands in this term and sends no more heartbeats, so that somebody will.
+//! The heir is a voter that answers, is no witness, and has synced more of the log than this member, which shows that its disk
+//! works. Without such a voter this member keeps leading.
+//! Safety does not depend on this: the election is an ordinary one. *Not* promised: that the heir wins. Raft stops taking
+//! commands and sending heartbeats in this term, so some member will.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +19,7 @@ use super::write_clock::WriteClock;
 use crate::host::watch;
 use crate::membership::{MemberTable, heir};
 
-/// Looks at the disk while this member leads.
+/// Watches the duration of log writes while this member leads.
 pub struct HandOver {
     raft: Raft,
     writing: WriteClock,
@@ -32,7 +31,7 @@ pub struct HandOver {
 /// An heir was asked to stand for election.
 #[derive(Clone, Copy)]
 struct Asked {
-    /// That this member led in.
+    /// The term in which this member led.
     term: u64,
     at: Instant,
 }
@@ -47,7 +46,7 @@ impl HandOver {
         HandOver { table, ..self }
     }
 
-    /// True if the leadership of `term` is given away, for ever. To be called again and again meanwhile: what is asked for may get lost.
+    /// Returns true once this member has given up leading in `term`. Call it periodically: it repeats a request that was lost.
     pub async fn look(&mut self, term: u64) -> bool {
         let asked = self.asked.filter(|asked| asked.term == term);
         let may_ask = asked.is_none_or(|asked| asked.at.elapsed() > self.election_timeout);
@@ -62,7 +61,7 @@ impl HandOver {
                 to,
                 "the disk of the raft log hangs: another member is asked to lead"
             );
-            // Fails only when raft has stopped, which the caller hears by itself.
+            // This fails only when raft has stopped, which the caller notices anyway.
             drop(self.raft.trigger().transfer_leader(heir).await);
             self.asked = Some(Asked { term, at: Instant::now() });
             return true;

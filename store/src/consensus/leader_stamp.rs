@@ -1,6 +1,6 @@
-//! What the leader decides for all members: it travels in the entry, since apply may look at nothing else.
+//! Writes the leader's decisions into each batch, since apply may depend on nothing but the entry and the state.
 //!
-//! The time, the level that the batch needs, and how long the leases of the batch live at least.
+//! The leader decides the time, the level that the batch needs, and the shortest time to live of its leases.
 
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
@@ -22,7 +22,7 @@ pub struct LeaderStamp {
 }
 
 impl LeaderStamp {
-    /// The batch as it goes into the log. To be called by the leader alone, just before that.
+    /// Stamps and encodes the batch. Only the leader calls this, just before it appends the batch.
     pub fn seal(&self, batch: &mut CommandBatch) -> EncodedBatch {
         let unix_ms = unix_ms_now();
         batch.level = level::usable(&self.table.borrow());

@@ -1,9 +1,8 @@
-//! Tells the rest of the member who leads and who belongs to the cluster, as raft learns it.
+//! Publishes raft's leader and membership to the rest of the member.
 //!
-//! A leader that has not heard from a majority for an election timeout is told to lead no longer (check-quorum), and a
-//! follower that has not heard from its leader, that there is none: raft itself lets them wait for the others to come
-//! back, but their clients must not be kept waiting. Nor is there a leader while one whose disk hangs gives leadership
-//! away ([`super::hand_over`]).
+//! It reports "no leader" when a leader has not heard from a majority for an election timeout (check-quorum), and when a
+//! follower has not heard from its leader for as long. Raft itself would keep waiting, but clients must not. It reports the
+//! same while a leader whose disk hangs hands over ([`super::hand_over`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,10 +20,10 @@ use super::{Leadership, MemberView, Members};
 use crate::host::watch;
 use crate::metrics::Metrics;
 
-/// A silence, or a disk that hangs, is noticed so much later at most: a tenth of an election timeout.
+/// A silent peer or a hanging disk is noticed at most a tenth of an election timeout late.
 const LOOKS_PER_ELECTION_TIMEOUT: u32 = 10;
 
-/// Owns what is told.
+/// The task that publishes leadership and membership.
 pub struct Herald {
     pub raft: Raft,
     pub leadership: watch::Sender<Leadership>,
@@ -33,12 +32,11 @@ pub struct Herald {
     pub hand_over: HandOver,
     pub election_timeout: Duration,
     pub silence: Silence,
-    /// Cancelled when raft tells nothing any more: it was stopped, or it cannot go on.
+    /// Cancelled when raft has shut down or failed.
     pub stopped: CancellationToken,
 }
 
-/// A follower that has heard from its leader need not ask raft again before that can have been too long ago: what it hears
-/// later is younger still.
+/// The earliest moment at which the leader could count as silent. A follower need not ask raft before then.
 #[derive(Debug, Default)]
 pub struct Silence {
     not_before: Option<Instant>,
@@ -68,7 +66,7 @@ impl Herald {
                 _ = looks.tick() => {}
             }
         }
-        // Whoever asks a stopped member must not believe that it leads.
+        // A stopped member must not appear to lead.
         self.leadership.send_modify(|leadership| {
             leadership.leader = None;
             leadership.is_leader = false;
@@ -82,7 +80,7 @@ impl Herald {
             || (needs_others(is_leader, members) && self.is_cut_off(is_leader).await)
     }
 
-    /// A quarter more than an election timeout, since a heartbeat may just be under way.
+    /// Tolerates silence for 1.25 election timeouts, since a heartbeat may be in flight.
     async fn is_cut_off(&mut self, is_leader: bool) -> bool {
         let longest = self.election_timeout * 5 / 4;
         let silence = if is_leader {
@@ -129,7 +127,7 @@ impl Herald {
     }
 }
 
-/// A leader that votes alone is a majority, whatever became of its learners: nothing is heard of them for certain.
+/// Whether this member must hear from others. A sole voter is a majority, even if its learners are silent.
 fn needs_others(is_leader: bool, members: &[MemberView]) -> bool {
     let voters = members.iter().filter(|member| !member.is_learner).count();
     if is_leader { voters > 1 } else { members.len() > 1 }

@@ -1,4 +1,4 @@
-//! The tail of the log in memory: what apply and healthy followers read, and what is not yet on disk.
+//! Keeps the newest log entries in memory, for apply and for healthy followers.
 //!
 //! Invariant: indexes are consecutive. Entries that are not on disk yet are never evicted.
 

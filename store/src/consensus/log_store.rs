@@ -1,4 +1,4 @@
-//! The raft log, at `<data-dir>/member/wal`: what raft asks of its storage, over [`super::wal`].
+//! Implements raft's log storage over [`super::wal`], in `<data-dir>/member/wal`.
 //!
 //! In: appends, votes, truncations and purges from raft. Out: entries for apply and for followers.
 //! Writes go through one thread ([`super::log_writer`]) in the order in which they were made; an append returns at
@@ -55,7 +55,7 @@ pub enum ReadError {
     Misplaced { index: u64, have: u64 },
 }
 
-/// What the reader side and the writer thread share.
+/// State shared by the readers and the writer thread.
 pub struct Shared {
     pub cache: RwLock<LogCache>,
     pub max_cache_bytes: AtomicUsize,
@@ -63,7 +63,7 @@ pub struct Shared {
     vote: RwLock<Option<Vote>>,
     purged: RwLock<Option<LogId>>,
     pub clock: WriteClock,
-    /// Who waits for its tracker knows that nobody uses the log any more.
+    /// Held while the log is open; shutdown waits for it.
     _open: Option<TaskTrackerToken>,
 }
 
@@ -72,7 +72,7 @@ pub struct LogStore {
     shared: Arc<Shared>,
     jobs: mpsc::Sender<Job>,
     committed: Option<LogId>,
-    /// What is left to wait for of the syncs with which the log was opened. `get_mut` alone: the lock only makes it `Sync`.
+    /// Completes when the syncs made on opening have finished. The mutex is never locked; it only makes the field `Sync`.
     opening: Mutex<Option<BoxFuture<'static, io::Result<()>>>>,
 }
 
@@ -124,7 +124,7 @@ impl LogStore {
         self.shared.clock.clone()
     }
 
-    /// To look at how much the log holds while raft owns it.
+    /// Lets other tasks read the log's size while raft owns the log.
     pub fn index(&self) -> Arc<RwLock<Index>> {
         self.shared.index.clone()
     }
@@ -143,7 +143,7 @@ impl LogStore {
 impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = LogReader;
 
-    /// The first call waits until all that was found is on disk: raft counts it as written from here on.
+    /// The first call waits until the log found at the start is synced, since raft then treats it as durable.
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         if let Some(opening) = self.opening.get_mut().take() {
             opening.await?;
@@ -283,9 +283,9 @@ fn to_range(bounds: &impl RangeBounds<u64>) -> Range<u64> {
     start..end
 }
 
-/// Makes the log of a member whose state did not come from a log: empty, and beginning behind that state.
+/// Creates the log of a restored member. It is empty and begins after the restored state.
 pub fn seed(path: &Path, identity: (u64, u64), seed: &Seed) -> Result<(), OpenError> {
-    // Nobody reads the time that one write took.
+    // The metrics of this single write are discarded.
     let mut opened = wal::open(Arc::new(HostDisk), path, identity, LogMetrics::default())?;
     let mut records = Records::default();
     records.vote(&seed.vote);
@@ -294,7 +294,7 @@ pub fn seed(path: &Path, identity: (u64, u64), seed: &Seed) -> Result<(), OpenEr
     opened.wal.write(records).map_err(OpenError::Seed)
 }
 
-/// The last entry alone: it tells where the log ends, and the cache grows from there.
+/// Caches only the last entry, which marks the end of the log.
 fn load_tail(index: &RwLock<Index>) -> Result<LogCache, ReadError> {
     let mut cache = LogCache::default();
     let last = {

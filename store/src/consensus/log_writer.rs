@@ -1,4 +1,4 @@
-//! The one thread that writes the raft log: whatever waits goes into one synced frame (group commit).
+//! The one thread that writes the raft log. All queued jobs go into one synced frame (group commit).
 //!
 //! In: jobs, in the order in which raft made them. Out: their completions, in the same order, after the sync.
 //! Invariant: a completion means *on disk*; votes and entries are never reordered, since a frame keeps the order of its
@@ -26,7 +26,7 @@ pub enum Job {
         vote: Vote,
         done: Done,
     },
-    /// Not worth a sync of its own: travels with the next write.
+    /// The commit index needs no sync of its own, so it is saved with the next write.
     SaveCommitted(LogId),
     TruncateAfter {
         last: Option<u64>,
@@ -45,7 +45,7 @@ enum Completion {
     Done(Done),
 }
 
-/// Runs until every sender of jobs is gone. The log is closed before `shared` tells so (parameters drop backwards).
+/// Runs until all senders are dropped. Parameters drop in reverse order, so the log closes before `shared` releases its token.
 pub async fn run(shared: Arc<Shared>, mut wal: Wal, mut jobs: mpsc::Receiver<Job>) {
     let mut pending = Pending::default();
     while let Some(job) = jobs.recv().await {

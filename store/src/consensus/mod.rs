@@ -1,7 +1,7 @@
 //! Agreement between the members: one log, in one order, on a majority of disks.
 //!
-//! The trait [`Consensus`] is all that the rest of the store sees: commands go in and replies come out, a read barrier,
-//! and who leads. Behind it stands openraft ([`raft`]); changing it means changing this folder and nothing else.
+//! The rest of the store sees only the trait [`Consensus`]: proposals, a read barrier, and the current leader. openraft
+//! implements it ([`raft`]), and replacing openraft would change only this folder.
 //!
 //! Contract of [`propose`](trait.Consensus.html#method.propose): a reply means that the command is on a majority of
 //! disks and applied here or on the leader; an error of the request itself (`KeyNotFound`, …) means the same, without
@@ -64,24 +64,24 @@ use crate::host::watch;
 use crate::limits::SLOW_READ_BARRIER;
 use crate::metrics::Metrics;
 
-/// How the rest of the store holds it.
+/// The shared handle that the rest of the store uses.
 pub type ConsensusHandle = Arc<dyn Consensus>;
 
-/// What comes back for a place in a queue; dropped by the other side when consensus has stopped.
+/// Receives the result of a queued request. The sender is dropped when consensus stops.
 pub type Answer<T> = oneshot::Receiver<T>;
 
-/// What an implementation brings. Callers use what stands on `dyn Consensus` as well, which adds the waiting: a write or
-/// a read costs one virtual call that way, and no allocation but its answer's.
+/// The operations that an implementation provides. The methods on `dyn Consensus` add waiting and timeouts, so a write or a
+/// read costs one virtual call and allocates only its answer's channel.
 pub trait Consensus: Send + Sync + 'static {
     fn member_id(&self) -> u64;
 
     /// Queues a command on its way into the log, in the name of `caller`. Refused when too many wait.
     fn submit(&self, caller: Caller, op: Op) -> Result<Answer<CommandResult>, Error>;
 
-    /// Queues a reader; the answer is the index to have applied. Refused when too many wait.
+    /// Queues a read. The answer is the index that must be applied before reading. Refused when the queue is full.
     fn submit_read(&self) -> Result<Answer<Result<u64, Error>>, Error>;
 
-    /// Appends only while this member leads in `term`, and never anywhere else: for what a leader decides by itself.
+    /// Appends only while this member leads in `term`, and never forwards. Use it for the leader's own decisions.
     fn propose_in_term(&self, term: u64, ops: Vec<Op>) -> BoxFuture<'_, Result<Vec<CommandResult>, Error>>;
 
     fn leadership(&self) -> Leadership;
@@ -96,7 +96,7 @@ pub trait Consensus: Send + Sync + 'static {
     /// A change of the membership was begun and is not complete.
     fn is_changing(&self) -> bool;
 
-    /// What this member, while it leads, knows of the others; nothing otherwise.
+    /// The replication progress of each member. It is empty unless this member leads.
     fn peers(&self) -> BTreeMap<u64, PeerView>;
 
     /// The member best fit to take over from this leader, if there is one.
@@ -109,16 +109,16 @@ pub trait Consensus: Send + Sync + 'static {
     fn request_timeout(&self) -> Duration;
     fn metrics(&self) -> &Metrics;
 
-    /// Cancelled when consensus has stopped; without a shutdown that means that it cannot go on.
+    /// Cancelled when consensus has stopped. Outside a shutdown that means a fatal error.
     fn stopped(&self) -> &CancellationToken;
 
-    /// Why it cannot go on, in a sentence.
+    /// Says in one sentence why consensus has stopped.
     fn stop_reason(&self) -> String;
 
-    /// A client for what only the leader may answer; `None` without a leader.
+    /// A client of the leader's peer service; `None` without a leader.
     fn leader_client(&self) -> Option<Client>;
 
-    /// `None` if it is not a member.
+    /// A client of the peer service of member `id`; `None` if there is no such member.
     fn member_client(&self, lane: Lane, id: u64) -> Option<Client>;
 
     /// Asks `target` to stand for election at once. Its election is not waited for.
@@ -128,7 +128,7 @@ pub trait Consensus: Send + Sync + 'static {
 }
 
 impl dyn Consensus {
-    /// Through the log in the name of `caller`, and back with the reply. Bounded by the request timeout.
+    /// Commits and applies `op` on behalf of `caller`, and returns its reply. Bounded by the request timeout.
     pub async fn propose(&self, caller: Caller, op: Op) -> Result<Reply, Error> {
         let terms_before = self.leadership();
         let answer = self.submit(caller, op)?;
@@ -170,10 +170,10 @@ impl dyn Consensus {
         if !before.is_leader {
             return Err(Error::NotLeader);
         }
-        // Bounded: whoever answers gives up by itself.
+        // The read round has a timeout of its own.
         let index = self.submit_read()?.await.map_err(|_| Error::Stopped)??;
         let after = self.leadership();
-        // A term has one leader: who leads in it before and after has led in between, and so has asked by itself.
+        // A term has one leader. If this member led in it before and after the round, it ran the round itself.
         if !after.is_leader || after.term != before.term {
             return Err(Error::NotLeader);
         }
@@ -229,7 +229,7 @@ impl dyn Consensus {
     }
 }
 
-/// Where the log stands on this member.
+/// This member's positions in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     pub last_index: u64,
@@ -237,7 +237,7 @@ pub struct Progress {
     pub applied_index: u64,
 }
 
-/// What this member knows of the cluster's leadership.
+/// This member's view of the cluster's leadership.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Leadership {
     pub term: u64,
@@ -245,15 +245,15 @@ pub struct Leadership {
     pub is_leader: bool,
 }
 
-/// Returns once another member than `leader` leads: whoever asked `leader` need not wait for its answer any more, which may
-/// never come from one who lives and says nothing, as when its disk hangs.
+/// Returns once a member other than `leader` leads. Callers then stop waiting for `leader`, which may stay connected and never
+/// answer, for example when its disk hangs.
 async fn until_another_leads(leadership: &watch::Receiver<Leadership>, leader: u64) {
     let is_over = |now: &Leadership| now.leader.is_some_and(|other| other != leader);
-    // Where nobody tells any more the member stops.
+    // The sender is gone only during shutdown.
     let _ = leadership.clone().wait_for(is_over).await;
 }
 
-/// What the membership says of a member.
+/// A member's name and peer URLs, as raft's membership records them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberNode {
     pub name: String,
@@ -273,10 +273,10 @@ pub struct MemberView {
 
 pub type Members = Arc<Vec<MemberView>>;
 
-/// How a leader sees another member.
+/// The leader's view of another member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerView {
-    /// Up to here it has the leader's log.
+    /// The member's log matches the leader's up to this index.
     pub matched_index: u64,
     /// It answered within the last election timeout.
     pub is_heard: bool,
@@ -298,7 +298,7 @@ pub enum Reconfiguration {
     RemoveLearner(u64),
 }
 
-/// The way to a member by its id.
+/// Finds the peer client for a member id.
 #[derive(Clone)]
 pub struct Routes {
     peers: Peers,

@@ -1,10 +1,9 @@
-//! Gives up streams to a member on which nothing moves any more: appends that are not answered, a snapshot that is not taken.
+//! Ends stalled streams to a member: unanswered appends, and snapshots that it has stopped reading.
 //!
-//! A member whose disk hangs still answers pings, so that its connection lives; and raft purges nothing that an append under
-//! way may still need. Without an end to the stream the leader's log would grow until its own disk is full.
-//! Promised: the stream ends once an answer has been due for `patience` and none at all has come meanwhile. A slow disk that
-//! answers one append after the other is waited for, and so is a snapshot for as long as the member takes its parts: a bound for the
-//! whole would have a large state sent again and again on a slow network.
+//! A member whose disk hangs still answers pings, so its connection stays open. Raft purges no entry that an append in flight
+//! may need, so the leader's log would grow until its disk is full.
+//! Promised: a stream ends after `patience` without any progress. A slow member that keeps answering or reading is not cut off:
+//! a bound on the total time would resend a large state for ever on a slow network.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -44,7 +43,7 @@ impl Unanswered {
     }
 }
 
-/// `answers` up to the first that is overdue, which is an error.
+/// Passes `answers` on, and ends with an error when one is overdue.
 pub fn end_overdue<T>(
     answers: impl Stream<Item = Result<T, Status>> + Unpin,
     unanswered: Unanswered,
@@ -66,7 +65,7 @@ pub fn end_overdue<T>(
     })
 }
 
-/// When something was taken last. Cheap to clone.
+/// The time at which the receiver last took a part of the stream. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Movement(Arc<Mutex<Instant>>);
 
@@ -86,7 +85,7 @@ impl Movement {
     }
 }
 
-/// The answer to a call whose request is sent piece by piece; an error once none was taken for `patience`.
+/// Awaits a call with a streamed request. Fails once the receiver has taken no part for `patience`.
 pub async fn while_moving<T>(
     call: impl Future<Output = Result<T, Status>>,
     movement: &Movement,
@@ -122,7 +121,7 @@ mod tests {
         let idle = tokio::time::timeout(10 * PATIENCE, answers.next()).await;
         assert!(idle.is_err(), "nothing was sent: nothing is due");
 
-        // Slow, but one after the other.
+        // The answers come slowly but steadily.
         (0..3).for_each(|_| unanswered.sent());
         for number in 0..2 {
             let later = answer.clone();

@@ -1,4 +1,4 @@
-//! What a call to another member goes through: a connection of tonic's, or a simulated network.
+//! The transport of calls to another member: a tonic connection, or a simulated network.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -12,10 +12,10 @@ use tower::{BoxError, Service};
 
 use crate::server::connect::Connector;
 
-/// Makes the way to a peer URL. Cheap to clone.
+/// Opens channels to peer URLs. Cheap to clone.
 #[derive(Clone)]
 pub enum Dialer {
-    /// Over the network of this machine.
+    /// Uses the real network.
     Machine(Connector),
     Simulated(Arc<dyn Fn(&str) -> SimulatedCall + Send + Sync>),
 }

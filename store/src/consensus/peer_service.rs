@@ -1,4 +1,4 @@
-//! What this member answers to the other members.
+//! The gRPC service that the other members call.
 
 use balsa_proto::etcd::etcdserverpb::{
     HashKvRequest, HashKvResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest,
@@ -105,7 +105,7 @@ impl Peer for PeerService {
         request: Request<Streaming<pb::SnapshotPart>>,
     ) -> Result<Response<pb::InstallSnapshotResponse>, Status> {
         let peer = peer_traffic::caller(request.metadata().as_ref());
-        // Its stamp was checked. It may call before this member has asked after anybody.
+        // The caller's stamp was checked. Its counters may not exist yet, so this creates them.
         let peer = peer.map(|id| self.metrics.peers.of(id));
         let (began, _held) = (Instant::now(), peer.as_ref().map(|peer| peer.snapshots_in.inflight.held()));
         let outcome = self.receive_snapshot(request.into_inner()).await;
@@ -184,7 +184,7 @@ impl Peer for PeerService {
     }
 }
 
-/// The requests of a stream up to the first that cannot be read: raft sees a stream that ended.
+/// Decodes the stream's requests, and ends the stream at the first unreadable one.
 fn append_requests(
     requests: Streaming<pb::AppendRequest>,
 ) -> impl futures::Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + 'static {

@@ -18,7 +18,7 @@ use super::peers::FROM_KEY;
 use crate::metrics::peers::PeerCounts;
 use crate::metrics::{Counter, PeerMetrics};
 
-/// Calls to one member.
+/// Counts the traffic of calls to one member.
 #[derive(Clone)]
 pub struct Outbound<S> {
     pub inner: S,
@@ -48,7 +48,7 @@ where
     }
 }
 
-/// Calls of other members, who say who they are.
+/// Counts the traffic of incoming calls, by the member id in their stamp.
 #[derive(Clone)]
 pub struct Inbound<S> {
     pub inner: S,
@@ -82,15 +82,15 @@ where
     }
 }
 
-/// Who a call says that it is from.
+/// The member id in a call's stamp.
 pub fn caller(headers: &HeaderMap) -> Option<u64> {
     headers.get(FROM_KEY)?.to_str().ok()?.parse().ok()
 }
 
-/// What is done with each piece of a body.
+/// The counters that the frames of a body update.
 struct Tally {
     bytes: Counter,
-    /// Of bodies that break off.
+    /// Counts bodies that end with an error.
     failures: Option<Counter>,
 }
 

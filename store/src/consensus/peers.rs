@@ -1,8 +1,7 @@
-//! Connections to the other members, one per lane, and the stamp that says who calls and who is meant.
+//! Connections to the other members, one per lane, and the stamp that names each call's sender and target.
 //!
-//! Lanes keep traffic apart that would stall one another on a shared connection: a snapshot must not delay
-//! heartbeats, nor a burst of forwarded writes the replication. Connections are made when first used, mend
-//! themselves, and die when the other side stops answering pings.
+//! Lanes separate kinds of traffic: a snapshot must not delay heartbeats, and forwarded writes must not delay replication. A
+//! connection opens on first use, closes when pings go unanswered, and reconnects by itself.
 //!
 //! [`Addresses`] says where a member is called. The stamp makes a wrong address harmless: any other member refuses the call.
 
@@ -45,7 +44,7 @@ pub const FROM_KEY: &str = "balsa-from";
 /// The first of the caller's `--advertise-peer-urls`, if it has any.
 const FROM_URL_KEY: &str = "balsa-from-url";
 
-/// What a removed member is told; etcd's text.
+/// The error that a removed member gets; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";
 
 pub type Client = PeerClient<InterceptedService<Outbound<PeerChannel>, Stamp>>;
@@ -55,7 +54,7 @@ pub enum Lane {
     /// Votes, entries, heartbeats.
     Raft,
     Snapshot,
-    /// What clients of this member want from the leader.
+    /// Client requests that this member forwards to the leader.
     Forward,
 }
 
@@ -104,7 +103,7 @@ impl Peers {
         Peers { own_url: own_url.and_then(|url| url.parse().ok()), ..self }
     }
 
-    /// What this member has to do with another one, counted.
+    /// The traffic counters for member `id`.
     pub fn counts(&self, id: u64) -> Arc<PeerCounts> {
         self.inner.metrics.of(id)
     }
@@ -128,7 +127,7 @@ impl Peers {
             .max_encoding_message_size(MAX_PEER_MESSAGE_BYTES))
     }
 
-    /// What a member must understand to take part.
+    /// The cluster's level in force.
     pub fn level(&self) -> u32 {
         self.inner.table.borrow().level()
     }
@@ -157,7 +156,7 @@ impl Peers {
             Lane::Snapshot => SNAPSHOT_PING_TIMEOUT,
         };
         let target = parse_urls("peer-urls", url).map_err(|error| bad(error.to_string()))?.remove(0);
-        // Sockets and TLS are the connector's matter, which reads certificates anew; to the HTTP layer every URL is plain.
+        // The connector handles sockets and TLS, and reloads certificates. The HTTP layer therefore sees a plain URL.
         let endpoint = Endpoint::from_shared(format!("http://{}", target.authority()))
             .map_err(|error| bad(error.to_string()))?
             .connect_timeout(PEER_CONNECT_TIMEOUT)
@@ -175,7 +174,7 @@ impl Peers {
     }
 }
 
-/// Puts the cluster and the member that are meant, and who calls, on every call.
+/// Adds the ids of the cluster, the target and the caller to every call.
 #[derive(Debug, Clone)]
 pub struct Stamp {
     cluster_id: MetadataValue<Ascii>,

@@ -3,8 +3,8 @@
 //! In: commands of this member's clients, and of other members that forward theirs. Out: one reply each.
 //! A batch goes to raft here when this member leads, and to the leader otherwise. It is tried again only while it is
 //! certain that it was not appended anywhere; once that is unknown, the clients are told so.
-//! Promised: a client that was answered here reads here what it wrote, also by a serializable read; so the reply to a
-//! forwarded command waits until this member has applied it.
+//! Promised: a client sees its own write on the member that answered it, even with a serializable read. The reply to a
+//! forwarded command therefore waits until this member has applied it.
 //! Invariant: at most [`MAX_BATCHES_IN_FLIGHT`] batches are under way; meanwhile commands gather.
 
 use std::time::Duration;
@@ -67,12 +67,12 @@ impl Proposer {
         }
     }
 
-    /// `first` and whatever else waits, up to the limits of a batch.
+    /// Builds a batch from `first` and the queued proposals, up to the limits of a batch.
     fn gather(&mut self, first: Proposal) -> (CommandBatch, Vec<oneshot::Sender<CommandResult>>) {
         let (mut commands, mut replies, mut bytes) = (Vec::new(), Vec::new(), 0);
         let mut next = Some(first);
         while let Some(Proposal { command, reply }) = next {
-            // Nobody waits for a command whose request has timed out; it must not be applied late.
+            // A command whose request has timed out is dropped, so that it is not applied late.
             if !reply.is_closed() {
                 bytes += command.encoded_len();
                 commands.push(command);
@@ -97,7 +97,7 @@ impl Proposer {
     }
 }
 
-/// One batch on its way.
+/// Delivers one batch to the leader, with retries.
 struct Submission {
     raft: Raft,
     routes: Routes,
@@ -108,12 +108,12 @@ struct Submission {
     retry_interval: Duration,
 }
 
-/// What a try came to.
+/// The result of one attempt.
 enum Outcome {
     Replies(Vec<CommandResult>),
-    /// Certainly appended nowhere.
+    /// No member appended the batch, so a retry is safe.
     NotTaken,
-    /// Perhaps appended, perhaps not.
+    /// The batch may have been appended, so it must not be retried.
     Unknown(Error),
 }
 
@@ -166,7 +166,7 @@ impl Submission {
 
     async fn forward(&mut self, leader: u64, batch: &CommandBatch) -> Outcome {
         let Some(mut client) = self.routes.client(Lane::Forward, leader) else { return Outcome::NotTaken };
-        // Others queue behind this batch.
+        // Later batches queue behind this one, so it must not wait for a deposed leader.
         let answer = tokio::select! {
             biased;
             answer = client.propose(ProposeRequest { batch: Some(batch.clone()) }) => answer,
@@ -192,10 +192,10 @@ impl Submission {
         }
     }
 
-    /// Until leadership changes, or for a moment: a refusal may come before the news of its cause.
+    /// Waits for a change of leadership, at most one retry interval. A refusal can arrive before the change that caused it.
     async fn wait_for_news(&mut self) {
         if self.leadership.changed_within(self.retry_interval).await.is_err() {
-            // The task that tells is gone: the member stops, and so will this.
+            // The sender is gone only during shutdown. The pause avoids a busy loop until then.
             tokio::time::sleep(self.retry_interval).await;
         }
     }

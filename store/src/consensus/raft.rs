@@ -1,4 +1,4 @@
-//! [`Consensus`] by openraft: the queues in front of it, and what it says of itself.
+//! Implements [`Consensus`] with openraft: it fills the request queues and reads raft's metrics.
 //!
 //! Cheap to clone. The tasks behind the queues are [`super::proposer`], [`super::read_index`] and [`super::leadership`].
 
@@ -54,7 +54,7 @@ pub(super) struct Inner {
     pub metrics: Arc<Metrics>,
     pub stamp: LeaderStamp,
     pub stopped: CancellationToken,
-    /// Set before `stopped` is cancelled by something else than raft.
+    /// The reason for a stop that raft did not cause. It is set before `stopped` is cancelled.
     pub refusal: OnceLock<TooNew>,
 }
 
@@ -101,7 +101,7 @@ fn refused<T>(error: mpsc::error::TrySendError<T>) -> Error {
     }
 }
 
-/// What a leader knows of all members, itself among them.
+/// The leader's view of every member, itself included.
 pub(super) fn peer_views(raft: &Raft, election_timeout: Duration) -> BTreeMap<u64, PeerView> {
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
@@ -119,7 +119,7 @@ pub(super) fn peer_views(raft: &Raft, election_timeout: Duration) -> BTreeMap<u6
 fn change_of(step: Reconfiguration) -> ChangeMembers<u64, MemberNode> {
     match step {
         Reconfiguration::AddLearner { id, node } => ChangeMembers::AddNodes([(id, node)].into()),
-        // Messages go where the table says, so that a wrong address here misleads nobody (see `peers`).
+        // The table of members decides where messages go, so a wrong address here is harmless (see `addresses`).
         Reconfiguration::SetNode { id, node } => ChangeMembers::SetNodes([(id, node)].into()),
         Reconfiguration::SetVoters(voters) => ChangeMembers::ReplaceAllVoters(voters),
         Reconfiguration::RemoveLearner(id) => ChangeMembers::RemoveNodes([id].into()),
@@ -184,7 +184,7 @@ impl Consensus for RaftConsensus {
     }
 
     fn reconfigure(&self, step: Reconfiguration) -> BoxFuture<'_, Result<(), Error>> {
-        // A voter that is replaced leaves altogether; only a change of voters looks at this.
+        // A removed voter leaves the cluster instead of becoming a learner. Other steps ignore this flag.
         let retain_as_learner = false;
         async move {
             let change = self.inner.raft.change_membership(change_of(step), retain_as_learner).await;

@@ -1,9 +1,8 @@
-//! The thread that consensus lives on: an async runtime of one thread, for raft's own tasks and the peer port alone.
+//! A single-threaded async runtime that runs only raft's tasks and the peer port.
 //!
-//! A put passes between a dozen tasks of consensus. On one thread that is a queue; between threads each step would wake
-//! another one, which costs more than all the work (docs/adr/0021-raft-on-one-thread.md). It also keeps heartbeats away
-//! from what clients ask: however many there are, raft has a thread. Disks are waited for elsewhere
-//! ([`super::log_writer`], [`super::apply_thread`]).
+//! A put passes through a dozen tasks. Across threads each step would wake another thread, which costs more than the work
+//! itself (docs/adr/0021-raft-on-one-thread.md). A thread of its own also keeps client load from delaying heartbeats. Disk I/O
+//! blocks other threads ([`super::log_writer`], [`super::apply_thread`]).
 
 use std::future::Future;
 use std::io;
@@ -12,10 +11,10 @@ use tokio::runtime::{Builder, Handle};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// The thread ends when this is dropped, and what runs on it then is dropped with it.
+/// Dropping this ends the thread and drops its tasks.
 pub struct RaftThread {
     handle: Handle,
-    /// `None` on the runtime of somebody else.
+    /// `None` when the runtime belongs to the caller.
     _stop: Option<DropGuard>,
 }
 
@@ -31,12 +30,12 @@ impl RaftThread {
         Ok(RaftThread { handle, _stop: Some(stop.drop_guard()) })
     }
 
-    /// The runtime that this is called on, which the caller stops: a simulator plays a whole member on one.
+    /// Uses the caller's runtime instead of a thread. The simulator runs a whole member on one runtime.
     pub fn here() -> RaftThread {
         RaftThread { handle: Handle::current(), _stop: None }
     }
 
-    /// What `task` spawns and opens belongs to the thread too.
+    /// Runs `task` on the thread, together with the tasks and sockets that it creates.
     pub fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
         self.handle.spawn(task)
     }

@@ -16,7 +16,7 @@ use super::{Leadership, Routes, until_another_leads};
 use crate::error::Error;
 use crate::host::watch;
 
-/// A reader that waits for a round; answered with the index to have applied.
+/// A reader that waits for a round. It gets the index that must be applied before it reads.
 pub type Reader = oneshot::Sender<Result<u64, Error>>;
 
 /// Owns the queue of readers.
@@ -32,7 +32,7 @@ pub struct ReadRounds {
 impl ReadRounds {
     pub async fn run(mut self, shutdown: CancellationToken) {
         while let Some(Some(first)) = shutdown.run_until_cancelled(self.inbox.recv()).await {
-            // Others are about to come: requests that one read of a socket brought.
+            // Yielding lets requests that arrived in the same socket read join this round.
             tokio::task::yield_now().await;
             let mut readers = vec![first];
             while let Ok(reader) = self.inbox.try_recv() {
@@ -49,7 +49,7 @@ impl ReadRounds {
         }
     }
 
-    /// Tries until it succeeds, or until nobody waits any more.
+    /// Retries until it succeeds or all readers have given up.
     async fn round(&mut self, readers: &[Reader]) -> Result<u64, Error> {
         let timeout = self.timeout;
         let attempts = async {
@@ -58,7 +58,7 @@ impl ReadRounds {
                 match self.attempt(&leadership).await {
                     Ok(index) => return Ok(index),
                     Err(Error::Stopped) => return Err(Error::Stopped),
-                    // No quorum, another leader, a lost connection: asking again does no harm.
+                    // A read is safe to retry after any error.
                     Err(_) => self.leadership.changed_within(self.retry_interval).await?,
                 }
             }
@@ -87,7 +87,7 @@ impl ReadRounds {
     }
 }
 
-/// Asks a majority whether this member still leads; the index to read at if so.
+/// Confirms with a majority that this member still leads, and returns the read index.
 pub async fn confirm(raft: &Raft) -> Result<u64, Error> {
     match raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
         Ok(linearizer) => Ok(linearizer.read_log_id().log_id().index),

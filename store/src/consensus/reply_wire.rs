@@ -9,8 +9,8 @@ use super::proposer::CommandResult;
 use crate::apply::Reply;
 use crate::error::Error;
 
-/// No more than `max_bytes`. Replies that do not fit, the largest first, become an error of unknown outcome: the others of their
-/// batch are told what became of them all the same.
+/// Encodes the replies within `max_bytes`. If they do not fit, the largest become errors of unknown outcome, so that the other
+/// commands of the batch still get their replies.
 pub fn replies_to(replies: Vec<CommandResult>, applied_index: u64, max_bytes: usize) -> ProposeResponse {
     let mut response =
         ProposeResponse { replies: replies.into_iter().map(reply_to).collect(), applied_index };
@@ -27,7 +27,7 @@ pub fn replies_to(replies: Vec<CommandResult>, applied_index: u64, max_bytes: us
     response
 }
 
-/// `None` when the answer does not fit the question: another version speaks there.
+/// Returns `None` if the replies do not match the request, as from an incompatible version.
 pub fn replies_from(response: ProposeResponse, count: usize) -> Option<Vec<CommandResult>> {
     let replies: Option<Vec<_>> = response.replies.into_iter().map(reply_from).collect();
     replies.filter(|replies| replies.len() == count)

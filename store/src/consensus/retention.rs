@@ -1,13 +1,12 @@
-//! How long the log is: when the state is to be synced, and what of the log goes then.
+//! Bounds the log: decides when to sync the state, and which entries to purge afterwards.
 //!
-//! raft syncs the state after a number of entries (`--snapshot-count`). Entries are batches here, of a few bytes or of
-//! hundreds of kilobytes, so that a number alone bounds neither the disk nor a start, which reads the log: the state is
-//! synced after [`Retention::snapshot_bytes`] too. Behind it stay the entries that followers may still need, as many as
-//! `--snapshot-catchup-entries` says and no more than [`LOG_KEEP_BYTES`].
+//! Raft syncs the state every `--snapshot-count` entries. Entries are batches of very different sizes, so a count bounds
+//! neither disk use nor the time to start. The state is therefore also synced after [`Retention::snapshot_bytes`]. For lagging
+//! followers the log keeps `--snapshot-catchup-entries` older entries, up to [`LOG_KEEP_BYTES`].
 //!
-//! While a member is sent the state, the log that it needs next stays too ([`super::transfers`]), up to [`LOG_TRANSFER_BYTES`] and
-//! [`LOG_TRANSFER_ENTRIES`]: a member that falls behind by more does not keep up with what is written in any case.
-//! Invariant: only what a synced state stands for is purged; raft checks it again.
+//! While a member receives a snapshot, the log also keeps the entries that it needs next ([`super::transfers`]), up to
+//! [`LOG_TRANSFER_BYTES`] and [`LOG_TRANSFER_ENTRIES`]. A member that lags further could not keep up anyway.
+//! Invariant: only entries that the synced state includes are purged; raft checks this again.
 
 use std::sync::Arc;
 
@@ -41,20 +40,20 @@ struct Bounds {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Positions {
     applied: Option<u64>,
-    /// Of the state that is synced.
+    /// The last entry that the synced state includes.
     snapshot: Option<u64>,
     purged: Option<u64>,
-    /// Members that are sent the state need what is behind this; `None` if there are none.
+    /// Receivers of snapshots need the entries after this one; `None` if there are no receivers.
     not_needed: Option<u64>,
 }
 
-/// What was seen and asked for last.
+/// The state that one step leaves for the next.
 #[derive(Debug, Default)]
 struct Memory {
     snapshot: Option<u64>,
-    /// Of [`Index::appended_bytes`], when the state was synced or asked to be.
+    /// The value of [`Index::appended_bytes`] when a sync was last requested or finished.
     appended_bytes: u64,
-    /// To be purged up to here, as soon as no member that is sent the state needs it.
+    /// A purge up to this index waits until no receiver of a snapshot needs the entries.
     held: Option<u64>,
 }
 
@@ -66,9 +65,9 @@ enum Step {
 }
 
 impl Retention {
-    /// Until shutdown, or until raft has stopped.
+    /// Runs until shutdown, or until raft has stopped.
     pub async fn run(self, shutdown: CancellationToken) {
-        // Nothing else wakes it: raft's metrics as a whole change with every message.
+        // It watches only these two, since raft's full metrics change with every message.
         let (mut applied, mut snapshots) =
             (self.raft.watch_apply_progress(), self.raft.watch_snapshot_progress());
         let mut memory = Memory::default();
@@ -144,7 +143,7 @@ fn step(memory: &mut Memory, seen: Positions, log: &RwLock<Index>, bounds: Bound
     Step::Nothing
 }
 
-/// The newest entry that goes where so much is kept; never beyond what the state stands for.
+/// The newest entry to purge under these limits. It is never later than `snapshot`.
 fn beyond(snapshot: u64, log: &Index, keep_entries: u64, keep_bytes: u64) -> Option<u64> {
     let beyond = snapshot.checked_sub(keep_entries).max(log.newest_beyond(keep_bytes));
     beyond.map(|index| index.min(snapshot))
@@ -165,7 +164,7 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    /// Entries from 0 on, by their sizes.
+    /// A log with entries of these sizes, from index 0 on.
     fn log(sizes: &[u64]) -> RwLock<Index> {
         let mut index = Index::default();
         for (at, size) in sizes.iter().enumerate() {
@@ -207,10 +206,10 @@ mod tests {
             (&small, 99, None, 30, Step::Purge { upto: 69 }),
             (&small, 20, None, 30, Step::Nothing),
             (&small, 99, Some(69), 30, Step::Nothing),
-            // 6 entries of 10 MiB are kept, whatever their number may be.
+            // The byte limit keeps 6 entries of 10 MiB, although the count allows more.
             (&large, 9, None, 30, Step::Purge { upto: 3 }),
             (&large, 9, None, 2, Step::Purge { upto: 7 }),
-            // Never beyond what the state stands for.
+            // The purge never passes the synced state.
             (&large, 1, None, 30, Step::Purge { upto: 1 }),
         ] {
             let log = log(sizes);
@@ -218,7 +217,7 @@ mod tests {
             assert_eq!(step(&mut Memory::default(), seen, &log, catch_up), want, "{seen:?}, {catch_up}");
         }
     }
-    /// Otherwise a member that takes longer to send the state to than the log is kept is sent one after the other.
+    /// Otherwise a slow receiver would need one snapshot after another.
     #[test]
     fn what_a_member_needs_that_is_sent_the_state_stays() {
         let log = log(&[1; 200]);

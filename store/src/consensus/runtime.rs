@@ -1,4 +1,4 @@
-//! The async runtime that openraft works with: tokio, with the chance of this machine ([`crate::host`]).
+//! The async runtime for openraft: tokio, with random numbers from [`crate::host`].
 
 use std::future::Future;
 use std::time::Duration;

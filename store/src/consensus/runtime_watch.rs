@@ -1,4 +1,4 @@
-//! [`host::watch`] as openraft asks for it.
+//! Adapts [`host::watch`] to openraft's watch traits.
 
 use openraft::rt::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
 use openraft::{OptionalSend, OptionalSync};

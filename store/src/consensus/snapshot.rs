@@ -1,7 +1,7 @@
-//! Snapshots: directories of plain files, made by a checkpoint of the state and removed when nobody holds them.
+//! Snapshots: directories of plain files, made by a checkpoint of the state and removed with their last reference.
 //!
-//! A snapshot that raft *builds* to be allowed to purge its log has no files: the state itself is on disk and is what
-//! the member starts from. Files are made when a follower needs them, from the state of that moment.
+//! A snapshot that raft builds in order to purge its log has no files, since the member restarts from the synced state itself.
+//! Files are made from the current state when a follower needs them.
 
 use std::fs::File;
 use std::io;
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What travels with snapshot metadata through raft. `None`: the state behind it is this member's own.
+/// The files that accompany a snapshot's metadata through raft. `None` refers to this member's own state.
 #[derive(Debug, Clone)]
 pub struct SnapshotFiles(pub Option<Arc<SnapshotDir>>);
 
@@ -48,7 +48,7 @@ const OUTGOING: &str = "out";
 const INCOMING: &str = "in";
 const FILE: &str = "file";
 
-/// Whether something in the folder was made here: a kind, a dash and a number. A stock etcd has its `db` there.
+/// Whether this module made the name: a kind, a dash and a number. A stock etcd keeps its `db` in the same folder.
 pub fn is_own(name: &str) -> bool {
     let Some((kind, number)) = name.split_once('-') else { return false };
     [OUTGOING, INCOMING, FILE].contains(&kind)
@@ -57,7 +57,7 @@ pub fn is_own(name: &str) -> bool {
 }
 
 impl SnapshotRoot {
-    /// Removes what an earlier run left behind, and nothing else: no snapshot outlives the process.
+    /// Removes the snapshots of earlier runs, and nothing else.
     pub fn open(root: PathBuf) -> io::Result<Self> {
         std::fs::create_dir_all(&root)?;
         for entry in std::fs::read_dir(&root)? {
@@ -79,7 +79,7 @@ impl SnapshotRoot {
         SnapshotDir { path: self.name(OUTGOING) }
     }
 
-    /// A file without a name, for reading and writing: it is gone when this process is.
+    /// Opens an unlinked file for reading and writing. It cannot outlive the process.
     pub fn temporary_file(&self) -> io::Result<File> {
         let path = self.name(FILE);
         let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(&path)?;

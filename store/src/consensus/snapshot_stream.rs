@@ -1,4 +1,4 @@
-//! A snapshot on its way from the leader's disk to a follower's.
+//! Streams a snapshot from the leader's disk to a follower's.
 //!
 //! Header, then the chunks of one file after the other, then a trailer with the totals. Every chunk carries a
 //! checksum; a stream without its trailer is not a snapshot.
@@ -40,7 +40,7 @@ pub enum ReceiveError {
     Io(#[from] io::Error),
 }
 
-/// `level` is what a member must have to take the state over.
+/// The receiver's program must know `level` to install the snapshot.
 pub fn header(vote: &Vote, meta: &SnapshotMeta, level: u32) -> SnapshotHeader {
     SnapshotHeader {
         vote: Some(wire::vote_to(vote)),
@@ -114,7 +114,7 @@ pub async fn receive_header(parts: &mut Streaming<SnapshotPart>) -> Result<Snaps
     }
 }
 
-/// Everything after the header, written and synced into `dir`. How long the syncs took.
+/// Writes and syncs all parts after the header into `dir`. Returns the time spent in syncs.
 pub async fn receive_files(
     parts: &mut Streaming<SnapshotPart>,
     dir: &Path,
@@ -165,7 +165,7 @@ fn check(chunk: &SnapshotChunk) -> Result<(), ReceiveError> {
     Ok(())
 }
 
-/// How long it took.
+/// Syncs the file, and returns how long that took.
 async fn finish(file: Option<(String, File)>) -> io::Result<Duration> {
     let Some((_, file)) = file else { return Ok(Duration::ZERO) };
     let began = Instant::now();

@@ -1,8 +1,8 @@
-//! `--force-new-cluster`: a member goes on alone with what its disk holds.
+//! `--force-new-cluster`: a member continues alone with the data on its disk.
 //!
-//! Done in the log, before raft starts: an entry that makes this member the only voter, and a command that removes the
-//! others from the table. Both take effect the usual way, so that a crash in between, a restart or a snapshot need no
-//! care of their own. What the log holds beyond the commit point is kept: it may have been acknowledged.
+//! Before raft starts, two entries are appended: one makes this member the only voter, and one removes the others from the
+//! table. They are applied like any others, so crashes, restarts and snapshots need no special handling. Entries after the
+//! commit index are kept, since they may have been acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -23,7 +23,7 @@ pub async fn append(log: &mut LogStore, member: MemberRecord) -> io::Result<()> 
     let last = log.get_log_state().await?.last_log_id;
     let vote = log.get_log_reader().await.read_vote().await?;
     let newest = vote.map_or(0, |vote| vote.leader_id.term).max(last.map_or(0, |last| last.leader_id.term));
-    // A term of its own: whoever led before must not be taken for the author of these entries.
+    // A new term keeps these entries from sharing log ids with an earlier leader's.
     let leader_id = LeaderId { term: newest + 1, node_id: id };
     let first = last.map_or(0, |last| last.index + 1);
     let entry = |offset, payload| Entry { log_id: LogId { leader_id, index: first + offset }, payload };

@@ -38,7 +38,7 @@ use crate::membership::{LeaderMembers, MemberTable};
 use crate::metrics::Metrics;
 use crate::server::lease::LeaderLeases;
 
-/// What consensus needs to know of its surroundings.
+/// The configuration of consensus, and its links to the rest of the member.
 pub struct Settings {
     pub cluster_id: u64,
     pub member_id: u64,
@@ -57,7 +57,7 @@ pub struct Settings {
     pub catch_up_entries: u64,
     /// Shorter leases are granted this long.
     pub min_lease_ttl_seconds: i64,
-    /// To the other members.
+    /// Connects to the other members.
     pub dialer: Dialer,
     /// The members as the applied state knows them.
     pub table: watch::Receiver<Arc<MemberTable>>,
@@ -104,7 +104,7 @@ impl Started {
         self.raft.inner.routes.peers.addresses()
     }
 
-    /// What the other members ask of this one.
+    /// Builds the service that the other members call.
     pub fn peer_service(&self, leases: LeaderLeases, members: LeaderMembers) -> PeerService {
         PeerService {
             raft: self.raft.inner.raft.clone(),
@@ -117,8 +117,8 @@ impl Started {
     }
 }
 
-/// To be run on the [`super::raft_thread`]: every task of consensus is spawned where this runs, but for the two that gather
-/// what clients want and tell all of them the outcome. Those live beside the clients, so that this wakes no other thread.
+/// Call this on the [`super::raft_thread`], where it spawns the tasks of consensus. Only the proposer and the read rounds run
+/// on the clients' runtime, so that answering many clients wakes no other thread.
 pub async fn start(
     settings: Settings,
     mut log: LogStore,
@@ -236,7 +236,7 @@ pub async fn start(
     Ok(Started { raft: RaftConsensus { inner: Arc::new(inner) }, snapshots })
 }
 
-/// The only voter need not wait for others to keep silent.
+/// A sole voter starts its election at once, without waiting for a timeout.
 async fn lead_alone(raft: &Raft, own_id: u64) -> Result<(), StartError> {
     let stopped = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
     let is_alone =
@@ -247,11 +247,10 @@ async fn lead_alone(raft: &Raft, own_id: u64) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Log and state must meet: what was cut from the log is in the state, and a state does not come without its log.
+/// Checks that the state includes every purged entry, and that a state has a log.
 ///
-/// A log may be without entries and still be whole: a new member whose first entries came as a snapshot, and that ended
-/// before it had purged its log up to there, which raft then does at the start. Such a log holds a vote, since the member
-/// has voted for the leader that sent the snapshot.
+/// An empty log is valid if it holds a vote. A new member leaves such a log if it installs a snapshot and stops before it has
+/// recorded the purge. The vote is for the leader that sent the snapshot, and raft repeats the purge at the start.
 async fn check_whole(log: &mut LogStore, applied: Option<LogId>) -> Result<(), StartError> {
     let state = log.get_log_state().await.map_err(StartError::LogState)?;
     let vote = log.get_log_reader().await.read_vote().await.map_err(StartError::LogState)?;
@@ -267,17 +266,17 @@ async fn check_whole(log: &mut LogStore, applied: Option<LogId>) -> Result<(), S
     }
 }
 
-/// Where tasks run, and what stops them.
+/// The means to spawn, track and stop the tasks.
 pub struct Tasks {
     pub tracker: TaskTracker,
     pub shutdown: CancellationToken,
     pub metrics: Arc<Metrics>,
-    /// Where clients are served.
+    /// The runtime that serves clients.
     pub clients: Handle,
 }
 
-/// Writes the first membership into an empty log. Every member of a new cluster does this with the same members, so
-/// that it does not matter who comes first. A lone member then leads at once.
+/// Writes the first membership into an empty log. All members of a new cluster write the same one, so they may start in any
+/// order. A lone member then leads at once.
 pub async fn bootstrap(started: &Started, members: InitialMembers) -> Result<(), StartError> {
     let members: BTreeMap<_, _> = members.into_iter().collect();
     match started.raft.inner.raft.initialize(members).await {
@@ -287,9 +286,9 @@ pub async fn bootstrap(started: &Started, members: InitialMembers) -> Result<(),
     }
 }
 
-/// A follower lets the old leader's lease run out, and then waits between a half and a whole lease more. With a lease of
-/// two thirds it stands for election after one to one and a third election timeouts of silence: never earlier than in
-/// etcd, and done with it well within one and a half.
+/// A follower waits for the old leader's lease to end, and then for half a lease to a whole one. The lease is two thirds of the
+/// election timeout, so an election begins after 1 to 1.33 timeouts of silence. That is never earlier than in etcd, and it ends
+/// well within 1.5.
 fn raft_config(settings: &Settings) -> Result<RaftConfig, openraft::ConfigError> {
     let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let election_ms = ms(settings.election_timeout);
@@ -310,13 +309,13 @@ fn raft_config(settings: &Settings) -> Result<RaftConfig, openraft::ConfigError>
         install_snapshot_timeout: ms(limits::SNAPSHOT_TIMEOUT),
         max_payload_entries: limits::MAX_APPEND_ENTRIES,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(settings.snapshot_count),
-        // What goes is up to `retention`.
+        // `retention` decides which entries are purged.
         max_in_snapshot_log_to_keep: u64::MAX,
-        // Batches are made before raft sees them, so that waiting for more gains nothing: followers get an entry while
-        // the leader's own disk is still at it.
+        // Commands are batched before raft sees them, so waiting gains nothing. Followers get an entry while the leader still
+        // syncs it.
         broadcast_submitted_on_append: Some(true),
-        // Followers may hold entries that this member has lost with its power: in its old term it would write others under
-        // the same log ids.
+        // After a power cut, followers may hold entries that this member has lost. If it led again in its old term, it would
+        // write different entries under the same log ids.
         enable_leader_restore: Some(false),
         ..RaftConfig::default()
     };

@@ -1,6 +1,6 @@
 //! Hands committed entries to [`crate::apply`], in log order, and makes and takes snapshots.
 //!
-//! Invariant: nothing is purged from the log before the state that stands for it is synced (`build_snapshot`).
+//! Invariant: an entry is purged from the log only after a state that includes it is synced (`build_snapshot`).
 
 use std::io;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ pub struct StateMachine {
     snapshots: SnapshotRoot,
     last_applied: Option<LogId>,
     membership: StoredMembership,
-    /// Where the newest built snapshot stands; `None` until raft builds or installs one in this run.
+    /// Whether raft has built or installed a snapshot in this run.
     built: bool,
-    /// What is slower is logged and counted.
+    /// An apply that takes longer than this is logged and counted.
     slow: Option<(Duration, Counter)>,
 }
 
-/// Captures where the state stands; the files are made later, on demand.
+/// Records the applied position. The files are made later, on demand.
 pub struct SnapshotBuilder {
     apply: ApplyHandle,
     meta: SnapshotMeta,
@@ -125,7 +125,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok(())
     }
 
-    /// Made anew for whoever asks, so that a follower gets the latest and no files lie about.
+    /// Makes a new checkpoint for each request, so that a follower gets the latest state and no files are kept.
     async fn get_current_snapshot(&mut self) -> io::Result<Option<RaftSnapshot>> {
         if !self.built {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! What the state says of consensus, for those who read or write a state without a running raft: snapshot files.
+//! Raft's records in the state, for code that reads or writes snapshot files without a running raft.
 //!
 //! The records are those that apply keeps beside the data: the log id of the last applied entry, and the membership.
 
@@ -14,7 +14,7 @@ use super::types::{LeaderId, LogId, Membership, StoredMembership, Vote};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Place {
     pub term: u64,
-    /// Of raft, which counts from 0; the state and etcd count from 1.
+    /// Raft's index, which counts from 0. The state and etcd count from 1.
     pub index: u64,
 }
 
@@ -23,10 +23,10 @@ pub fn place(log_id: &Bytes) -> Result<Place, DecodeError> {
     Ok(Place { term: log_id.leader_id.term, index: log_id.index })
 }
 
-/// The records of a new cluster whose state did not come from its own log. The log begins *behind* the place of that
-/// state, so that a member without the state gets it as a snapshot and never replays the log onto nothing.
+/// The first records of a restored cluster. Its log begins *after* the restored state, so a new member gets a snapshot instead
+/// of replaying the log onto an empty state.
 pub struct Seed {
-    /// Where the log begins, for the log and for the state.
+    /// The log's purge point, which is also the state's applied position.
     pub(super) log_id: LogId,
     pub log_id_record: Bytes,
     pub membership: Bytes,
@@ -43,7 +43,7 @@ pub fn seed(members: BTreeMap<u64, MemberNode>) -> Result<Seed, String> {
     let voters = vec![members.keys().copied().collect()];
     let membership = Membership::new(voters, members).map_err(|error| error.to_string())?;
     let stored = StoredMembership::new(Some(log_id), membership);
-    // Nobody has won an election of that term: the first real one has a higher one.
+    // This term had no election. The first real one uses a higher term.
     let vote = Vote { leader_id, committed: false };
     Ok(Seed {
         log_id,

@@ -1,10 +1,9 @@
-//! The members that are sent the state, and how far the log must reach back for them.
+//! Tracks the members that receive a snapshot, and the log entries that they need next.
 //!
-//! A member that has taken over a snapshot needs the entries behind it next. If they were purged while the snapshot was on
-//! its way, it would need another one, and where sending takes longer than the log is kept, another one for ever.
-//! In: the sending side of each transfer ([`super::transport`]). Out: what [`super::retention`] may purge.
-//! *Not* promised: that the log waits without end; `retention` has a bound. Source: etcd v3.6 `etcdserver/server.go`,
-//! `inflightSnapshots`.
+//! If the entries after a snapshot were purged during its transfer, the member would need another snapshot. On a slow network
+//! that could repeat for ever.
+//! In: the sending side of each transfer ([`super::transport`]). Out: the index up to which [`super::retention`] may purge.
+//! *Not* promised: that entries are kept without limit. Source: etcd v3.6 `etcdserver/server.go`, `inflightSnapshots`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,22 +24,22 @@ struct Inner {
 #[derive(Debug, Clone, Copy)]
 struct Sent {
     number: u64,
-    /// The last entry that the snapshot stands for.
+    /// The last entry that the snapshot includes.
     snapshot: u64,
     is_installed: bool,
 }
 
-/// A snapshot on its way. Dropped before it [has arrived](Self::arrived), it leaves nothing to wait for.
+/// A transfer in progress. If it is dropped before it [has arrived](Self::arrived), the log keeps nothing for it.
 #[derive(Debug)]
 pub struct Transfer {
     transfers: Transfers,
     member: u64,
-    /// One that was replaced by another to the same member says nothing about that.
+    /// Tells this transfer from a later one to the same member, which it must not affect.
     number: u64,
 }
 
 impl Transfers {
-    /// The snapshot stands for the log up to `snapshot`.
+    /// Registers a transfer of the state up to the entry `snapshot`.
     pub fn begin(&self, member: u64, snapshot: u64) -> Transfer {
         let mut inner = self.0.lock();
         let number = inner.next_number;
@@ -55,8 +54,8 @@ impl Transfers {
 
     /// The last entry that none of the members needs; `None` if none of them needs any.
     ///
-    /// `matched` is how far a member has the log, `None` if this member does not replicate to it. One that has taken over
-    /// its snapshot is a follower like the others once it has the log up to `caught_up`.
+    /// `matched` gives a member's last replicated index, or `None` if this member does not replicate to it. A member that has
+    /// installed its snapshot is no longer tracked once it reaches `caught_up`.
     pub fn not_needed(&self, matched: impl Fn(u64) -> Option<u64>, caught_up: u64) -> Option<u64> {
         let sent = &mut self.0.lock().sent;
         sent.retain(|member, sent| {
@@ -67,7 +66,7 @@ impl Transfers {
 }
 
 impl Transfer {
-    /// The member has taken the snapshot over, and catches up from there.
+    /// Notes that the member has installed the snapshot and now catches up from the log.
     pub fn arrived(self) {
         let mut inner = self.transfers.0.lock();
         if let Some(sent) = inner.sent.get_mut(&self.member).filter(|sent| sent.number == self.number) {
@@ -99,12 +98,12 @@ mod tests {
         one.arrived();
         assert_eq!(transfers.not_needed(|id| Some(if id == 1 { 70 } else { 5 }), 100), Some(70));
         assert_eq!(transfers.not_needed(|id| Some(if id == 1 { 100 } else { 5 }), 100), Some(80));
-        // Broken off: the next try brings a newer state.
+        // This transfer fails; the next one will send a newer state.
         drop(two);
         assert!(transfers.is_empty());
     }
 
-    /// A stream to the member that is opened anew sends the state again, before the former one has noticed its end.
+    /// A new stream can start a second transfer before the first one has noticed its end.
     #[test]
     fn a_transfer_that_was_replaced_ends_alone() {
         let transfers = Transfers::default();

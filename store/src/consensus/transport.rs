@@ -44,7 +44,7 @@ pub struct Network {
     pub retry_interval: Duration,
     /// Cancelled when another member says that this one was removed.
     pub removed: CancellationToken,
-    /// Told of every snapshot that is sent.
+    /// Tracks every snapshot that is sent.
     pub transfers: Transfers,
 }
 
@@ -66,7 +66,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// The way to one member.
+/// Raft's connection to one member.
 pub struct Link {
     own_id: u64,
     target: u64,
@@ -76,11 +76,11 @@ pub struct Link {
     retry_interval: Duration,
     removed: CancellationToken,
     transfers: Transfers,
-    /// Open, and nothing under way on it.
+    /// An open, idle stream, kept for the next lone append.
     lone: Option<LoneAppends>,
 }
 
-/// A stream for appends that are answered one by one: a message each way, and no call's beginning and end.
+/// A stream for appends that are answered one by one. Reusing it saves the setup of a call for each.
 struct LoneAppends {
     requests: mpsc::Sender<pb::AppendRequest>,
     answers: Streaming<pb::AppendResponse>,
@@ -110,7 +110,7 @@ impl Link {
         self.counts.lost();
     }
 
-    /// On the stream that is open, or on a new one if there is none or it has broken meanwhile: an append may come twice.
+    /// Sends on the kept stream, or on a new one if that is missing or broken. Raft tolerates a duplicate append.
     async fn append_alone(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
@@ -150,7 +150,7 @@ impl Link {
         }
     }
 
-    /// Counts the answer, and hears of a removal.
+    /// Counts the answer, and cancels `removed` if it says that this member was removed.
     fn noted<T>(&self, answer: Result<T, Status>) -> Result<T, RpcError> {
         match answer {
             Ok(response) => {
@@ -191,7 +191,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             let mut input = input;
             let first =
                 input.next().await.ok_or_else(|| network_error::<RpcError>("there is nothing to append"))?;
-            // Polled once: a heartbeat is a stream that is over by now, and replication one that goes on.
+            // One poll tells the two apart: a heartbeat's stream has already ended, and a replication stream has not.
             let second = input.next().now_or_never();
             if let Some(None) = second {
                 let answer = self.append_alone(first, option.hard_ttl()).await;

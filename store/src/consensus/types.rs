@@ -1,4 +1,4 @@
-//! The types that openraft is told to work with, and their names here.
+//! The store's type configuration for openraft, and short names for its types.
 //!
 //! Nothing outside of `consensus` names an openraft type.
 
@@ -31,10 +31,9 @@ pub type Membership = openraft::Membership<u64, MemberNode>;
 pub type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
 pub type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
 
-/// A `CommandBatch` as it stands in the log.
+/// An encoded `CommandBatch`, the payload of a log entry.
 ///
-/// openraft asks for serde on all of its types; the batch travels and rests through `codec` alone, so the serde
-/// form carries nothing.
+/// openraft requires serde of all its types. Only `codec` stores and sends a batch, so the serde form is empty.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EncodedBatch {
     #[serde(skip)]

@@ -1,6 +1,6 @@
-//! How long the disk has been at the write of the raft log that is under way.
+//! Measures how long the current write of the raft log has taken.
 //!
-//! One thread writes and tells ([`super::log_writer`]); whoever wants to know whether the disk hangs asks.
+//! [`super::log_writer`] sets the clock, and [`super::hand_over`] reads it to detect a hanging disk.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
-//! The disk that the raft log is on, as the log uses it. In earnest it is [`HostDisk`]; a simulator brings another one.
+//! The file operations of the raft log. Production uses [`HostDisk`], and the simulator has its own disk.
 //!
-//! Promised by a disk: what was written to a file is there after a power cut once [`LogFile::sync_data`] has returned and
-//! [`Disk::syncing`] has, and names once [`Disk::sync_dir`] has. *Not* promised: anything about what was not synced.
+//! Promised: written data survives a power cut once [`LogFile::sync_data`] and [`Disk::syncing`] have completed, and file names
+//! once [`Disk::sync_dir`] has. *Not* promised: anything about unsynced data.
 
 use std::fmt::Debug;
 use std::fs::{File, OpenOptions, TryLockError};
@@ -18,7 +18,7 @@ use crate::limits::LOG_SEGMENT_BYTES;
 pub trait Disk: Debug + Send + Sync + 'static {
     fn make_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// Makes and locks a file. `WouldBlock` when another process holds it; what is returned holds it until it is dropped.
+    /// Creates and locks a file until the returned guard is dropped. Fails with `WouldBlock` if another process holds the lock.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Debug + Send + Sync>>;
 
     /// Every file in `dir`, in any order.
@@ -26,7 +26,7 @@ pub trait Disk: Debug + Send + Sync + 'static {
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn LogFile>>;
 
-    /// A synced file of `bytes` zeros, empty at first if there was one.
+    /// Creates a synced file of `bytes` zeros. An existing file is truncated first.
     fn create(&self, path: &Path, bytes: u64) -> io::Result<Arc<dyn LogFile>>;
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
@@ -39,10 +39,10 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// How large a segment of the log is.
     fn segment_bytes(&self) -> u64;
 
-    /// Whether a segment of zeros is so dear that it is made ahead of need.
+    /// Whether filling a segment with zeros is slow enough to be done in advance.
     fn wants_spares(&self) -> bool;
 
-    /// What is left to wait for of the syncs so far. `None`: a sync takes as long as its call.
+    /// Completes when all earlier syncs have. `None` means that a sync is complete when its call returns.
     fn syncing(&self) -> Option<BoxFuture<'static, io::Result<()>>>;
 }
 

@@ -3,18 +3,18 @@
 //! ```text
 //! magic u32 | crc32c u32 | segment u64 | number u64 | len u32 | not len u32 | body      (little endian)
 //! ```
-//! The checksum covers all that follows it. The segment is in it, so that a frame cannot be taken for one of another
-//! file; the number counts data frames over all segments, so that none can be missing. The length stands there twice, so that a flipped bit in it does not look like a frame
-//! whose end is missing.
+//! The checksum covers everything after it. `segment` keeps a frame from being accepted in another file. `number` counts data
+//! frames across segments, which reveals a missing one. The length is stored twice, so that a flipped bit in it does not look
+//! like a truncated frame.
 
 use std::ops::Range;
 
 const MAGIC: u32 = 0xf7a3_ba15;
 pub const HEADER_BYTES: usize = 4 + 4 + 8 + 8 + 4 + 4;
-/// What a disk writes whole or not at all.
+/// A disk writes a sector completely or not at all.
 const SECTOR_BYTES: usize = 512;
 
-/// An empty frame, for records to be pushed behind.
+/// Starts an empty frame, to which the caller appends records.
 pub fn begin() -> Vec<u8> {
     vec![0; HEADER_BYTES]
 }
@@ -31,7 +31,7 @@ pub fn seal(frame: &mut [u8], segment: u64, number: u64) {
     frame[4..8].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// What stands at a place of a segment.
+/// The content at an offset of a segment.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Found {
     Frame {
@@ -40,11 +40,11 @@ pub enum Found {
     },
     /// Nothing was written from here on.
     End,
-    /// Neither a whole frame nor nothing.
+    /// The bytes are neither a valid frame nor unwritten.
     Broken,
 }
 
-/// Looks at `at` in the bytes of a whole segment.
+/// Reads the frame at offset `at`. `bytes` is the whole segment.
 pub fn look(bytes: &[u8], at: usize, segment: u64) -> Found {
     if let Some(frame) = frame_at(bytes, at, segment) {
         return frame;
@@ -64,7 +64,7 @@ fn frame_at(bytes: &[u8], at: usize, segment: u64) -> Option<Found> {
     (crc32c::crc32c(covered) == u32_at(header, 4)).then(|| Found::Frame { number: u64_at(16), body })
 }
 
-/// `None` if the header is not one.
+/// The length in a header; `None` if the header is invalid.
 fn len_of(header: &[u8]) -> Option<usize> {
     let len = u32_at(header, 24);
     (u32_at(header, 0) == MAGIC && u32_at(header, 28) == !len).then_some(len as usize)
@@ -74,7 +74,7 @@ fn u32_at(header: &[u8], from: usize) -> u32 {
     u32::from_le_bytes(header[from..from + 4].try_into().expect("four bytes"))
 }
 
-/// Whether the broken frame at `at` is one that the power cut off: the last thing written, with a sector of it missing.
+/// Whether a power cut tore the broken frame at `at`: it is the last one written, and one of its sectors is missing.
 pub fn is_torn(bytes: &[u8], at: usize, segment: u64) -> bool {
     let Some(last) = bytes.iter().rposition(|byte| *byte != 0) else { return false };
     let end = claimed_end(bytes, at).max(last + 1).min(bytes.len());
@@ -84,8 +84,7 @@ pub fn is_torn(bytes: &[u8], at: usize, segment: u64) -> bool {
     !whole_frame_follows && has_zero_sector(bytes, at..end)
 }
 
-/// Where the frame says that it ends. Of a header that did not arrive whole its own end counts: the rest of it may be the
-/// sector that is missing.
+/// The end of the frame according to its header. An invalid header gives its own end, since the missing sector may be in it.
 fn claimed_end(bytes: &[u8], at: usize) -> usize {
     let body_at = at + HEADER_BYTES;
     bytes.get(at..body_at).and_then(len_of).map_or(body_at, |len| body_at.saturating_add(len))

@@ -1,4 +1,4 @@
-//! Where each entry of the log stands on disk.
+//! Maps each log index to the entry's place on disk.
 //!
 //! Invariant: the indexes are consecutive, and every place lies in a segment whose file is open here.
 
@@ -24,7 +24,7 @@ pub struct Place {
 pub struct Index {
     first: u64,
     places: VecDeque<Place>,
-    /// Bytes of all entries that were ever added here; never less than before.
+    /// The total size of all entries ever added. It never decreases.
     appended_bytes: u64,
     files: BTreeMap<u64, Arc<dyn LogFile>>,
 }
@@ -66,7 +66,7 @@ impl Index {
         self.first().map(|first| first + self.places.len() as u64 - 1)
     }
 
-    /// `at` is where the frame of the effect begins in the segment; 0 if the effect counts from there itself.
+    /// `at` is the offset of the effect's frame in the segment, or 0 if the effect's offsets are relative to the segment.
     pub fn apply(&mut self, effect: &Effect, segment: u64, at: u64) -> io::Result<()> {
         match effect {
             Effect::Entry { index, at: bytes } => {
@@ -111,12 +111,12 @@ impl Index {
         }
     }
 
-    /// Grows with every entry, also by those that were there at the start.
+    /// The total size of all entries ever added, including those found at the start.
     pub fn appended_bytes(&self) -> u64 {
         self.appended_bytes
     }
 
-    /// The newest entry that the newest `keep_bytes` do not hold any more; `None` if they hold all.
+    /// The newest entry outside the last `keep_bytes` of the log; `None` if the whole log fits.
     pub fn newest_beyond(&self, keep_bytes: u64) -> Option<u64> {
         let mut bytes = 0;
         let mut newest_first = self.places.iter().enumerate().rev();
@@ -127,7 +127,7 @@ impl Index {
         Some(self.first + at as u64)
     }
 
-    /// Segments before `current` that hold nothing any more, oldest first, and forgets them.
+    /// Forgets and returns the segments before `current` that hold no entries, oldest first.
     pub fn take_unused(&mut self, current: u64) -> Vec<u64> {
         let needed = self.places.iter().map(|place| place.segment).next().unwrap_or(current).min(current);
         let unused: Vec<u64> = self.files.range(..needed).map(|(number, _)| *number).collect();
@@ -137,7 +137,7 @@ impl Index {
         unused
     }
 
-    /// The entries of `range` that are on disk, the first of them first, until they exceed `max_bytes`; at least one.
+    /// Locates the entries of `range` on disk, in order, until they exceed `max_bytes`. The first one is always included.
     pub fn locate(&self, range: Range<u64>, max_bytes: usize) -> Vec<Located> {
         let Some(last) = self.last() else { return Vec::new() };
         let (from, to) = (range.start.max(self.first), range.end.min(last + 1));

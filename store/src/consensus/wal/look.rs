@@ -1,7 +1,7 @@
-//! A log looked at without touching it: for `balsactl inspect`, also beside a member that runs.
+//! Reads a log for `balsactl inspect`, even while its member runs.
 //!
-//! Read-only: nothing is created, repaired or locked. It stops where a chain ends, be it torn, damaged or being written;
-//! opening it in earnest ([`super::open`]) is what tells these apart.
+//! Nothing is created, repaired or locked. Reading a segment stops at the first frame that is torn, damaged or still being
+//! written. Only [`super::open`] tells these cases apart.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,7 +21,7 @@ use crate::apply::AppliedPosition;
 use crate::consensus::types::{Entry, Payload};
 use crate::consensus::{apply_thread, codec};
 
-/// What a log says of itself.
+/// A log's identity, metadata and entries.
 #[derive(Debug, Default)]
 pub struct Look {
     /// Cluster id and member id.
@@ -30,7 +30,7 @@ pub struct Look {
     entries: BTreeMap<u64, Bytes>,
 }
 
-/// One entry, in words.
+/// A printable summary of one entry.
 #[derive(Debug, PartialEq, Eq)]
 pub struct EntryLook {
     pub index: u64,
@@ -164,7 +164,7 @@ fn word(op: Option<&Op>) -> String {
         Some(Op::LeaseGrant(lease)) => format!("grant lease {:016x} for {} s", lease.id, lease.ttl),
         Some(Op::LeaseRevoke(lease)) => format!("revoke lease {:016x}", lease.id),
         Some(Op::MemberAttributes(member)) => format!("member {:x} is {}", member.member_id, member.name),
-        // Secrets travel in some of them: the kind is all that is said.
+        // Some commands carry secrets, so only their kind is printed.
         Some(other) => kind(other),
         None => "a command of a newer version".into(),
     }

@@ -6,17 +6,15 @@
 //! wal/0000000000000002.wal    head | frame | frame | zeros            the last one: written here
 //! wal/spare-2.tmp             zeros: the next segment, made ahead of need
 //! ```
-//! A *frame* is what one synced write carries: any number of records, one checksum. The next frame is written only after
-//! the one before it is on disk, so that a power cut can tear the last frame and no other. A *head* repeats what the
-//! segments before it said of vote, purge and commit, so that they can be removed. A *seal* says that another segment
-//! follows, so that a lost file is noticed.
+//! A *frame* is one synced write: any number of records under one checksum. A frame is written only after the previous one is
+//! on disk, so a power cut can tear only the last. A *head* repeats the vote, purge point and commit index, so that earlier
+//! segments can be removed. A *seal* says that another segment follows, which reveals a lost file.
 //!
-//! Promised: after [`Wal::write`] and [`Wal::settle`] the frame is on disk. What they have returned for is there after every crash.
-//! What [`open`] finds is on disk, too, before it returns and the disk has settled: a killed process may have written it
-//! without a sync. On opening, a torn last frame is cut off: nothing of it was acknowledged. Everything else that does not check is an
-//! error that names file and byte; nothing is ever skipped. What tells a tear from damage: a tear leaves a sector of the
-//! frame unwritten, and unwritten sectors are zero, since segments are filled with zeros before they are used.
-//! (A flipped bit in the very last frame is taken for a tear only if that frame also holds a whole sector of zeros.)
+//! Promised: a frame survives any crash once [`Wal::write`] and [`Wal::settle`] have returned. [`open`] syncs the frames that
+//! it finds, since a killed process may not have. It cuts off a torn last frame, which was never acknowledged. Any other
+//! invalid data is an error that names file and offset; nothing is skipped.
+//! Segments are filled with zeros before use, so a torn frame has a sector of zeros and a damaged one does not. (A flipped bit
+//! in the last frame is mistaken for a tear only if that frame also holds a whole sector of zeros.)
 //! Source of the torn-sector rule: etcd v3.6 `server/storage/wal/decoder.go`.
 
 pub mod disk;
@@ -56,7 +54,7 @@ pub struct Wal {
     index: Arc<RwLock<Index>>,
     spares: Spares,
     metrics: LogMetrics,
-    /// After a failed write nobody knows what is on disk: nothing more is written.
+    /// Set by a failed write. The file's content is then unknown, so all later writes fail.
     broken: bool,
     /// Held as long as the log is open.
     _lock: Box<dyn Debug + Send + Sync>,
@@ -73,7 +71,7 @@ impl Wal {
         result
     }
 
-    /// Waits for as long as the disk is still at it. A frame counts as written only after this.
+    /// Waits until the disk has finished its syncs. A frame is durable only after this.
     pub async fn settle(&mut self) -> io::Result<()> {
         let Some(syncing) = self.disk.syncing() else { return Ok(()) };
         let result = syncing.await;
@@ -110,7 +108,7 @@ impl Wal {
         Ok(())
     }
 
-    /// The new segment is whole on disk before the old one says that there is another.
+    /// Starts the next segment. It is synced before the old one is sealed.
     fn rotate(&mut self, frame_bytes: usize) -> io::Result<()> {
         let number = self.segment.number() + 1;
         let head = Head { identity: self.identity, meta: self.meta.clone() };
@@ -122,7 +120,7 @@ impl Wal {
         old.append(&record::seal_frame(old.number(), self.next_frame)).map(drop)
     }
 
-    /// Oldest first, so that what remains is a chain whenever the power goes.
+    /// Removes the oldest segments first, so that a power cut leaves no gap in the chain.
     fn remove_purged(&mut self) -> io::Result<()> {
         let unused = self.index.write().take_unused(self.segment.number());
         for number in &unused {

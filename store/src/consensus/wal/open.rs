@@ -1,4 +1,4 @@
-//! Opens the log: locks it, reads every segment, checks the chain, cuts off what a power cut tore.
+//! Opens the log: locks it, reads every segment, checks the chain, and cuts off a torn last frame.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -40,7 +40,7 @@ pub enum OpenError {
     ForeignIdentity { found: (u64, u64), want: (u64, u64) },
 }
 
-/// An open log, and what it said when it was opened.
+/// An open log, with the contents found on opening.
 #[derive(Debug)]
 pub struct Opened {
     pub wal: Wal,
@@ -91,8 +91,8 @@ pub fn is_own(name: &str) -> bool {
     name == LOCK_FILE || segment::is_spare(name) || segment::number_of(name).is_some()
 }
 
-/// The names that were found, and that of the folder, are there after a power cut: a process that was killed between a
-/// rename and its sync has left them in the page cache alone.
+/// Makes the names of the folder and its files durable. A process killed between a rename and its sync leaves them only in the
+/// page cache.
 fn sync_names(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     disk.sync_dir(dir)?;
     dir.parent()
@@ -122,7 +122,7 @@ fn list_segments(disk: &dyn Disk, dir: &Path) -> io::Result<BTreeMap<u64, PathBu
     Ok(segments)
 }
 
-/// First and last of a chain without a gap.
+/// The first and the last segment number. A gap between them is an error.
 fn chain(dir: &Path, segments: &BTreeMap<u64, PathBuf>) -> Result<Option<(u64, u64)>, OpenError> {
     let (Some((first, _)), Some((last, _))) = (segments.first_key_value(), segments.last_key_value()) else {
         return Ok(None);
@@ -133,7 +133,7 @@ fn chain(dir: &Path, segments: &BTreeMap<u64, PathBuf>) -> Result<Option<(u64, u
     }
 }
 
-/// The log as far as it is read.
+/// The state built from the segments read so far.
 struct Replay<'a> {
     disk: &'a dyn Disk,
     dir: &'a Path,
@@ -202,7 +202,7 @@ impl Replay<'_> {
         Ok(Loaded { number, path, file, bytes, head, next_frame, frames })
     }
 
-    /// The next segment knows how many frames came before it: all of them must be here. Only a torn seal may follow.
+    /// Reads a segment that has a successor. All frames before `until_frame` must be valid; only the seal may be torn.
     fn whole(&mut self, segment: &Loaded, until_frame: u64) -> Result<(), OpenError> {
         let mut at = segment.frames;
         while self.next_frame < until_frame {
@@ -216,7 +216,7 @@ impl Replay<'_> {
         Ok(())
     }
 
-    /// Reads the last segment. Where the next frame goes, and whether something torn was found there.
+    /// Reads the last segment. Returns the offset for the next frame, and whether a torn frame lies there.
     fn tail(&mut self, segment: &Loaded) -> Result<(usize, bool), OpenError> {
         let mut at = segment.frames;
         loop {
@@ -260,7 +260,7 @@ impl Replay<'_> {
     }
 
     fn apply(&mut self, effect: &Effect, segment: u64) -> Result<(), OpenError> {
-        // The head may know of a purge of what the segment still holds.
+        // The segment may still hold entries that a head records as purged.
         if let (Effect::Entry { index, .. }, Some(purged)) = (effect, &self.meta.purged)
             && *index <= purged.index
         {
@@ -276,7 +276,7 @@ impl Replay<'_> {
         self.index.apply(effect, segment, 0).map_err(failed)
     }
 
-    /// What is not purged is here from its first entry on.
+    /// Checks that no entry is missing between the purge point and the first entry found.
     fn check_begin(&self) -> Result<(), OpenError> {
         let Some(have) = self.index.first() else { return Ok(()) };
         match &self.meta.purged {

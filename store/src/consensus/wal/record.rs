@@ -1,4 +1,4 @@
-//! What a frame holds: records, each `kind u8 | len u32 | payload`, and what each does to the log.
+//! The records in a frame, each `kind u8 | len u32 | payload`, and their effects on the log.
 
 use std::ops::Range;
 
@@ -19,10 +19,10 @@ const KIND_SEAL: u8 = 7;
 const RECORD_HEADER_BYTES: usize = 1 + 4;
 pub const SEAL_FRAME_BYTES: usize = frame::HEADER_BYTES + RECORD_HEADER_BYTES;
 
-/// What one record does.
+/// The effect of one record on the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// An entry stands at these bytes of the frame or segment that was read.
+    /// Adds the entry at this byte range of the frame or segment that was read.
     Entry {
         index: u64,
         at: Range<usize>,
@@ -34,7 +34,7 @@ pub enum Effect {
     Committed(LogId),
 }
 
-/// All that is said of the log but for its entries.
+/// The log's vote, purge point and commit index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Meta {
     pub vote: Option<Vote>,
@@ -53,7 +53,7 @@ impl Meta {
     }
 }
 
-/// The records of one frame to be.
+/// Collects the records of the next frame.
 #[derive(Debug)]
 pub struct Records {
     frame: Vec<u8>,
@@ -113,7 +113,7 @@ fn push(frame: &mut Vec<u8>, kind: u8, payload: &[u8]) {
     frame.extend_from_slice(payload);
 }
 
-/// What the first frame of each segment says.
+/// The content of each segment's first frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
     /// Cluster id and member id.
@@ -174,7 +174,7 @@ pub enum RecordError {
     Decode(#[from] DecodeError),
 }
 
-/// What a data frame says; `None` if it is a seal.
+/// Parses the effects of a data frame. Returns `None` for a seal.
 pub fn parse(segment: &Bytes, body: Range<usize>) -> Result<Option<Vec<Effect>>, RecordError> {
     let records = split(segment, body)?;
     if let [(KIND_SEAL, _)] = records[..] {

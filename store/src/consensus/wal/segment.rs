@@ -1,7 +1,7 @@
 //! Segment files: filled with zeros ahead of need, begun with a head, appended to with a sync each.
 //!
-//! Zeros are *written*, not only promised by the file system: a later sync then moves data alone and no metadata, which
-//! on ext4 halves its time when others use the disk (docs/adr/0020-raft-log-in-segments.md).
+//! The zeros are really written, not just allocated. A later sync then changes no metadata, which halves its time on a busy
+//! ext4 disk (docs/adr/0020-raft-log-in-segments.md).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,12 +14,12 @@ use crate::limits::LOG_SEGMENT_BYTES;
 
 pub const SUFFIX: &str = ".wal";
 pub const SPARE_SUFFIX: &str = ".tmp";
-/// No head is longer: an identity, a vote and two log ids.
+/// The upper bound of a head's size: an identity, a vote and two log ids.
 pub const HEAD_ROOM_BYTES: usize = 512;
 pub const SEAL_ROOM_BYTES: usize = 64;
 const ZEROS_PER_WRITE: usize = 1 << 20;
 
-/// What spare files are called before they become segments. `spare-` has a number behind it.
+/// The names of spare files before they become segments. A number follows `spare-`.
 const FIRST: &str = "first";
 const NEXT: &str = "next";
 const LARGE: &str = "large";
@@ -62,7 +62,7 @@ impl Segment {
         Ok(segment)
     }
 
-    /// Goes on behind the frames of an existing segment. Whatever a torn frame left behind `at` is wiped.
+    /// Reopens a segment for appending at `at`, and wipes the remains of a torn frame.
     ///
     /// The file is synced in any case, before anything of it is acknowledged: a process that was killed between a write
     /// and its sync has left the last frame in the page cache alone.
@@ -88,7 +88,7 @@ impl Segment {
         self.file.clone()
     }
 
-    /// Room for a frame, with that of a seal behind it.
+    /// Whether the frame fits and leaves room for a seal.
     pub fn has_room(&self, frame_bytes: usize) -> bool {
         self.at + (frame_bytes + SEAL_ROOM_BYTES) as u64 <= self.bytes
     }
@@ -97,7 +97,7 @@ impl Segment {
         2 * self.at >= self.bytes
     }
 
-    /// Writes behind what is there, and syncs. Returns where the frame begins.
+    /// Appends and syncs a frame. Returns its offset.
     pub fn append(&mut self, frame: &[u8]) -> io::Result<u64> {
         let at = self.at;
         self.file.write_all_at(frame, at)?;
@@ -127,13 +127,13 @@ pub struct Spare {
 }
 
 impl Spare {
-    /// For the first segment of a fresh log.
+    /// Creates the file for the first segment of a new log.
     pub fn first(disk: &dyn Disk, dir: &Path) -> io::Result<Spare> {
         Spare::hollow(disk, dir, FIRST, disk.segment_bytes())
     }
 
-    /// The zeros are a hole: at once there, and dearer to sync. For the first segment of a fresh log and for frames that are
-    /// larger than a segment.
+    /// Creates a sparse file, which is quick to make but slower to sync. It serves as the first segment of a new log, and for
+    /// frames that are larger than a segment.
     fn hollow(disk: &dyn Disk, dir: &Path, name: &str, bytes: u64) -> io::Result<Spare> {
         let path = dir.join(format!("{name}{SPARE_SUFFIX}"));
         let file = disk.create(&path, bytes)?;
@@ -148,7 +148,7 @@ impl Spare {
     }
 }
 
-/// Makes spare files, one ahead of need where the disk wants that.
+/// Makes spare files, one in advance if [`Disk::wants_spares`].
 #[derive(Debug)]
 pub struct Spares {
     disk: Arc<dyn Disk>,
@@ -164,18 +164,18 @@ impl Spares {
         Ok(Spares { disk, dir: dir.to_owned(), maker, made: 0, ordered: false })
     }
 
-    /// Has a spare made, unless one is ready or under way.
+    /// Orders a spare from the thread, unless one is ready or ordered.
     pub fn order(&mut self) {
         if let Some(maker) = &self.maker
             && !self.ordered
         {
             self.made += 1;
-            // The thread ends only with this; if it is gone, `take` says so.
+            // The thread normally lives as long as `self`. If it has died, `take` reports that.
             self.ordered = maker.orders.send(self.made).is_ok();
         }
     }
 
-    /// A file of at least `bytes`.
+    /// Returns a spare file of at least `bytes`.
     pub fn take(&mut self, bytes: usize) -> io::Result<Spare> {
         let segment_bytes = self.disk.segment_bytes();
         if bytes as u64 > segment_bytes {
