@@ -1,4 +1,4 @@
-# The keys and values of etcd 3.6's sample configuration, grouped by subject.
+# The keys and values of etcd's sample configuration, old and new, grouped by subject.
 name: 'default'
 data-dir:
 wal-dir:

@@ -101,6 +101,11 @@ fn given_up(last: &Failure) -> Failure {
     let line =
         serde_json::json!({"level": "warn", "msg": "no endpoint takes a connection", "error": last.text});
     eprintln!("{line}");
+    // rustls reports this when the answer to its greeting is not TLS.
+    if last.text.ends_with("InvalidContentType") {
+        return Failure::deadline()
+            .within(|text| format!("{text}\nthe endpoint does not speak TLS: write it with http://"));
+    }
     Failure::deadline()
 }
 

@@ -72,7 +72,8 @@ fn cells(row: &Row<'_>) -> Vec<String> {
         member.name.clone(),
         if roles.is_empty() { "follower".to_owned() } else { roles.join(", ") },
         or_dash(member.is_heard),
-        or_dash(member.lag_entries),
+        // A new leader does not know how far a silent member is.
+        or_dash(member.lag_entries.filter(|_| member.is_heard == Some(true))),
         member.level.to_string(),
         or_dash(holds_level),
     ]

@@ -301,3 +301,12 @@ fn balsactl_says_what_to_change() {
         );
     }
 }
+
+#[test]
+fn balsactl_recognises_a_port_without_tls() {
+    let cluster = Cluster::start(1, |_| {});
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"));
+    command.args(["--endpoints", &cluster.authority(0), "--insecure-skip-tls-verify", "get", "a"]);
+    let output = command.args(["--dial-timeout=60s", "--command-timeout=1ms"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("write it with http://"), "{output:?}");
+}
