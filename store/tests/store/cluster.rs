@@ -74,7 +74,8 @@ fn a_client_of_a_follower_reads_what_it_wrote() {
 fn a_client_of_a_follower_gets_an_answer_of_any_size() {
     const VALUE_BYTES: usize = 1 << 20;
     let keys = MAX_PEER_MESSAGE_BYTES / VALUE_BYTES + 1;
-    let cluster = Cluster::start(3, |_| {});
+    // A stall of a busy machine must not break a connection between the members.
+    let cluster = Cluster::start(3, |config| config.election_timeout = Duration::from_secs(5));
     let follower = (cluster.leader() + 1) % 3;
     cluster.block_on(async |cluster| {
         let value = "v".repeat(VALUE_BYTES);

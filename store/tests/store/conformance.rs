@@ -102,7 +102,9 @@ async fn stock_conforms_in_json() {
 async fn balsactl_prints_what_etcdctl_prints() {
     let mut differences = Vec::new();
     for group in ctl::GROUPS {
-        let (one, other) = (Stock::start().await, Stock::start().await);
+        // At the default cost a login can outlast etcdctl's timeout on a busy machine.
+        let start = || Stock::start_with(&["--bcrypt-cost=4"]);
+        let (one, other) = (start().await, start().await);
         differences.extend(ctl::differences(group, &ctl::Tool::ours(&one), &ctl::Tool::stock(&other)));
     }
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));

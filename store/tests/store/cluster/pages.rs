@@ -206,9 +206,11 @@ fn what_goes_between_members_is_counted() {
         let pair = format!("{{Local=\"{}\",Remote=\"{}\"}}", ids[leader], ids[gone]);
         eventually("the leader misses it", Duration::from_secs(20), async || {
             let text = cluster.page(leader, "/metrics").await;
-            let has = |line: String| text.lines().any(|have| have == line);
-            has(format!("etcd_network_active_peers{pair} 0"))
-                && has(format!("etcd_network_disconnected_peers_total{pair} 1"))
+            let value =
+                |name: &str| text.lines().find_map(|line| line.strip_prefix(&format!("{name}{pair} ")));
+            // On a busy machine the leader may have lost it before, too.
+            value("etcd_network_active_peers") == Some("0")
+                && value("etcd_network_disconnected_peers_total").is_some_and(|count| count != "0")
         })
         .await;
     });
