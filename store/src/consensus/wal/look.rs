@@ -1,9 +1,10 @@
-//! A log looked at without touching it: for `balsactl inspect`, also beside a member that runs.
+//! Reads a log for `balsactl inspect`, even while its member runs.
 //!
-//! Read-only: nothing is created, repaired or locked. It stops where a chain ends, be it torn, damaged or being written;
-//! opening it in earnest ([`super::open`]) is what tells these apart.
+//! Nothing is created, repaired or locked. Reading a segment stops at the first frame that is torn, damaged or still being
+//! written. Only [`super::open`] tells these cases apart.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
@@ -16,10 +17,11 @@ use super::frame::{self, Found};
 use super::open::OpenError;
 use super::record::{self, Effect, Head, Meta};
 use super::segment;
-use crate::consensus::codec;
+use crate::apply::AppliedPosition;
 use crate::consensus::types::{Entry, Payload};
+use crate::consensus::{apply_thread, codec};
 
-/// What a log says of itself.
+/// A log's identity, metadata and entries.
 #[derive(Debug, Default)]
 pub struct Look {
     /// Cluster id and member id.
@@ -28,7 +30,7 @@ pub struct Look {
     entries: BTreeMap<u64, Bytes>,
 }
 
-/// One entry, in words.
+/// A printable summary of one entry.
 #[derive(Debug, PartialEq, Eq)]
 pub struct EntryLook {
     pub index: u64,
@@ -70,6 +72,16 @@ impl Look {
             self.entries.iter().rev().take(most).map(|(index, record)| describe(*index, record)).collect();
         last.reverse();
         last
+    }
+
+    /// The entries from index `first` on, decoded for apply. A gap in the log is an error.
+    pub fn batches(&self, first: u64) -> impl Iterator<Item = io::Result<(AppliedPosition, CommandBatch)>> {
+        self.entries.range(first..).zip(first..).map(|((index, record), expected)| {
+            if *index != expected {
+                return Err(io::Error::other(format!("entry {expected} is missing")));
+            }
+            apply_thread::decode(&codec::decode_entry(record).map_err(io::Error::other)?)
+        })
     }
 
     fn read(&mut self, dir: &Path, number: u64) -> Result<(), OpenError> {
@@ -152,7 +164,7 @@ fn word(op: Option<&Op>) -> String {
         Some(Op::LeaseGrant(lease)) => format!("grant lease {:016x} for {} s", lease.id, lease.ttl),
         Some(Op::LeaseRevoke(lease)) => format!("revoke lease {:016x}", lease.id),
         Some(Op::MemberAttributes(member)) => format!("member {:x} is {}", member.member_id, member.name),
-        // Secrets travel in some of them: the kind is all that is said.
+        // Some commands carry secrets, so only their kind is printed.
         Some(other) => kind(other),
         None => "a command of a newer version".into(),
     }
