@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use balsa_proto::flags::kubernetes::{Features, ServingFlags};
 use http::uri::Authority;
@@ -18,6 +19,7 @@ use crate::authz::AuthzConfig;
 use crate::encryption::EncryptionConfig;
 use crate::flags::{Timing, runtime_config};
 use crate::flowcontrol::FlowControlConfig;
+use crate::http::extension::Extension;
 use crate::kinds::Kinds;
 use crate::pki::{CertKey, Pki, PkiError, PkiOptions, ServingFiles};
 use crate::storage::{EtcdConfig, EtcdTls};
@@ -49,6 +51,8 @@ pub struct Config {
     pub admission: AdmissionConfig,
     pub flow_control: FlowControlConfig,
     pub tracing: Option<TracingConfig>,
+    /// Set by a program that embeds the server; it has no flag.
+    pub extension: Option<Arc<dyn Extension>>,
     pub aggregation: AggregationConfig,
     pub audit: Option<AuditConfig>,
     pub encryption: Option<EncryptionConfig>,
@@ -161,6 +165,7 @@ impl Args {
             admission,
             flow_control,
             tracing,
+            extension: None,
             aggregation,
             audit,
             encryption,

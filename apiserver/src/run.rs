@@ -89,6 +89,7 @@ pub async fn run(
     };
     let identity = identity(&config.aggregation)?;
     let (auditor, audit_backends) = config.audit.take().map(Auditor::new).unwrap_or_default();
+    let extension = config.extension.take();
     let (api, files) = api(config, auditor, store.clone(), cache.clone())?;
 
     let mut tasks = JoinSet::new();
@@ -123,7 +124,7 @@ pub async fn run(
     tasks.spawn(Aggregator::new(api.clone(), identity, publisher).run(shutdown.clone()));
     tasks.spawn(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
     tasks.spawn(start_up(api.clone(), facts, definitions, ready, signal));
-    let front = Arc::new(Front::new(api, external, shutdown.clone()));
+    let front = Arc::new(Front::new(api, external, shutdown.clone()).extended(extension));
     serve(listener, acceptor, front, streams, shutdown).await;
     cache_shutdown.cancel();
     while tasks.join_next().await.is_some() {}

@@ -16,6 +16,7 @@ use tracing::{Instrument, Span};
 
 use super::audited::{self, Begun};
 use super::body::{self, Answer, BoxError};
+use super::extension::{self, Call, Extension};
 use super::measure::{self, Measure};
 use super::negotiate::{self, Encoding, accepts_gzip};
 use super::query::{Query, decode};
@@ -51,6 +52,7 @@ pub struct Front {
     arriving: body::Arriving,
     shutdown: CancellationToken,
     advertised: String,
+    extension: Option<Arc<dyn Extension>>,
 }
 
 impl Front {
@@ -64,7 +66,12 @@ impl Front {
             arriving: body::Arriving::default(),
             shutdown,
             advertised,
+            extension: None,
         }
+    }
+
+    pub fn extended(self, extension: Option<Arc<dyn Extension>>) -> Front {
+        Front { extension, ..self }
     }
 
     pub async fn answer(
@@ -157,6 +164,9 @@ impl Front {
             // What is tunnelled ends its events.
             request.extensions_mut().insert(audit.clone());
         }
+        if let (Some(extension), Some(route)) = (&self.extension, info.path.strip_prefix(extension::PREFIX)) {
+            return Box::pin(self.call_extension(extension.clone(), route, user, request)).await;
+        }
         let backend = registry.aggregated.answers(described(&info.path));
         if backend.is_none() && resource::is_connect(&info.subresource) {
             authn::forget_token(request.headers_mut());
@@ -219,6 +229,9 @@ impl Front {
         audit: &Begun,
     ) -> Result<User, ApiError> {
         let user = self.authenticate(request, peer, info, audit).await?;
+        if let Some(extension) = &self.extension {
+            extension.admit(&user)?;
+        }
         if is_grpc(request) {
             return Ok(user);
         }
@@ -273,6 +286,19 @@ impl Front {
             answer.map_err(late)?.map_err(ApiError::internal)?
         };
         Ok(response.map(|body| body.map_err(BoxError::from).boxed_unsync()))
+    }
+
+    async fn call_extension(
+        &self,
+        extension: Arc<dyn Extension>,
+        route: &str,
+        user: User,
+        request: Request<Incoming>,
+    ) -> Result<Answer, ApiError> {
+        let body = self.arriving.read_up_to(extension::BODY_BYTES, request.into_body()).await?.into_bytes();
+        let answer = extension.answer(Call { route: route.to_owned(), user, body });
+        let answered = self.shutdown.run_until_cancelled(answer).await;
+        answered.unwrap_or_else(|| Err(ApiError::too_many_requests("the server is shutting down", 1)))
     }
 
     async fn plain(

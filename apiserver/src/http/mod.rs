@@ -6,6 +6,7 @@
 pub mod audited;
 pub mod body;
 pub mod events;
+pub mod extension;
 pub mod front;
 pub mod health;
 pub mod indent;
