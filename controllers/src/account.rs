@@ -24,7 +24,8 @@ pub struct Account {
 impl Account {
     pub fn new(name: &str, config: &ClientConfig) -> Self {
         let user_agent = format!("{}/system:serviceaccount:kube-system:{name}", config.user_agent);
-        let config = ClientConfig { user_agent, ..config.clone() };
+        let mut config = config.clone();
+        config.user_agent = user_agent;
         Self { key: ObjectKey::new("kube-system", name), config, session: Mutex::default() }
     }
 
@@ -36,8 +37,9 @@ impl Account {
         {
             return Ok(client.clone());
         }
-        let credential = Credential::Token(self.token(issuer).await?);
-        let client = Client::new(ClientConfig { credential, ..self.config.clone() })?;
+        let mut config = self.config.clone();
+        config.credential = Credential::Token(self.token(issuer).await?);
+        let client = Client::new(config)?;
         *session = Some((client.clone(), Instant::now()));
         Ok(client)
     }

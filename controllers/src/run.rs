@@ -36,6 +36,7 @@ pub fn is_called(controller: &Controller, name: &str) -> bool {
 pub struct LeaderElection {
     pub namespace: String,
     pub name: String,
+    /// An identity that survives a restart takes its lease back at once. No two running processes may share one.
     pub identity: String,
     pub timing: LeaseTiming,
 }

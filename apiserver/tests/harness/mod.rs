@@ -134,15 +134,12 @@ impl Cluster {
     /// The components' client, through the other door.
     pub fn component(&self, name: &str, groups: &[&str]) -> balsa_proto::client::Client {
         let certificate = self.pki.issue_client(name, groups).expect("a client certificate");
-        let config = ClientConfig {
-            server: format!("https://localhost:{}", self.port),
-            ca_pem: self.pki.ca_pem().as_bytes().to_vec(),
-            credential: Credential::ClientCert {
-                cert_pem: certificate.cert_pem.into_bytes(),
-                key_pem: certificate.key_pem.into_bytes(),
-            },
-            user_agent: "component/1".into(),
+        let credential = Credential::ClientCert {
+            cert_pem: certificate.cert_pem.into_bytes(),
+            key_pem: certificate.key_pem.into_bytes(),
         };
+        let server = format!("https://localhost:{}", self.port);
+        let config = ClientConfig::new(&server, self.pki.ca_pem().into(), credential, "component/1");
         balsa_proto::client::Client::new(config).expect("a client")
     }
 

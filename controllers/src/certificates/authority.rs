@@ -74,13 +74,20 @@ impl Authority {
     pub fn load(files: &Files) -> Result<Self, String> {
         let no_cert = |cause: String| format!("{} gives no certificate in PEM: {cause}", files.cert);
         let no_key = |cause: String| format!("{} gives no private key in PEM: {cause}", files.key);
-        let der = CertificateDer::from_pem_file(&files.cert).map_err(|error| no_cert(error.to_string()))?;
-        let (_, cert) = parse_x509_certificate(&der).map_err(|error| no_cert(error.to_string()))?;
+        let bundle: Vec<_> = CertificateDer::pem_file_iter(&files.cert)
+            .and_then(Iterator::collect)
+            .map_err(|error| no_cert(error.to_string()))?;
+        let bundle: Vec<_> = bundle.iter().flat_map(|der| parse_x509_certificate(der)).collect();
+        if bundle.is_empty() {
+            return Err(no_cert("no items found".to_owned()));
+        }
         let key = PrivateKeyDer::from_pem_file(&files.key).map_err(|error| no_key(error.to_string()))?;
         let key = KeyPair::try_from(&key).map_err(|error| no_key(error.to_string()))?;
-        if cert.public_key().subject_public_key.data != key.public_key_raw() {
-            return Err(format!("{} is not the key of the first certificate in {}", files.key, files.cert));
-        }
+        // The file holds two certificates while a CA is being replaced.
+        let (_, cert) = bundle
+            .iter()
+            .find(|(_, cert)| cert.public_key().subject_public_key.data == key.public_key_raw())
+            .ok_or_else(|| format!("{} is not the key of a certificate in {}", files.key, files.cert))?;
         let key_id = cert.extensions().iter().find_map(|extension| match extension.parsed_extension() {
             ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
             _ => None,

@@ -68,12 +68,7 @@ async fn a_deployment_of_thirty_comes_rolls_and_goes() {
 
 async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::JoinHandle<()>; 2] {
     let client = Client::over(Arc::new(server.clone()), "test");
-    let unused = ClientConfig {
-        server: String::new(),
-        ca_pem: Vec::new(),
-        credential: Credential::Token(String::new()),
-        user_agent: "test".to_owned(),
-    };
+    let unused = ClientConfig::new("", Vec::new(), Credential::Token(String::new()), "test");
     let election = |name: &str| Some(LeaderElection::new("kube-system".to_owned(), name.to_owned()));
     let controllers = ControllersConfig {
         client: unused.clone(),

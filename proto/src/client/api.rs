@@ -88,9 +88,21 @@ impl Client {
 
     /// Reads a REST path that names no stored object, such as a metric. Empty parameters are left out.
     pub async fn get_path(&self, segments: &[&str], query: &[(&str, &str)]) -> Result<Value, Error> {
-        let (rest, _) =
-            self.rest.as_deref().ok_or_else(|| Error::Config("the transport has no REST".to_owned()))?;
-        decode("response", &rest.read(segments, query).await?)
+        decode("response", &self.rest()?.read(segments, query).await?)
+    }
+
+    /// Posts JSON to a REST path that names no stored object. The response must begin within 60 s.
+    pub async fn post_path<T: DeserializeOwned>(
+        &self,
+        segments: &[&str],
+        body: &impl Serialize,
+    ) -> Result<T, Error> {
+        decode("response", &self.rest()?.post(segments, encode("request", body)?).await?)
+    }
+
+    fn rest(&self) -> Result<&RestTransport, Error> {
+        let rest = self.rest.as_deref().map(|(rest, _)| rest);
+        rest.ok_or_else(|| Error::Config("the transport has no REST".to_owned()))
     }
 
     /// Like [`Client::discover`], but slower, with aggregated APIs, and with those that do not answer.

@@ -1,110 +1,98 @@
-//! One HTTP/2 connection to an apiserver, with the client's credential. gRPC and REST calls share it.
+//! A client's way to the apiservers: one HTTP/2 connection at a time, which gRPC and REST calls share.
+//!
+//! Promised: the client leaves a machine that lost power within 3 s, and a server that hangs or is not ready about 3 s
+//! after a call met it (12 s if it only watches). A changed kubeconfig is in use within a second, and no connection outlives
+//! the client's or the server's certificate.
+//! Not promised: calls that are in flight at such a moment fail, and are not repeated, for they may have been executed.
 
+mod access;
+mod dial;
+mod driver;
+mod limits;
+mod link;
+
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures::future::BoxFuture;
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, Request, Response, StatusCode, Uri};
+use tokio::time::timeout;
 use tonic::body::Body;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::{Code, Status};
 
-use super::config::{ClientConfig, Credential};
+use self::access::FollowedAccess;
+use self::driver::Handle;
+use super::config::ClientConfig;
 use super::error::Error;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+use super::transport::REQUEST_TIMEOUT;
 
 /// Connects on first use and again after a failure. Clones share the connection.
 #[derive(Clone)]
 pub(super) struct Connection {
-    channel: Channel,
-    server: Arc<Server>,
-}
-
-struct Server {
-    endpoint: Endpoint,
-    authorization: Option<HeaderValue>,
-    lacks_grpc: AtomicBool,
+    access: Arc<FollowedAccess>,
+    driver: Handle,
+    lacks_grpc: Arc<AtomicBool>,
 }
 
 impl Connection {
     pub fn new(config: &ClientConfig) -> Result<Self, Error> {
-        let bad = |error: tonic::transport::Error| Error::Config(format!("{}: {error}", config.server));
-        let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&config.ca_pem));
-        let (tls, authorization) = match &config.credential {
-            Credential::ClientCert { cert_pem, key_pem } => {
-                (tls.identity(Identity::from_pem(cert_pem, key_pem)), None)
-            }
-            Credential::Token(token) => (tls, Some(bearer(token)?)),
-        };
-        let endpoint = Endpoint::from_shared(config.server.clone())
-            .map_err(bad)?
-            .user_agent(config.user_agent.clone())
-            .map_err(bad)?
-            .tls_config(tls)
-            .map_err(bad)?
-            .connect_timeout(CONNECT_TIMEOUT)
-            .http2_keep_alive_interval(Duration::from_secs(30))
-            .keep_alive_while_idle(true)
-            .initial_stream_window_size(4 << 20)
-            .initial_connection_window_size(16 << 20)
-            .tcp_nodelay(true);
-        let channel = endpoint.connect_lazy();
-        Ok(Self {
-            channel,
-            server: Arc::new(Server { endpoint, authorization, lacks_grpc: AtomicBool::new(false) }),
-        })
+        let access = Arc::new(FollowedAccess::new(config)?);
+        Ok(Self { driver: Handle::spawn(access.clone()), access, lacks_grpc: Arc::default() })
     }
 
-    /// A separate connection to the same server.
+    /// A separate connection to the same servers.
     pub fn another(&self) -> Self {
-        Self { channel: self.server.endpoint.connect_lazy(), server: self.server.clone() }
+        Self { driver: Handle::spawn(self.access.clone()), ..self.clone() }
     }
 
-    /// Whether the server has answered a gRPC call as it answers an unknown path.
+    /// Whether a server has answered a gRPC call as it answers an unknown path.
     pub fn lacks_grpc(&self) -> bool {
-        self.server.lacks_grpc.load(Ordering::Relaxed)
-    }
-}
-
-impl tower::Service<Request<Body>> for Connection {
-    type Response = Response<Body>;
-    type Error = tonic::transport::Error;
-    type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
-        self.channel.poll_ready(context)
+        self.lacks_grpc.load(Ordering::Relaxed)
     }
 
-    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        if let Some(value) = &self.server.authorization {
-            request.headers_mut().insert(AUTHORIZATION, value.clone());
+    async fn send(self, request: Request<Body>) -> Result<Response<Body>, Status> {
+        let is_grpc = is_grpc(request.headers());
+        if is_watch(request.uri()) {
+            self.driver.note_watch();
         }
-        let server = is_grpc(request.headers()).then(|| self.server.clone());
-        let response = self.channel.call(request);
-        Box::pin(async move {
-            let mut response = response.await?;
-            if let Some(server) = server {
-                server.learn_from(&response);
-                if response.status() == StatusCode::UNAUTHORIZED {
-                    // tonic would read the JSON body as a gRPC frame and report a protocol error.
-                    response = tonic::Status::unauthenticated("the credential was rejected").into_http();
-                }
+        let link = self.driver.link().await.map_err(Status::unavailable)?;
+        let mut sending = pin!(link.send(request));
+        let response = match timeout(limits::SLOW_CALL, &mut sending).await {
+            Ok(response) => response?,
+            Err(_) => self.wait_in_doubt(sending).await?,
+        };
+        if is_server_failure(&response) {
+            self.driver.doubt();
+        }
+        if is_grpc {
+            self.learn_from(&link.server, &response);
+            if response.status() == StatusCode::UNAUTHORIZED {
+                // tonic would read the JSON body as a gRPC frame and report a protocol error.
+                return Ok(Status::unauthenticated("the credential was rejected").into_http());
             }
-            Ok(response)
-        })
+        }
+        Ok(response)
     }
-}
 
-impl Server {
+    /// Has the server checked, now and at intervals, because a long poll can stall as a watch does.
+    async fn wait_in_doubt<T>(&self, sending: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+        let mut sending = pin!(timeout(REQUEST_TIMEOUT, sending));
+        loop {
+            self.driver.doubt();
+            if let Ok(ended) = timeout(limits::WATCH_CHECK_INTERVAL, &mut sending).await {
+                return ended.map_err(|_| Status::deadline_exceeded("the call timed out"))?;
+            }
+        }
+    }
+
     /// Reads from the response to a gRPC call which protocol the server speaks.
-    fn learn_from(&self, response: &Response<Body>) {
+    fn learn_from(&self, server: &Uri, response: &Response<Body>) {
         // A process has many clients of the same server, and logs one line for all of them.
         static GRPC: Once = Once::new();
         static REST: Once = Once::new();
-        let server = self.endpoint.uri();
         if is_grpc(response.headers()) {
             GRPC.call_once(|| tracing::info!(%server, "talking to a Balsa apiserver over gRPC"));
         } else if matches!(response.status().as_u16(), 403..=405 | 415) {
@@ -114,13 +102,30 @@ impl Server {
     }
 }
 
+impl tower::Service<Request<Body>> for Connection {
+    type Response = Response<Body>;
+    type Error = Status;
+    type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        Box::pin(self.clone().send(request))
+    }
+}
+
 fn is_grpc(headers: &HeaderMap) -> bool {
     headers.get(CONTENT_TYPE).is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"))
 }
 
-fn bearer(token: &str) -> Result<HeaderValue, Error> {
-    let mut value = HeaderValue::try_from(format!("Bearer {token}"))
-        .map_err(|_| Error::Config("the token has characters that a header cannot carry".to_owned()))?;
-    value.set_sensitive(true);
-    Ok(value)
+fn is_watch(url: &Uri) -> bool {
+    url.path().ends_with("/Watch") || url.query().is_some_and(|query| query.contains("watch=true"))
+}
+
+fn is_server_failure(response: &Response<Body>) -> bool {
+    let code = response.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes()));
+    response.status().is_server_error()
+        || matches!(code, Some(Code::Unavailable | Code::DeadlineExceeded | Code::Internal))
 }

@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 use super::api::Client;
 use super::error::Error;
 
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The durations of an election; each must be shorter than the one before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseTiming {
@@ -91,7 +93,8 @@ impl LeaseLock {
             work.await;
         }
         if !lost {
-            self.release().await;
+            // A shutdown does not wait for an API that is down: the lease expires anyway.
+            let _ = tokio::time::timeout(RELEASE_TIMEOUT, self.release()).await;
         }
         lost
     }

@@ -28,7 +28,7 @@ pub mod watch;
 pub mod workqueue;
 
 pub use api::{Client, ListOptions, Listed, Patch};
-pub use config::{ClientConfig, ConfigError, Credential};
+pub use config::{ClientConfig, ConfigError, Credential, SERVERS_EXTENSION};
 pub use error::Error;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::DeleteOptions;
 pub use lease_lock::{LeaseLock, LeaseTiming};

@@ -73,9 +73,7 @@ impl Call {
         };
         let request =
             request.map_err(|error| Error::Encode { what: "request", message: error.to_string() })?;
-        let response = tokio::time::timeout(REQUEST_TIMEOUT, connection.clone().oneshot(request)).await;
-        let response = response.map_err(Error::unreachable)?;
-        let response = response.map_err(|error| Error::from_grpc(tonic::Status::from_error(error.into())))?;
+        let response = connection.clone().oneshot(request).await.map_err(Error::from_grpc)?;
         match response.status() {
             code if code.is_success() => Ok(response.into_body()),
             code => Err(refusal(code, &whole(response.into_body()).await?)),

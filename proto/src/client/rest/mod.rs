@@ -54,6 +54,10 @@ impl RestTransport {
         call.read(&self.connection).await
     }
 
+    pub async fn post(&self, path: &[&str], json: Bytes) -> Result<Bytes, Error> {
+        Call::path(path).body(Method::POST, JSON, json).read(&self.connection).await
+    }
+
     /// Reads all pages. The resourceVersion stays text, because an aggregated server need not use numbers.
     async fn list_pages(&self, request: &ListRequest) -> Result<(Vec<Bytes>, String), Error> {
         let mut items = Vec::new();

@@ -1,0 +1,26 @@
+//! The durations of connecting and failing over.
+
+use std::time::Duration;
+
+/// For TCP, TLS and the readiness check of one server, each.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// A server has this head start before the next one is dialled too.
+pub const DIAL_STAGGER: Duration = Duration::from_millis(400);
+/// The kernel probes an idle connection this often. The peer's kernel answers however busy its process is.
+pub const TCP_KEEPALIVE: Duration = Duration::from_secs(1);
+/// The kernel gives up after this long without an acknowledgement. That allows for one lost keepalive.
+pub const TCP_USER_TIMEOUT: Duration = Duration::from_millis(2500);
+/// HTTP/2 pings find a lone server that hangs, or a dead one behind a balancer.
+pub const PING_INTERVAL: Duration = Duration::from_secs(30);
+/// Files and the ends of certificates are checked this often. It is also the least pause between readiness checks.
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A call that has no response after this long causes a readiness check.
+pub const SLOW_CALL: Duration = Duration::from_secs(1);
+/// Other servers are dialled when the present one has not been ready for this long.
+pub const READY_PATIENCE: Duration = Duration::from_secs(2);
+/// A stalled watch looks like a quiet one, so its server is checked this often. A node renews its lease as often.
+pub const WATCH_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Calls on a replaced connection have this long to finish; then its watches move.
+pub const DRAIN: Duration = Duration::from_secs(10);
+/// A connection takes no calls during this last part of a certificate's life.
+pub const EXPIRY_MARGIN: Duration = Duration::from_secs(4);
