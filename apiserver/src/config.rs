@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use balsa_proto::flags::kubernetes::{Features, ServingFlags};
 use http::uri::Authority;
 use ipnet::IpNet;
+use tokio::sync::watch;
 
 use crate::admission::{AdmissionConfig, TolerationSeconds};
 use crate::aggregation::AggregationConfig;
@@ -19,8 +20,8 @@ use crate::encryption::EncryptionConfig;
 use crate::flags::{Timing, runtime_config};
 use crate::flowcontrol::FlowControlConfig;
 use crate::kinds::Kinds;
-use crate::pki::{CertKey, Pki, PkiError, PkiOptions, ServingFiles};
-use crate::storage::{EtcdConfig, EtcdTls};
+use crate::pki::{Pki, PkiError, PkiOptions, ServingFiles};
+use crate::storage::{EtcdConfig, EtcdFiles};
 use crate::trace::TracingConfig;
 
 const CLUSTER_DOMAIN: &str = "cluster.local";
@@ -28,6 +29,9 @@ const CLUSTER_DOMAIN: &str = "cluster.local";
 /// What `run` needs; holds secrets, so it has no Debug.
 pub struct Config {
     pub etcd: EtcdConfig,
+    /// Replaces the servers of `etcd` while the server runs. An empty list is ignored.
+    pub etcd_servers: Option<watch::Receiver<Vec<String>>>,
+    pub etcd_files: EtcdFiles,
     pub features: Features,
     /// The built-in kinds that are served.
     pub kinds: Kinds,
@@ -44,7 +48,7 @@ pub struct Config {
     pub service_range: IpNet,
     pub node_ports: RangeInclusive<u16>,
     pub kubelet_ca_pem: String,
-    pub kubelet_client: CertKey,
+    pub kubelet_client: ServingFiles,
     pub kubelet_address_types: Vec<String>,
     pub admission: AdmissionConfig,
     pub flow_control: FlowControlConfig,
@@ -132,18 +136,28 @@ impl Args {
             (Some(certificate), Some(key)) => ServingFiles { certificate, key },
             _ => pki()?.serving_files(),
         };
-        let kubelet_client =
-            match pair(self.kubelet_client_certificate.as_deref(), self.kubelet_client_key.as_deref())? {
-                Some(pair) => pair,
-                None => pki()?.ensure_kubelet_client()?,
-            };
+        let kubelet_client = match (self.kubelet_client_certificate.clone(), self.kubelet_client_key.clone())
+        {
+            (Some(certificate), Some(key)) => ServingFiles { certificate, key },
+            _ => {
+                pki()?.ensure_kubelet_client()?;
+                pki()?.kubelet_client_files()
+            }
+        };
         let aggregation = self.aggregation.config(own.get())?;
         authn.request_headers.clone_from(&aggregation.request_headers);
         let features = Features::of(&self.feature_gates);
+        let etcd_files = EtcdFiles::new(self.etcd_cafile, self.etcd_certfile.zip(self.etcd_keyfile));
         Ok(Config {
             features,
             kinds: runtime_config::served(&self.runtime_config, features),
-            etcd: self.etcd()?,
+            etcd: EtcdConfig {
+                servers: self.etcd_servers,
+                prefix: self.etcd_prefix,
+                tls: etcd_files.read()?,
+            },
+            etcd_servers: None,
+            etcd_files,
             bind: SocketAddr::new(self.bind_address, self.secure_port),
             advertise_address,
             external_hostname: self.external_hostname,
@@ -188,14 +202,6 @@ impl Args {
         };
         Ok(Pki::ensure(&self.cert_dir, &options)?)
     }
-
-    fn etcd(&self) -> Result<EtcdConfig, ConfigError> {
-        let ca_pem = self.etcd_cafile.as_deref().map(read).transpose()?.map(String::into_bytes);
-        let identity_pem = pair(self.etcd_certfile.as_deref(), self.etcd_keyfile.as_deref())?
-            .map(|pair| (pair.cert_pem.into_bytes(), pair.key_pem.into_bytes()));
-        let tls = (ca_pem.is_some() || identity_pem.is_some()).then_some(EtcdTls { ca_pem, identity_pem });
-        Ok(EtcdConfig { servers: self.etcd_servers.clone(), prefix: self.etcd_prefix.clone(), tls })
-    }
 }
 
 /// The ClusterIP of the `kubernetes` Service.
@@ -216,13 +222,6 @@ fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
 
 pub(crate) fn read(path: &Path) -> Result<String, ConfigError> {
     std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })
-}
-
-fn pair(cert: Option<&Path>, key: Option<&Path>) -> Result<Option<CertKey>, ConfigError> {
-    match (cert, key) {
-        (Some(cert), Some(key)) => Ok(Some(CertKey { cert_pem: read(cert)?, key_pem: read(key)? })),
-        _ => Ok(None),
-    }
 }
 
 pub(crate) fn host_name() -> String {

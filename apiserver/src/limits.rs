@@ -149,10 +149,14 @@ pub const EVENT_TTL: Duration = Duration::from_secs(3600);
 pub const LEASE_REUSE: Duration = Duration::from_secs(60);
 /// … but no more than this many of them.
 pub const LEASE_MAX_OBJECTS: u32 = 1000;
-/// A server that has not said for this long that it lives is no endpoint of the Service `kubernetes`; stock value…
-pub const PRESENCE_TTL: Duration = Duration::from_secs(15);
-/// … and how often it says so; stock value.
-pub const PRESENCE_INTERVAL: Duration = Duration::from_secs(10);
+/// A server that has not renewed its presence for this long is no endpoint of the Service `kubernetes` (stock: 15 s).
+pub const PRESENCE_TTL: Duration = Duration::from_secs(4);
+/// A server renews its presence this often, which costs a read and no write.
+pub const PRESENCE_INTERVAL: Duration = Duration::from_secs(1);
+/// A renewal that a dead store member holds up is abandoned in time for another one.
+pub const PRESENCE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Edits of those endpoints are undone this often; stock value.
+pub const ENDPOINTS_REPAIR_INTERVAL: Duration = Duration::from_secs(10);
 /// Attempts of `generateName` before AlreadyExists is returned; stock value.
 pub const GENERATE_NAME_ATTEMPTS: usize = 8;
 /// Attempts of read-modify-write (patch, delete, guaranteed updates) against concurrent writers. One of them comes through

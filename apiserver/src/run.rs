@@ -89,6 +89,8 @@ pub async fn run(
     };
     let identity = identity(&config.aggregation)?;
     let (auditor, audit_backends) = config.audit.take().map(Auditor::new).unwrap_or_default();
+    let (etcd, etcd_files) = (config.etcd.clone(), std::mem::take(&mut config.etcd_files));
+    let etcd_servers = config.etcd_servers.take();
     let (api, files) = api(config, auditor, store.clone(), cache.clone())?;
 
     let mut tasks = JoinSet::new();
@@ -98,6 +100,7 @@ pub async fn run(
     let cache_shutdown = CancellationToken::new();
     let _stops_cache = cache_shutdown.clone().drop_guard();
     tasks.spawn(store.clone().watch_over(cache_shutdown.clone()));
+    tasks.spawn(store.clone().follow(etcd, etcd_files, etcd_servers, cache_shutdown.clone()));
     if let Some(reloader) = reloader {
         tasks.spawn(reloader.run(shutdown.clone()));
     }
@@ -167,9 +170,8 @@ pub(crate) fn api(
     cache: Cache,
 ) -> Result<(SharedApi, FollowedConfigs), Error> {
     let reader: Arc<dyn Reader> = Arc::new(cache.clone());
-    let client = &config.kubelet_client;
-    let client_pem = Some((client.cert_pem.as_bytes(), client.key_pem.as_bytes()));
-    let kubelets = Kubelets::new(config.kubelet_ca_pem.as_bytes(), client_pem, config.kubelet_address_types)?;
+    let kubelets = Kubelets::new(config.kubelet_ca_pem.as_bytes(), None, config.kubelet_address_types)?
+        .showing(config.kubelet_client)?;
     let alloc = AllocConfig {
         service_ranges: vec![config.service_range],
         node_ports: config.node_ports,

@@ -159,7 +159,7 @@ impl Args {
             config.client_ca_pem = Some(read(path)?);
         }
         if let (Some(cert), Some(key)) = (&self.tls_cert_file, &self.tls_private_key_file) {
-            config.serving_pem = Some((read(cert)?, read(key)?));
+            config.serving_files = Some((cert.clone(), key.clone()));
         }
         Ok(())
     }

@@ -47,8 +47,8 @@ pub struct Config {
     pub listen: SocketAddr,
     /// PEM; clients of our own API must be signed by it.
     pub client_ca_pem: Option<Vec<u8>>,
-    /// PEM certificate and key; `None`: self-signed, kept in `root_dir/pki`.
-    pub serving_pem: Option<(Vec<u8>, Vec<u8>)>,
+    /// Certificate and key, read again when they change; `None`: self-signed, kept in `root_dir/pki`.
+    pub serving_files: Option<(PathBuf, PathBuf)>,
     pub max_pods: u32,
     pub reserved: Reserved,
     /// Below which the node is under pressure.
@@ -88,7 +88,7 @@ impl Config {
             static_pod_dir: None,
             listen: SocketAddr::from(([0, 0, 0, 0], PORT)),
             client_ca_pem: None,
-            serving_pem: None,
+            serving_files: None,
             max_pods: 110,
             reserved: Reserved::default(),
             thresholds: Thresholds::default(),

@@ -48,10 +48,9 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         }
         "port" => config.listen.set_port(typed(name, value)?),
         "tlsCertFile" | "tlsPrivateKeyFile" => {
-            let content =
-                read(Path::new(&typed::<String>(name, value)?)).map_err(|error| error.to_string())?;
-            let pair = config.serving_pem.get_or_insert_default();
-            if name == "tlsCertFile" { pair.0 = content } else { pair.1 = content }
+            let path = PathBuf::from(typed::<String>(name, value)?);
+            let pair = config.serving_files.get_or_insert_default();
+            if name == "tlsCertFile" { pair.0 = path } else { pair.1 = path }
         }
         "authentication" => apply_authentication(value, config)?,
         "authorization" => apply_authorization(value)?,

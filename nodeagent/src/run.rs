@@ -279,9 +279,13 @@ fn registration(
 }
 
 fn identity(config: &Config) -> Result<serve::tls::Identity, serve::Error> {
-    let (cert_pem, key_pem) = match &config.serving_pem {
+    let files = match &config.serving_files {
         Some(pair) => pair.clone(),
-        None => serve::tls::self_signed(&config.root_dir.join("pki"), &config.node_name, &config.node_ips)?,
+        None => {
+            let folder = config.root_dir.join("pki");
+            serve::tls::self_signed(&folder, &config.node_name, &config.node_ips)?;
+            serve::tls::own_files(&folder)
+        }
     };
-    Ok(serve::tls::Identity { cert_pem, key_pem, client_ca_pem: config.client_ca_pem.clone() })
+    Ok(serve::tls::Identity { files, client_ca_pem: config.client_ca_pem.clone() })
 }

@@ -19,10 +19,12 @@ use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use rustls::ClientConfig;
-use rustls::client::ResolvesClientCert;
 use rustls::client::danger::ServerCertVerifier;
+use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::pki_types::ServerName;
+use rustls::sign::CertifiedKey;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -42,9 +44,31 @@ pub struct Expected<'a> {
 }
 
 pub struct Link {
-    shared: Client<Connector, Body>,
+    shared: Connector,
+    pool: Mutex<Pool>,
     /// Speaks HTTP/1.1 only: HTTP/2 has no upgrades.
     alone: Connector,
+}
+
+/// Shared connections, and the client certificate that they were made with.
+struct Pool {
+    client: Client<Connector, Body>,
+    shown: Option<Arc<CertifiedKey>>,
+}
+
+impl Pool {
+    fn new(connector: &Connector) -> Pool {
+        let client = Client::builder(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(limits::BACKEND_IDLE)
+            .pool_max_idle_per_host(limits::BACKEND_IDLE_CONNECTIONS)
+            // A server that has gone without a word is noticed, and requests go to another connection.
+            .http2_keep_alive_interval(limits::BACKEND_SIGN_INTERVAL)
+            .http2_keep_alive_timeout(limits::BACKEND_SIGN_PATIENCE)
+            .build(connector.clone());
+        Pool { client, shown: connector.shown() }
+    }
 }
 
 impl Link {
@@ -63,25 +87,28 @@ impl Link {
             Some(identity) => builder.with_client_cert_resolver(identity),
             None => builder.with_no_client_auth(),
         };
+        // A resumed session would go on with the previous certificate.
+        tls.resumption = Resumption::disabled();
         let name = ServerName::try_from(expected.name.to_owned()).map_err(|error| error.to_string())?;
         let alone = Connector { tls: TlsConnector::from(Arc::new(tls.clone())), name: name.clone() };
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         let shared = Connector { tls: TlsConnector::from(Arc::new(tls)), name };
-        let shared = Client::builder(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(limits::BACKEND_IDLE)
-            .pool_max_idle_per_host(limits::BACKEND_IDLE_CONNECTIONS)
-            // A server that has gone without a word is noticed, and requests go to another connection.
-            .http2_keep_alive_interval(limits::BACKEND_SIGN_INTERVAL)
-            .http2_keep_alive_timeout(limits::BACKEND_SIGN_PATIENCE)
-            .build(shared);
-        Ok(Link { shared, alone })
+        Ok(Link { pool: Mutex::new(Pool::new(&shared)), shared, alone })
+    }
+
+    /// Servers check the certificate of a connection at every request, so a renewal needs new connections.
+    fn client(&self) -> Client<Connector, Body> {
+        let shown = self.shared.shown();
+        let mut pool = self.pool.lock();
+        if shown.as_ref().map(|pair| &pair.cert) != pool.shown.as_ref().map(|pair| &pair.cert) {
+            *pool = Pool::new(&self.shared);
+        }
+        pool.client.clone()
     }
 
     /// The head of the answer; the error says why there is none.
     pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, String> {
-        self.shared.request(request).await.map_err(|error| {
+        self.client().request(request).await.map_err(|error| {
             let mut cause: &dyn std::error::Error = &error;
             while let Some(deeper) = cause.source() {
                 cause = deeper;
@@ -112,6 +139,10 @@ struct Connector {
 }
 
 impl Connector {
+    fn shown(&self) -> Option<Arc<CertifiedKey>> {
+        self.tls.config().client_auth_cert_resolver.resolve(&[], &[])
+    }
+
     async fn connect(self, uri: Uri) -> io::Result<Stream> {
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
         let port = uri.port_u16().unwrap_or(443);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use balsa_proto::client_cert::{Authority, ClientVerifier, verify_tls12_signature, verify_tls13_signature};
+use balsa_proto::reloading_cert::not_after;
 use parking_lot::Mutex;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -72,7 +73,7 @@ impl CertificateVerifier {
             return None;
         }
         let user = subject_user(leaf, &digest)?;
-        self.remember(digest, &user, now + CACHE_LIFETIME);
+        self.remember(digest, &user, not_after(leaf)?.min(now + CACHE_LIFETIME));
         Some(user)
     }
 

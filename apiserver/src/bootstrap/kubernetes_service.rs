@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{Facts, ensure, target};
@@ -34,11 +35,11 @@ pub(super) async fn keep(api: &Api, facts: &Facts, shutdown: &CancellationToken)
     if !facts.keeps_endpoints || facts.advertised.ip().is_loopback() {
         return;
     }
-    while shutdown.run_until_cancelled(tokio::time::sleep(limits::PRESENCE_INTERVAL)).await.is_some() {
-        if let Err(error) = reconcile(api, facts).await {
-            tracing::warn!(%error, "the endpoints of the Service kubernetes are not up to date");
-        }
-    }
+    // Two loops, so that a slow write of the endpoints cannot delay a renewal.
+    let (publisher, present) = watch::channel(Vec::new());
+    let both =
+        async { tokio::join!(stay_present(api, facts, publisher), keep_addresses(api, facts, present)) };
+    shutdown.run_until_cancelled(both).await;
     // The store may be gone already, as when a whole cluster stops: then the lease ends by itself.
     let leaving = tokio::time::timeout(LEAVE_TIMEOUT, leave(api, facts));
     if !matches!(leaving.await, Ok(Ok(()))) {
@@ -49,10 +50,46 @@ pub(super) async fn keep(api: &Api, facts: &Facts, shutdown: &CancellationToken)
 /// A shutdown waits no longer than this for its last write.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Publishes the addresses of all servers that live, or none while they are unknown.
+async fn stay_present(api: &Api, facts: &Facts, publisher: watch::Sender<Vec<String>>) {
+    let own = facts.advertised.ip().to_string();
+    loop {
+        let pause = tokio::time::sleep(limits::PRESENCE_INTERVAL);
+        let renewal = api.store.keep_presence(&own, limits::PRESENCE_TTL);
+        let renewed = tokio::time::timeout(limits::PRESENCE_TIMEOUT, renewal).await;
+        let present = renewed.unwrap_or(Err(StoreError::Timeout));
+        if let Err(error) = &present
+            && !publisher.borrow().is_empty()
+        {
+            tracing::warn!(%error, "cannot renew this server's place among the endpoints of the Service kubernetes");
+        }
+        let present = present.unwrap_or_default();
+        if *publisher.borrow() != present {
+            publisher.send_replace(present);
+        }
+        pause.await;
+    }
+}
+
+async fn keep_addresses(api: &Api, facts: &Facts, mut present: watch::Receiver<Vec<String>>) {
+    while !matches!(
+        tokio::time::timeout(limits::ENDPOINTS_REPAIR_INTERVAL, present.changed()).await,
+        Ok(Err(_))
+    ) {
+        let addresses = present.borrow_and_update().clone();
+        if !addresses.is_empty()
+            && let Err(error) = write_addresses(api, facts, &addresses).await
+        {
+            tracing::warn!(%error, "the endpoints of the Service kubernetes are not up to date");
+        }
+    }
+}
+
 async fn reconcile(api: &Api, facts: &Facts) -> Result<(), ApiError> {
     let own = facts.advertised.ip().to_string();
     api.store.show_presence(&own, limits::PRESENCE_TTL).await.map_err(into_api)?;
-    write_addresses(api, facts, &api.store.present().await.map_err(into_api)?).await
+    let present = api.store.keep_presence(&own, limits::PRESENCE_TTL).await.map_err(into_api)?;
+    write_addresses(api, facts, &present).await
 }
 
 async fn leave(api: &Api, facts: &Facts) -> Result<(), ApiError> {

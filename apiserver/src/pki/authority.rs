@@ -6,23 +6,20 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use jiff::Timestamp;
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType,
+    BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType, ExtendedKeyUsagePurpose,
+    IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType,
 };
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
-use x509_parser::pem::parse_x509_pem;
-use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
-use super::{PkiError, files};
+use super::{CertInfo, PkiError, files};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const CA_LIFETIME: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
-const LEAF_LIFETIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
-/// A leaf with less than this left is reissued at the next start.
-const RENEW_BEFORE: Duration = Duration::from_secs(90 * 24 * 60 * 60);
-/// Clocks of clients may be behind ours.
+/// How long a leaf lasts unless told otherwise; kubeadm's value.
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+/// Clocks of clients may be behind ours. A certificate is backdated by this, or by a tenth of a short life.
 const CLOCK_SKEW: Duration = Duration::from_secs(60 * 60);
 
 /// A certificate with its private key, both PEM.
@@ -85,7 +82,9 @@ impl Usage {
 
 pub struct Authority {
     certificate_pem: String,
-    certificate_der: Vec<u8>,
+    /// The certificate of the bundle that belongs to the key.
+    signer: CertInfo,
+    pub(super) lifetime: Duration,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -104,6 +103,31 @@ impl Authority {
         }
     }
 
+    /// Loads the pair, and never creates one. The certificate file may be a bundle.
+    pub fn open(cert_path: &Path, key_path: &Path) -> Result<Self, PkiError> {
+        let read = |path: &Path| {
+            std::fs::read_to_string(path).map_err(|source| PkiError::Read { path: path.to_owned(), source })
+        };
+        Self::load(cert_path, read(cert_path)?, key_path, &read(key_path)?)
+    }
+
+    /// Sets how long the leaves last.
+    pub fn with_lifetime(self, lifetime: Duration) -> Self {
+        Self { lifetime, ..self }
+    }
+
+    pub fn signer(&self) -> &CertInfo {
+        &self.signer
+    }
+
+    /// Returns a certificate in PEM for the key of a PKCS#10 request. Nothing else of the request is used.
+    pub fn sign(&self, request_pem: &str, usage: &Usage) -> Result<String, PkiError> {
+        let request = CertificateSigningRequestParams::from_pem(request_pem)
+            .map_err(|_| PkiError::Request { subject: usage.common_name().to_owned() })?;
+        self.certify(&request.public_key, usage)
+    }
+
+    /// The whole bundle.
     pub fn certificate_pem(&self) -> &str {
         &self.certificate_pem
     }
@@ -114,7 +138,7 @@ impl Authority {
     }
 
     /// The certificate, in PEM.
-    fn certify(&self, key: &KeyPair, usage: &Usage) -> Result<String, PkiError> {
+    fn certify(&self, key: &impl PublicKeyData, usage: &Usage) -> Result<String, PkiError> {
         let subject = usage.common_name();
         let issue_error = |source| PkiError::Issue { subject: subject.to_owned(), source };
         let count = usage.organizations().len();
@@ -123,7 +147,9 @@ impl Authority {
         }
         let mut params = CertificateParams::new(usage.sans().to_vec()).map_err(issue_error)?;
         name(&mut params, subject, usage.organizations());
-        set_lifetime(&mut params, LEAF_LIFETIME);
+        set_lifetime(&mut params, self.lifetime);
+        // rcgen would derive the serial number from the key, which a renewal keeps.
+        params.serial_number = Some(rand::random::<[u8; 16]>().to_vec().into());
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
         params.extended_key_usages = usage.extended();
         params.use_authority_key_identifier_extension = true;
@@ -155,22 +181,34 @@ impl Authority {
     fn load(cert_path: &Path, cert_pem: String, key_path: &Path, key_pem: &str) -> Result<Self, PkiError> {
         let broken_cert = || PkiError::Broken { path: cert_path.to_owned(), what: "certificate" };
         let key = read_key(key_path, key_pem)?;
-        let der = parse_x509_pem(cert_pem.as_bytes()).map_err(|_| broken_cert())?.1.contents;
-        let (_, certificate) = X509Certificate::from_der(&der).map_err(|_| broken_cert())?;
-        if !certificate.is_ca() {
+        let mut bundle = CertInfo::read_all(&cert_pem);
+        if bundle.is_empty() {
+            return Err(broken_cert());
+        }
+        bundle.retain(|certificate| certificate.is_ca);
+        if bundle.is_empty() {
             return Err(PkiError::Broken { path: cert_path.to_owned(), what: "CA certificate" });
         }
-        if !holds_key(&certificate, &key) {
+        let Some(signer) = bundle.into_iter().find(|certificate| certificate.holds_key(&key)) else {
             return Err(PkiError::Mismatch { key: key_path.to_owned(), certificate: cert_path.to_owned() });
-        }
-        if !lasts(&certificate, Duration::ZERO) {
+        };
+        if signer.not_after <= Timestamp::now() {
             return Err(PkiError::CaExpired { path: cert_path.to_owned() });
         }
-        let issuer = Issuer::from_ca_cert_der(&der.clone().into(), key).map_err(|_| broken_cert())?;
-        Ok(Self { certificate_pem: cert_pem, certificate_der: der, issuer })
+        let issuer = Issuer::from_ca_cert_der(&signer.der.clone().into(), key).map_err(|_| broken_cert())?;
+        Ok(Self { certificate_pem: cert_pem, signer, lifetime: DEFAULT_LIFETIME, issuer })
     }
 
     fn create(cert_path: &Path, key_path: &Path, common_name: &str) -> Result<Self, PkiError> {
+        let CertKey { cert_pem, key_pem } = Self::generate(common_name)?;
+        // The key goes first: a certificate without its key could never be repaired.
+        files::write_private(key_path, &key_pem)?;
+        files::write_public(cert_path, &cert_pem)?;
+        Self::load(cert_path, cert_pem, key_path, &key_pem)
+    }
+
+    /// Makes the certificate and key of a new authority, in memory.
+    pub fn generate(common_name: &str) -> Result<CertKey, PkiError> {
         let issue_error = |source| PkiError::Issue { subject: common_name.to_owned(), source };
         let key = new_key(common_name)?;
         let mut params = CertificateParams::default();
@@ -184,28 +222,23 @@ impl Authority {
         ];
         params.subject_alt_names = vec![SanType::DnsName(common_name.try_into().map_err(issue_error)?)];
         let certificate = params.self_signed(&key).map_err(issue_error)?;
-        let certificate_pem = certificate.pem();
-        // The key goes first: a certificate without its key could never be repaired.
-        files::write_atomically(key_path, key.serialize_pem().as_bytes(), files::PRIVATE_MODE)?;
-        files::write_atomically(cert_path, certificate_pem.as_bytes(), files::PUBLIC_MODE)?;
-        let certificate_der = certificate.der().to_vec();
-        Ok(Self { certificate_pem, certificate_der, issuer: Issuer::new(params, key) })
+        Ok(CertKey { cert_pem: certificate.pem(), key_pem: key.serialize_pem() })
     }
 
     fn is_good(&self, cert_pem: &str, key: &KeyPair, usage: &Usage) -> bool {
-        let Ok((_, pem)) = parse_x509_pem(cert_pem.as_bytes()) else { return false };
-        let Ok((_, certificate)) = X509Certificate::from_der(&pem.contents) else { return false };
-        let Ok((_, ca)) = X509Certificate::from_der(&self.certificate_der) else { return false };
-        holds_key(&certificate, key)
-            && certificate.verify_signature(Some(ca.public_key())).is_ok()
-            && lasts(&certificate, RENEW_BEFORE)
-            && has_subject(&certificate, usage)
-            && covers(&certificate, usage.sans())
+        CertInfo::read(cert_pem).is_some_and(|certificate| {
+            certificate.holds_key(key)
+                && certificate.is_signed_by(&self.signer)
+                && (certificate.not_before..certificate.renew_at()).contains(&Timestamp::now())
+                && certificate.common_name == usage.common_name()
+                && certificate.organizations == usage.organizations()
+                && usage.sans().iter().all(|san| certificate.sans.contains(san))
+        })
     }
 }
 
 /// The first private key of a file; others of its sections, such as the parameters that openssl writes, are passed over.
-fn read_key(path: &Path, pem: &str) -> Result<KeyPair, PkiError> {
+pub fn read_key(path: &Path, pem: &str) -> Result<KeyPair, PkiError> {
     let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok();
     let key = key.and_then(|key| KeyPair::try_from(&key).ok());
     key.ok_or_else(|| PkiError::Broken { path: path.to_owned(), what: "private key" })
@@ -226,45 +259,6 @@ fn name(params: &mut CertificateParams, common_name: &str, organizations: &[Stri
 
 fn set_lifetime(params: &mut CertificateParams, lifetime: Duration) {
     let now = SystemTime::now();
-    params.not_before = (now - CLOCK_SKEW).into();
-    params.not_after = (now + lifetime + DAY).into();
-}
-
-fn holds_key(certificate: &X509Certificate<'_>, key: &KeyPair) -> bool {
-    certificate.public_key().subject_public_key.data.as_ref() == rcgen::PublicKeyData::der_bytes(key)
-}
-
-fn lasts(certificate: &X509Certificate<'_>, margin: Duration) -> bool {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let until = i64::try_from((now + margin).as_secs()).unwrap_or(i64::MAX);
-    certificate.validity().not_after.timestamp() > until
-}
-
-fn has_subject(certificate: &X509Certificate<'_>, usage: &Usage) -> bool {
-    let subject = certificate.subject();
-    let common_name = subject.iter_common_name().filter_map(|part| part.as_str().ok()).next();
-    let organizations: Vec<&str> =
-        subject.iter_organization().filter_map(|part| part.as_str().ok()).collect();
-    common_name == Some(usage.common_name()) && organizations == usage.organizations()
-}
-
-fn covers(certificate: &X509Certificate<'_>, wanted: &[String]) -> bool {
-    let Ok(extension) = certificate.subject_alternative_name() else { return false };
-    let names = extension.map(|found| found.value.general_names.as_slice()).unwrap_or_default();
-    let held: Vec<String> = names.iter().filter_map(san_text).collect();
-    wanted.iter().all(|san| held.contains(san))
-}
-
-fn san_text(name: &GeneralName<'_>) -> Option<String> {
-    match name {
-        GeneralName::DNSName(dns) => Some((*dns).to_owned()),
-        GeneralName::IPAddress(bytes) => match bytes.len() {
-            4 => <[u8; 4]>::try_from(*bytes).ok().map(|octets| std::net::Ipv4Addr::from(octets).to_string()),
-            16 => {
-                <[u8; 16]>::try_from(*bytes).ok().map(|octets| std::net::Ipv6Addr::from(octets).to_string())
-            }
-            _ => None,
-        },
-        _ => None,
-    }
+    params.not_before = (now - CLOCK_SKEW.min(lifetime / 10)).into();
+    params.not_after = (now + lifetime).into();
 }

@@ -25,11 +25,32 @@ pub fn read_if_there(path: &Path) -> Result<Option<String>, PkiError> {
     }
 }
 
+/// Writes a file that anyone may read, and makes its folder. A file with this content is left untouched.
+pub fn write_public(path: &Path, content: &str) -> Result<(), PkiError> {
+    write_if_changed(path, content, PUBLIC_MODE)
+}
+
+/// Like [`write_public`], for the owner alone.
+pub fn write_private(path: &Path, content: &str) -> Result<(), PkiError> {
+    write_if_changed(path, content, PRIVATE_MODE)
+}
+
+fn write_if_changed(path: &Path, content: &str, mode: u32) -> Result<(), PkiError> {
+    if fs::read(path).is_ok_and(|present| present == content.as_bytes()) {
+        return Ok(());
+    }
+    path.parent().map(create_directory).transpose()?;
+    write_atomically(path, content.as_bytes(), mode)
+}
+
 pub fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<(), PkiError> {
     try_write(path, content, mode).map_err(|source| PkiError::Write { path: path.to_owned(), source })
 }
 
 fn try_write(path: &Path, content: &[u8], mode: u32) -> std::io::Result<()> {
+    // Threads of one process share the name of the temporary file.
+    static WRITING: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    let _writing = WRITING.lock();
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(format!(".{}.tmp", std::process::id()));
     let temporary = path.with_file_name(name);

@@ -1,9 +1,12 @@
 //! A kubeconfig file with CA, certificate and key embedded.
 
+use std::path::Path;
+
+use balsa_proto::client::SERVERS_EXTENSION;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::CertKey;
+use super::{CertKey, PkiError, files};
 
 pub struct Kubeconfig<'a> {
     /// `https://host:6443`
@@ -15,6 +18,24 @@ pub struct Kubeconfig<'a> {
 
 impl Kubeconfig<'_> {
     pub fn to_yaml(&self) -> String {
+        self.render("")
+    }
+
+    /// Balsa's clients prefer `server` and move on to the others of `all_servers`; other programs use `server` alone.
+    pub fn write(&self, path: &Path, all_servers: &[String]) -> Result<(), PkiError> {
+        let others = all_servers.iter().map(String::as_str).filter(|other| *other != self.server);
+        let servers: Vec<String> = std::iter::once(self.server).chain(others).map(quoted).collect();
+        let extensions = match servers.len() {
+            1 => String::new(),
+            _ => format!(
+                "    extensions:\n    - name: {SERVERS_EXTENSION}\n      extension:\n        servers: [{}]\n",
+                servers.join(", ")
+            ),
+        };
+        files::write_private(path, &self.render(&extensions))
+    }
+
+    fn render(&self, extensions: &str) -> String {
         let Self { server, user, ca_pem, credential } = self;
         // JSON strings are YAML strings: names with colons (`system:node:a`) stay intact.
         let server = quoted(server);
@@ -25,6 +46,7 @@ impl Kubeconfig<'_> {
              kind: Config\n\
              clusters:\n\
              - name: balsa\n  cluster:\n    certificate-authority-data: {ca}\n    server: {server}\n\
+             {extensions}\
              users:\n\
              - name: {user}\n  user:\n    client-certificate-data: {certificate}\n    client-key-data: {key}\n\
              contexts:\n\

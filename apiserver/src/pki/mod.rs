@@ -4,25 +4,31 @@
 //! and writes kubeconfig files. Files carry kubeadm's names (`ca.crt`, `apiserver.crt`, `sa.key`, …), so a
 //! directory that was made by stock tools is accepted as it is.
 //! Invariants: a private key is never readable by others (0600), and one that exists is never replaced: a broken
-//! one is an error that names the file. A certificate that cannot be used any more (foreign issuer, missing name, near its
-//! end) is reissued for the same key; that of a CA never is, since that would cut off every client.
+//! one is an error that names the file. A certificate that cannot be used any more (foreign issuer, missing name, in the last
+//! third of its life) is reissued for the same key; that of a CA never is, since that would cut off every client.
 
 mod authority;
+mod cert_info;
 mod files;
 mod flags;
 mod kubeconfig;
 #[cfg(test)]
 mod pki_test;
+mod request;
 mod store;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rcgen::KeyPair;
 
-pub use self::authority::{Authority, CertKey, Usage};
+pub use self::authority::{Authority, CertKey, DEFAULT_LIFETIME, Usage};
+pub use self::cert_info::CertInfo;
+pub use self::files::{write_private, write_public};
 pub use self::flags::Part;
 pub use self::kubeconfig::Kubeconfig;
+pub use self::request::signing_request;
 pub use self::store::StoreCerts;
 
 /// The name in the certificate that the API server shows to the API servers behind it.
@@ -71,6 +77,8 @@ pub enum PkiError {
     CaExpired { path: PathBuf },
     #[error("a certificate for {subject:?} can carry one organization, not {count}")]
     Organizations { subject: String, count: usize },
+    #[error("the signing request for {subject:?} is not PKCS#10 in PEM with a valid signature")]
+    Request { subject: String },
     #[error("cannot make a certificate for {subject:?}")]
     Issue {
         subject: String,
@@ -105,16 +113,26 @@ pub struct Pki {
 impl Pki {
     /// Loads `directory`, creating or reissuing what is missing.
     pub fn ensure(directory: &Path, options: &PkiOptions) -> Result<Self, PkiError> {
+        Self::ensure_with_lifetime(directory, options, DEFAULT_LIFETIME)
+    }
+
+    /// Like [`Pki::ensure`]; every leaf that is issued from now on lasts for `lifetime`.
+    pub fn ensure_with_lifetime(
+        directory: &Path,
+        options: &PkiOptions,
+        lifetime: Duration,
+    ) -> Result<Self, PkiError> {
         files::create_directory(directory)?;
         let authority =
-            Authority::ensure(&directory.join("ca.crt"), &directory.join("ca.key"), "kubernetes")?;
+            Authority::ensure(&directory.join("ca.crt"), &directory.join("ca.key"), "kubernetes")?
+                .with_lifetime(lifetime);
         let serving = authority.ensure_leaf(
             directory,
             "apiserver",
             &Usage::Server { common_name: "kube-apiserver".into(), sans: options.serving_names() },
         )?;
         let token_key = ensure_token_key(directory)?;
-        let front_proxy_ca_pem = ensure_front_proxy(directory)?;
+        let front_proxy_ca_pem = ensure_front_proxy(directory, lifetime)?;
         Ok(Self { directory: directory.to_owned(), authority, serving, token_key, front_proxy_ca_pem })
     }
 
@@ -178,6 +196,12 @@ impl Pki {
         self.ensure_client("apiserver-kubelet-client", "kube-apiserver-kubelet-client", &[])
     }
 
+    /// Where [`Pki::ensure_kubelet_client`] keeps its pair.
+    pub fn kubelet_client_files(&self) -> ServingFiles {
+        let file = |ending: &str| self.directory.join(format!("apiserver-kubelet-client.{ending}"));
+        ServingFiles { certificate: file("crt"), key: file("key") }
+    }
+
     /// Like [`Pki::issue_server`], kept as `<name>.crt` and `<name>.key` and reused while it is good.
     pub fn ensure_server(&self, name: &str, common_name: &str, sans: &[String]) -> Result<CertKey, PkiError> {
         let usage = Usage::Server { common_name: common_name.to_owned(), sans: sans.to_vec() };
@@ -186,7 +210,7 @@ impl Pki {
 
     /// The store's own CA and its server, peer and client certificates, under `etcd/` as kubeadm keeps them.
     pub fn ensure_store(&self, member_name: &str, sans: &[String]) -> Result<StoreCerts, PkiError> {
-        store::ensure(&self.directory, member_name, sans)
+        store::ensure(&self.directory, member_name, sans, self.authority.lifetime)
     }
 
     /// Writes a kubeconfig with everything embedded, for the user that `credential` names.
@@ -197,8 +221,7 @@ impl Pki {
         user: &str,
         credential: &CertKey,
     ) -> Result<(), PkiError> {
-        let text = Kubeconfig { server, user, ca_pem: self.ca_pem(), credential }.to_yaml();
-        files::write_atomically(path, text.as_bytes(), files::PRIVATE_MODE)
+        Kubeconfig { server, user, ca_pem: self.ca_pem(), credential }.write(path, &[])
     }
 }
 
@@ -233,10 +256,11 @@ impl PkiOptions {
 }
 
 /// Returns the certificate of the authority.
-fn ensure_front_proxy(directory: &Path) -> Result<String, PkiError> {
+fn ensure_front_proxy(directory: &Path, lifetime: Duration) -> Result<String, PkiError> {
     let file = |name: &str| directory.join(name);
     let authority =
-        Authority::ensure(&file("front-proxy-ca.crt"), &file("front-proxy-ca.key"), "front-proxy-ca")?;
+        Authority::ensure(&file("front-proxy-ca.crt"), &file("front-proxy-ca.key"), "front-proxy-ca")?
+            .with_lifetime(lifetime);
     authority.ensure_leaf(directory, FRONT_PROXY_CLIENT, &client_usage(FRONT_PROXY_CLIENT, &[]))?;
     Ok(authority.certificate_pem().to_owned())
 }

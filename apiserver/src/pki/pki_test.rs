@@ -4,8 +4,9 @@ use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::time::Duration;
 
-use super::{Pki, PkiOptions};
+use super::{Authority, CertInfo, Pki, PkiOptions, Usage, signing_request};
 
 fn options(extra: &[&str]) -> PkiOptions {
     PkiOptions {
@@ -144,4 +145,27 @@ fn kubeconfig_is_yaml_with_embedded_data() {
     assert_eq!(value["clusters"][0]["cluster"]["server"], "https://10.0.0.1:6443");
     assert_eq!(value["current-context"], "system:node:a@balsa");
     assert_eq!(value["users"][0]["name"], "system:node:a");
+}
+
+#[test]
+fn the_signer_decides_all_but_the_key_and_is_found_in_a_bundle() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let [old, new] = ["old", "new"].map(|name| Authority::generate(name).unwrap());
+    fs::write(path("ca.crt"), old.cert_pem + &new.cert_pem).unwrap();
+    fs::write(path("ca.key"), new.key_pem).unwrap();
+    let authority = Authority::open(&path("ca.crt"), &path("ca.key")).unwrap();
+    let authority = authority.with_lifetime(Duration::from_secs(3000));
+    let usage = Usage::Server { common_name: "n1".into(), sans: vec!["n1".into(), "10.0.0.1".into()] };
+
+    let pem = authority.sign(&signing_request(&path("leaf.key")).unwrap(), &usage).unwrap();
+    let leaf = CertInfo::read(&pem).unwrap();
+    assert_eq!((leaf.common_name.as_str(), leaf.sans.join(" ").as_str()), ("n1", "n1 10.0.0.1"));
+    let bundle = CertInfo::read_all(authority.certificate_pem());
+    assert!(!leaf.is_signed_by(&bundle[0]) && leaf.is_signed_by(&bundle[1]));
+    let age = |time: jiff::Timestamp| time.duration_since(leaf.not_before).as_secs();
+    assert_eq!((age(leaf.renew_at()), age(leaf.not_after)), (2200, 3300));
+    fs::write(path("leaf.crt"), &pem).unwrap();
+    assert_eq!(authority.ensure_leaf(directory.path(), "leaf", &usage).unwrap().cert_pem, pem);
+    assert!(authority.sign(&pem, &usage).is_err(), "a certificate is no request");
 }

@@ -1,6 +1,7 @@
 //! Certificates of the store: its own CA, so that a cluster certificate opens no door to the raw keys.
 
 use std::path::Path;
+use std::time::Duration;
 
 use super::authority::{Authority, CertKey, Usage};
 use super::{PkiError, files};
@@ -13,10 +14,16 @@ pub struct StoreCerts {
     pub client: CertKey,
 }
 
-pub fn ensure(directory: &Path, member_name: &str, sans: &[String]) -> Result<StoreCerts, PkiError> {
+pub fn ensure(
+    directory: &Path,
+    member_name: &str,
+    sans: &[String],
+    lifetime: Duration,
+) -> Result<StoreCerts, PkiError> {
     let folder = directory.join("etcd");
     files::create_directory(&folder)?;
-    let authority = Authority::ensure(&folder.join("ca.crt"), &folder.join("ca.key"), "etcd-ca")?;
+    let authority =
+        Authority::ensure(&folder.join("ca.crt"), &folder.join("ca.key"), "etcd-ca")?.with_lifetime(lifetime);
     let member = Usage::Peer { common_name: member_name.to_owned(), sans: sans.to_vec() };
     let client =
         Usage::Client { common_name: "kube-apiserver-etcd-client".to_owned(), organizations: Vec::new() };

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use balsa_proto::reloading_cert::{CertError, ReloadingCert};
 use balsa_proto::unverified;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONNECTION, HOST, HeaderName, HeaderValue, UPGRADE};
@@ -10,6 +11,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use rustls::client::Resumption;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -25,6 +27,7 @@ use crate::error::ApiError;
 use crate::http::body::{Answer, BoxError};
 use crate::limits;
 use crate::metrics::LongRunning;
+use crate::pki::ServingFiles;
 use crate::serving;
 
 /// How we present ourselves to kubelets, and which of a node's addresses we use.
@@ -44,6 +47,8 @@ pub enum KubeletsError {
     Client(#[source] rustls::pki_types::pem::Error),
     #[error("the kubelet client certificate and key do not go together")]
     Pair(#[source] rustls::Error),
+    #[error("the kubelet client certificate cannot be used")]
+    Files(#[from] CertError),
 }
 
 impl Kubelets {
@@ -67,6 +72,16 @@ impl Kubelets {
             }
         };
         Ok(Kubelets { tls: Arc::new(tls), preferred_addresses: preferred_addresses.into() })
+    }
+
+    /// Shows the certificate that the files hold at each handshake.
+    pub fn showing(mut self, files: ServingFiles) -> Result<Kubelets, KubeletsError> {
+        let tls = Arc::make_mut(&mut self.tls);
+        let shown = ReloadingCert::open(files.certificate, files.key, tls.crypto_provider().clone())?;
+        tls.client_auth_cert_resolver = Arc::new(shown);
+        // A resumed session would go on with the previous certificate.
+        tls.resumption = Resumption::disabled();
+        Ok(self)
     }
 
     pub fn preferred_addresses(&self) -> &[String] {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use balsa_proto::etcd::etcdserverpb::{LeaseGrantRequest, lease_client::LeaseClient};
+use balsa_proto::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, lease_client::LeaseClient};
 use tokio::sync::Mutex;
 
 use super::StoreError;
@@ -45,12 +45,22 @@ impl Leases {
         Ok(id)
     }
 
-    /// A lease that nobody keeps alive.
+    /// A lease that ends after `ttl` unless it is renewed.
     pub(super) async fn grant(&self, ttl: Duration) -> Result<i64, StoreError> {
         let request = LeaseGrantRequest { ttl: ttl.as_secs() as i64, id: 0 };
         // One that nobody heard of ends by itself.
         let call = |channel| async move { LeaseClient::new(channel).lease_grant(request).await };
         Ok(self.members.repeatable(call).await?.id)
+    }
+
+    /// Gives a lease its whole time again, if it still exists. This writes nothing.
+    pub(super) async fn renew(&self, id: i64) -> Result<(), StoreError> {
+        let call = |channel| async move {
+            let request = tokio_stream::once(LeaseKeepAliveRequest { id });
+            let mut answers = LeaseClient::new(channel).lease_keep_alive(request).await?.into_inner();
+            answers.trailers().await.map(tonic::Response::new)
+        };
+        self.members.repeatable(call).await.map(drop)
     }
 
     /// Forgets a lease that etcd says is gone.

@@ -12,19 +12,21 @@
 //! If none is up all are asked: there is nothing to lose. A lone member is not watched, for there is no other to go to.
 //! Why not HTTP/2 pings: a stock etcd hangs up on a client that sends more than one in 5 s.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb::RangeRequest;
 use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
 pub(super) struct Members {
-    members: Vec<Member>,
+    /// Never empty.
+    members: watch::Sender<Vec<Arc<Member>>>,
     /// Whose turn it is.
     next: AtomicUsize,
     pace: Pace,
@@ -37,6 +39,14 @@ pub(super) struct Pace {
     pub interval: Duration,
     /// Until a member is doubted, and again until it is lost.
     pub patience: Duration,
+}
+
+/// Which members get a new connection when the list is replaced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reconnect {
+    New,
+    /// The certificates have changed.
+    All,
 }
 
 struct Member {
@@ -53,54 +63,87 @@ struct State {
 #[derive(Clone)]
 pub(super) struct Line {
     pub channel: Channel,
-    /// Which of the members.
-    number: usize,
+    member: Weak<Member>,
     doubted: CancellationToken,
     lost: CancellationToken,
+    retired: CancellationToken,
 }
 
 impl Members {
     pub(super) fn new(endpoints: Vec<Endpoint>, pace: Pace) -> Members {
-        let member = |(number, endpoint): (usize, Endpoint)| {
-            let line = Line::new(number, &endpoint);
-            Member { endpoint, state: Mutex::new(State { is_up: true, line }) }
-        };
-        let members = endpoints.into_iter().enumerate().map(member).collect();
+        let members = watch::Sender::new(endpoints.into_iter().map(Member::new).collect());
         Members { members, next: AtomicUsize::new(0), pace }
+    }
+
+    /// Reads and watches leave the connections that are given up. Writes wait there for their answer.
+    pub(super) fn replace(&self, endpoints: Vec<Endpoint>, reconnect: Reconnect) {
+        let mut old = self.members.borrow().clone();
+        let member = |endpoint: Endpoint| {
+            let known = old.iter().position(|member| member.endpoint.uri() == endpoint.uri());
+            match known {
+                Some(index) if reconnect == Reconnect::New => old.swap_remove(index),
+                Some(index) => {
+                    let member = Member::new(endpoint);
+                    member.state.lock().is_up = old[index].state.lock().is_up;
+                    member
+                }
+                None => {
+                    tracing::info!(member = %endpoint.uri(), "etcd has a new member");
+                    Member::new(endpoint)
+                }
+            }
+        };
+        self.members.send_replace(endpoints.into_iter().map(member).collect());
+        for member in old {
+            let line = &member.state.lock().line;
+            line.doubted.cancel();
+            line.retired.cancel();
+        }
     }
 
     /// The next one that is up, or the next one.
     pub(super) fn pick(&self) -> Line {
         let turn = self.next.fetch_add(1, Ordering::Relaxed);
-        let in_turn =
-            || (0..self.members.len()).map(|step| &self.members[(turn + step) % self.members.len()]);
+        let members = self.members.borrow();
+        let in_turn = || (0..members.len()).map(|step| &members[(turn + step) % members.len()]);
         let up = in_turn().find_map(|member| {
             let state = member.state.lock();
             state.is_up.then(|| state.line.clone())
         });
-        up.unwrap_or_else(|| self.members[turn % self.members.len()].state.lock().line.clone())
+        up.unwrap_or_else(|| members[turn % members.len()].state.lock().line.clone())
     }
 
     /// What one call met is worth as much as a sign of life that was asked for.
     pub(super) fn doubt(&self, line: &Line) {
-        if self.members.len() > 1 {
-            self.members[line.number].doubt("there is no connection");
+        if self.members.borrow().len() > 1
+            && let Some(member) = line.member.upgrade()
+        {
+            member.doubt("there is no connection");
         }
     }
 
     pub(super) async fn watch_over(self: Arc<Self>, shutdown: CancellationToken) {
-        if self.members.len() < 2 {
-            return;
-        }
-        let all = self.members.iter().map(|member| member.watch_over(self.pace));
-        tokio::select! {
-            _ = futures::future::join_all(all) => {}
-            () = shutdown.cancelled() => {}
+        let mut list = self.members.subscribe();
+        loop {
+            let members = list.borrow_and_update().clone();
+            let all = members.iter().map(|member| member.watch_over(self.pace));
+            tokio::select! {
+                _ = futures::future::join_all(all), if members.len() > 1 => {}
+                _ = list.changed() => {}
+                () = shutdown.cancelled() => return,
+            }
         }
     }
 }
 
 impl Member {
+    fn new(endpoint: Endpoint) -> Arc<Member> {
+        Arc::new_cyclic(|member| {
+            let line = Line::new(member.clone(), &endpoint);
+            Member { endpoint, state: Mutex::new(State { is_up: true, line }) }
+        })
+    }
+
     async fn watch_over(&self, pace: Pace) {
         loop {
             self.look(pace.patience).await;
@@ -143,7 +186,7 @@ impl Member {
     fn lose(&self) {
         let mut state = self.state.lock();
         tracing::debug!(member = %self.endpoint.uri(), "etcd member is silent; connecting anew");
-        let line = Line::new(state.line.number, &self.endpoint);
+        let line = Line::new(state.line.member.clone(), &self.endpoint);
         let old = std::mem::replace(&mut *state, State { is_up: false, line }).line;
         old.doubted.cancel();
         old.lost.cancel();
@@ -151,9 +194,14 @@ impl Member {
 }
 
 impl Line {
-    fn new(number: usize, endpoint: &Endpoint) -> Line {
-        let (doubted, lost) = (CancellationToken::new(), CancellationToken::new());
-        Line { channel: endpoint.connect_lazy(), number, doubted, lost }
+    fn new(member: Weak<Member>, endpoint: &Endpoint) -> Line {
+        let (doubted, lost, retired) = Default::default();
+        Line { channel: endpoint.connect_lazy(), member, doubted, lost, retired }
+    }
+
+    /// The member has left the list, or has a connection with newer certificates.
+    pub(super) async fn retired(&self) {
+        self.retired.cancelled().await;
     }
 
     /// Another member would answer sooner.

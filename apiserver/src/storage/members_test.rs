@@ -15,7 +15,7 @@ use tonic::transport::{Endpoint, Server};
 use tonic::{Request, Response, Status};
 
 use super::members::{Members, Pace};
-use super::{Claims, Store, StoreError};
+use super::{Claims, EtcdConfig, EtcdFiles, Store, StoreError};
 
 const PACE: Pace = Pace { interval: Duration::from_millis(20), patience: Duration::from_millis(250) };
 
@@ -70,6 +70,7 @@ impl Kv for Healthy {
 struct Pair {
     store: Store,
     healthy: Healthy,
+    second: SocketAddr,
 }
 
 impl Pair {
@@ -82,7 +83,7 @@ impl Pair {
         let endpoint = |address| Endpoint::from_shared(format!("http://{address}")).unwrap();
         let store = Store::of(Members::new(vec![endpoint(first), endpoint(second)], PACE), "registry");
         tokio::spawn(store.clone().watch_over(CancellationToken::new()));
-        Pair { store, healthy }
+        Pair { store, healthy, second }
     }
 
     async fn create(&self) -> Result<u64, StoreError> {
@@ -153,4 +154,20 @@ async fn a_watch_of_a_silent_member_ends() {
     // The healthy member of this test has no watches: who asks again reaches it, and is told so.
     let asked = pair.store.watch(tokio_stream::pending()).await.map(drop).unwrap_err();
     assert_eq!(asked.code(), tonic::Code::Unimplemented);
+}
+
+#[tokio::test]
+async fn reads_and_watches_leave_a_member_that_is_taken_off_the_list() {
+    let silent = silent();
+    let pair = Pair::with_first(silent.local_addr().unwrap()).await;
+    let servers = vec![format!("http://{}", silent.local_addr().unwrap())];
+    let config = EtcdConfig { servers, prefix: "registry".into(), tls: None };
+    let store = Store::connect(&config).unwrap();
+    let (list, lists) = tokio::sync::watch::channel(Vec::new());
+    tokio::spawn(store.clone().follow(config, EtcdFiles::default(), Some(lists), CancellationToken::new()));
+    let change = async { list.send(vec![format!("http://{}", pair.second)]).unwrap() };
+    let (read, watch, ()) =
+        tokio::join!(store.current_revision(), store.watch(tokio_stream::pending()), change);
+    assert_eq!(read.unwrap(), 7);
+    assert_eq!(watch.map(drop).unwrap_err().code(), tonic::Code::Unavailable);
 }

@@ -9,6 +9,7 @@ mod call;
 mod compactor;
 mod connect;
 mod error;
+mod follow;
 mod gets;
 mod lease;
 mod members;
@@ -37,6 +38,7 @@ use tonic::transport::Channel;
 pub use compactor::Compactor;
 pub use connect::{ConnectError, EtcdConfig, EtcdTls};
 pub use error::StoreError;
+pub use follow::EtcdFiles;
 pub use txn::{Claims, Guard, Renewal};
 pub use watch::Watch;
 

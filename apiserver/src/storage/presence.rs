@@ -1,5 +1,6 @@
 //! Which apiservers live: each keeps a key below `masterleases/` that expires with its lease, as the stock one does.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb as pb;
@@ -17,6 +18,16 @@ impl Store {
         Ok(())
     }
 
+    /// Renews the presence of `address`, or shows it again if it has ended. Returns all addresses, in order.
+    pub async fn keep_presence(&self, address: &str, ttl: Duration) -> Result<Vec<String>, StoreError> {
+        let mut present = self.presence_leases().await?;
+        match present.insert(address.to_owned(), 0) {
+            Some(lease) => self.leases.renew(lease).await?,
+            None => self.show_presence(address, ttl).await?,
+        }
+        Ok(present.into_keys().collect())
+    }
+
     pub async fn end_presence(&self, address: &str) -> Result<(), StoreError> {
         let key = self.presence_key(address).into();
         let request = pb::DeleteRangeRequest { key, ..Default::default() };
@@ -30,11 +41,15 @@ impl Store {
 
     /// Addresses of the servers that live, in order.
     pub async fn present(&self) -> Result<Vec<String>, StoreError> {
+        Ok(self.presence_leases().await?.into_keys().collect())
+    }
+
+    async fn presence_leases(&self) -> Result<BTreeMap<String, i64>, StoreError> {
         let prefix = self.presence_key("");
         let end = prefix_end(prefix.as_bytes());
         let page = self.range(prefix.clone().into_bytes(), end, 0, 0).await?;
         let address = |key: &Bytes| Some(String::from_utf8_lossy(key).strip_prefix(&prefix)?.to_owned());
-        Ok(page.kvs.iter().filter_map(|kv| address(&kv.key)).collect())
+        Ok(page.kvs.iter().filter_map(|kv| Some((address(&kv.key)?, kv.lease))).collect())
     }
 
     fn presence_key(&self, address: &str) -> String {

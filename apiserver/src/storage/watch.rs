@@ -28,6 +28,7 @@ impl Store {
         let opened = tokio::select! {
             opened = client.watch(wants_leader(requests)) => opened,
             () = line.lost() => Err(silent()),
+            () = line.retired() => Err(replaced()),
         };
         Ok(Watch { responses: opened?.into_inner(), line, at_rest: self.at_rest.clone(), received: None })
     }
@@ -40,6 +41,7 @@ impl Watch {
             self.received = tokio::select! {
                 message = self.responses.message() => message?,
                 () = self.line.lost() => return Err(silent()),
+                () = self.line.retired() => return Err(replaced()),
             };
         }
         let Some(response) = &mut self.received else { return Ok(None) };
@@ -56,4 +58,8 @@ impl Watch {
 
 fn silent() -> Status {
     Status::unavailable("the etcd member does not answer any more")
+}
+
+fn replaced() -> Status {
+    Status::unavailable("the list of etcd members or a certificate has changed")
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use balsa_proto::client_cert::Authority;
+use balsa_proto::reloading_cert::{CertError, ReloadingCert};
 use rcgen::{CertificateParams, DnType, KeyPair, SanType};
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
@@ -36,13 +37,14 @@ pub enum Error {
     Generate(#[source] rcgen::Error),
     #[error("use the serving certificate and the client CA: {0}")]
     Use(String),
+    #[error(transparent)]
+    Serving(#[from] CertError),
 }
 
-/// PEM texts.
 #[derive(Clone)]
 pub struct Identity {
-    pub cert_pem: Vec<u8>,
-    pub key_pem: Vec<u8>,
+    /// Certificate and key, read again when they change.
+    pub files: (PathBuf, PathBuf),
     /// Without it nobody is believed.
     pub client_ca_pem: Option<Vec<u8>>,
 }
@@ -54,7 +56,7 @@ pub fn self_signed(
     node_name: &str,
     addresses: &[IpAddr],
 ) -> Result<(Vec<u8>, Vec<u8>), Error> {
-    let (cert, key) = (folder.join("kubelet.crt"), folder.join("kubelet.key"));
+    let (cert, key) = own_files(folder);
     let known = read_if_there(&key)?;
     if let (Some(cert_pem), Some(key_pem)) = (read_if_there(&cert)?, &known) {
         return Ok((cert_pem, key_pem.clone()));
@@ -74,6 +76,11 @@ pub fn self_signed(
     let cert_pem = params.self_signed(&pair).map_err(Error::Generate)?.pem().into_bytes();
     write(folder, &cert, &cert_pem)?;
     Ok((cert_pem, key_pem))
+}
+
+/// Where [`self_signed`] keeps certificate and key.
+pub fn own_files(folder: &Path) -> (PathBuf, PathBuf) {
+    (folder.join("kubelet.crt"), folder.join("kubelet.key"))
 }
 
 fn pair_of(path: &Path, pem: &[u8]) -> Result<KeyPair, Error> {
@@ -105,6 +112,8 @@ pub fn server_config(identity: &Identity) -> Result<rustls::ServerConfig, Error>
     let used = |error: &dyn std::fmt::Display| Error::Use(error.to_string());
     let builder = rustls::ServerConfig::builder_with_provider(provider.clone());
     let builder = builder.with_safe_default_protocol_versions().map_err(|error| used(&error))?;
+    let (cert, key) = identity.files.clone();
+    let shown = ReloadingCert::open(cert, key, provider.clone())?;
     let builder = match &identity.client_ca_pem {
         None => builder.with_no_client_auth(),
         Some(pem) => {
@@ -118,10 +127,7 @@ pub fn server_config(identity: &Identity) -> Result<rustls::ServerConfig, Error>
             builder.with_client_cert_verifier(Arc::new(verifier))
         }
     };
-    let chain = certificates("serving certificate", &identity.cert_pem)?;
-    let key = PrivateKeyDer::from_pem_slice(&identity.key_pem)
-        .map_err(|source| Error::Parse { what: "serving key", source })?;
-    let mut config = builder.with_single_cert(chain, key).map_err(|error| used(&error))?;
+    let mut config = builder.with_cert_resolver(Arc::new(shown));
     // Upgrades (exec, port-forward) exist only in HTTP/1.1; a client that offers both must not choose h2.
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
@@ -144,9 +150,9 @@ mod tests {
         let first = pair().expect("a new pair");
         assert_eq!(pair().expect("the same pair"), first);
         std::fs::remove_file(folder.path().join("kubelet.crt")).expect("the certificate goes");
-        let (cert_pem, key_pem) = pair().expect("a new certificate");
+        let (_, key_pem) = pair().expect("a new certificate");
         assert_eq!(key_pem, first.1);
-        let identity = Identity { cert_pem, key_pem, client_ca_pem: None };
+        let identity = Identity { files: own_files(folder.path()), client_ca_pem: None };
         server_config(&identity).expect("they go together");
 
         std::fs::write(folder.path().join("kubelet.key"), "damaged").expect("write");
