@@ -97,14 +97,13 @@ fn nodeagent(line: &mut Line, machine: &MachinePlan) {
     line.flag("kubeconfig", pki("nodeagent.kubeconfig"));
     line.flag("hostname-override", &machine.name);
     line.flag("node-ip", machine.address());
-    line.flag("root-dir", format!("{DATA}/node"));
+    line.flag("root-dir", "/var/lib/balsa/node");
     line.flag("cluster-dns", CLUSTER_DNS);
     line.flag("cluster-domain", CLUSTER_DOMAIN);
     line.flag("cluster-cidr", POD_RANGE);
     line.files(Part::Nodeagent);
     // The machines share one disk, which their pods hardly use, whatever else is on it.
     line.flag("eviction-hard", "memory.available<100Mi,nodefs.available<1Gi");
-    line.flag("resolv-conf", format!("{DATA}/resolv.conf"));
 }
 
 /// As a machine sees it.

@@ -23,8 +23,18 @@ use crate::lab::sweep;
 /// Where a machine sees its data. Short, since paths of sockets below it are limited to 107 bytes.
 pub const DATA: &str = "/run/balsa";
 
-/// What a node keeps outside of its data folder; on each machine it is a folder below the data.
-const OWN_FOLDERS: [(&str, &str); 2] = [("/var/log/pods", "pod-logs"), ("/var/lib/cni", "cni")];
+/// The folder below a machine's data that it sees as `/var/lib/balsa`.
+pub const BALSA_DIR: &str = "balsa";
+/// The folder below a machine's data that it sees as `/etc/balsa`.
+pub const ETC_DIR: &str = "etc";
+
+/// Each machine has its own copy of these places, in a folder below its data.
+const OWN_FOLDERS: [(&str, &str); 4] = [
+    ("/var/lib/balsa", BALSA_DIR),
+    ("/etc/balsa", ETC_DIR),
+    ("/var/log/pods", "pod-logs"),
+    ("/var/lib/cni", "cni"),
+];
 
 /// Said on standard output.
 const READY: &str = "ready";
@@ -91,9 +101,22 @@ fn mount_folders(data: &Path) -> Result<()> {
     for (place, name) in OWN_FOLDERS {
         bind(&data.join(name), Path::new(place))?;
     }
+    let resolver = std::fs::canonicalize("/etc/resolv.conf");
     // Network namespaces of pods, sockets and locks of the runtime are below /run.
     mount(Some("tmpfs"), "/run", Some("tmpfs"), MsFlags::empty(), Some("mode=755")).context("mount /run")?;
+    if let Ok(place) = resolver {
+        replace_resolver(&place).with_context(|| format!("replace {}", place.display()))?;
+    }
     bind(data, Path::new(DATA))
+}
+
+/// The lab's network has no name server, so a lookup must fail at once instead of timing out.
+fn replace_resolver(place: &Path) -> std::io::Result<()> {
+    // With systemd-resolved the file is below /run, which is empty now.
+    let own = if place.starts_with("/run") { place } else { Path::new("/run/resolv.conf") };
+    std::fs::create_dir_all(own.parent().expect("it is below /run"))?;
+    std::fs::write(own, "search cluster.local\n")?;
+    Ok(mount(Some(own), place, None::<&str>, MsFlags::MS_BIND, None::<&str>)?)
 }
 
 /// Disks of other machines' stores, which this one would keep in use after they are gone.

@@ -15,6 +15,7 @@ use tonic::transport::ClientTlsConfig;
 
 use super::entrances;
 use super::flags::{self, CLUSTER_DNS, STORE_DATA, STORE_DISK};
+use super::init::BALSA_DIR;
 use super::life::Life;
 use super::machine::Machine;
 use super::pki::Authorities;
@@ -179,16 +180,12 @@ impl KubeCluster {
         let data = self.data_of(plan);
         self.authorities.equip(plan, &data.join("pki"))?;
         if plan.roles.contains(&Role::Nodeagent) {
-            let images = data.join("node/runtime/images");
+            let images = data.join(BALSA_DIR).join("node/runtime/images");
             make_busybox_image(&images)?;
             for archive in &self.setup.images {
                 let name = archive.file_name().context("an archive of images has a name")?;
                 symlink(archive, images.join(name)).context("give a node its images")?;
             }
-            // Nobody outside of the cluster is there to be asked for names.
-            let resolver = data.join("resolv.conf");
-            std::fs::write(&resolver, "search cluster.local\n")
-                .with_context(|| format!("write {}", resolver.display()))?;
         }
         Ok(())
     }

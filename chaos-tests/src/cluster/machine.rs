@@ -3,7 +3,8 @@
 //! ```text
 //!  network namespace      addresses, rules, cables          crate::lab::Host
 //!  process namespace      killing its process 1 ends all    super::init
-//!  mount namespace        /run, pod logs, data at /run/balsa
+//!  mount namespace        /run, /var/lib/balsa, /etc/balsa, pod logs
+//!  UTS namespace          the host name
 //! ```
 //! Programs are started by a thread that has entered the machine, so their files are the machine's own and nothing but
 //! their cgroups is left of them when the power goes.
@@ -15,6 +16,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use nix::sched::{CloneFlags, setns, unshare};
+use nix::unistd::sethostname;
 use serde::{Deserialize, Serialize};
 
 use super::store_disk::StoreDisk;
@@ -61,7 +63,9 @@ impl Machine {
         let mut command = Command::new(binary("lab")?);
         command.arg("machine").arg(&data);
         let started = self.host.run_inside(|| {
-            unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID).context("make namespaces")?;
+            unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWUTS)
+                .context("make namespaces")?;
+            sethostname(&self.name).context("set the host name")?;
             init::spawn(&mut command)
         })?;
         let ready = started.and_then(init::wait_ready);
@@ -110,6 +114,15 @@ impl Machine {
         Ok(life)
     }
 
+    /// A command that will run on this machine, and ends when the power goes.
+    pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Result<Command> {
+        let boot = self.power.as_ref().with_context(|| format!("{} has no power", self.name))?;
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--target={}", boot.init.pid()));
+        command.args(["--net", "--mount", "--pid", "--uts", "--"]).arg(program);
+        Ok(command)
+    }
+
     /// Runs `work` on a thread that has entered the machine; processes that it starts belong to the machine.
     fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
         let boot = self.power.as_ref().with_context(|| format!("{} has no power", self.name))?;
@@ -117,9 +130,10 @@ impl Machine {
             let path = format!("/proc/{}/ns/{kind}", boot.init.pid());
             File::open(&path).with_context(|| format!("open {path}"))
         };
-        let (mounts, processes) = (open("mnt")?, open("pid")?);
+        let (mounts, processes, names) = (open("mnt")?, open("pid")?, open("uts")?);
         self.host.run_inside(move || {
             setns(processes, CloneFlags::CLONE_NEWPID).context("enter the machine's processes")?;
+            setns(names, CloneFlags::CLONE_NEWUTS).context("take the machine's host name")?;
             // Threads share a root folder unless they part first.
             unshare(CloneFlags::CLONE_FS).context("part from the other threads' folders")?;
             setns(mounts, CloneFlags::CLONE_NEWNS).context("enter the machine's mounts")?;

@@ -165,7 +165,7 @@ pub(super) fn in_namespace(name: &str, program: impl AsRef<std::ffi::OsStr>) -> 
 }
 
 /// What `ip` prints.
-pub(crate) fn ip(line: &str) -> Result<String> {
+pub fn ip(line: &str) -> Result<String> {
     let output = Command::new("ip").args(line.split(' ')).output().context("run ip (package iproute2)")?;
     if !output.status.success() {
         bail!("ip {line}: {}", String::from_utf8_lossy(&output.stderr).trim());

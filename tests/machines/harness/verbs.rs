@@ -1,0 +1,82 @@
+//! The commands that an operator runs on a machine: verbs of `balsa`, kubectl and ctr.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::process::Output;
+
+use anyhow::{Context, Result, ensure};
+use balsa_chaos_tests::lab::cluster::expect_success;
+
+use super::{Machine, until};
+
+const KUBECTL_FLAGS: &str = "--kubeconfig=/var/lib/balsa/kubeconfig";
+const CTR_FLAGS: &str = "--address=/var/lib/balsa/node/runtime/containerd/containerd.sock --namespace=k8s.io";
+
+/// Finds the printed `balsa join` line, and returns it without the program's name.
+pub fn join_line_in(text: &str) -> Result<String> {
+    let mut with_token = text.lines().filter(|line| line.contains("--token"));
+    let found = with_token.find_map(|line| line.split_once("balsa join "));
+    Ok(format!("join {}", found.with_context(|| format!("no join line in:\n{text}"))?.1))
+}
+
+impl Machine {
+    /// The standard output of a verb that must succeed.
+    pub fn balsa(&self, line: &str) -> Result<String> {
+        expect_success(&format!("balsa {line} on {}", self.name()), &self.output(self.program(), line)?)
+    }
+
+    /// Both outputs of a verb that must fail.
+    pub fn balsa_fails(&self, line: &str) -> Result<String> {
+        let Output { status, stdout, stderr } = self.output(self.program(), line)?;
+        let text = String::from_utf8([stdout, stderr].concat())?;
+        ensure!(matches!(status.code(), Some(1..100)), "balsa {line} was not refused ({status}):\n{text}");
+        Ok(text)
+    }
+
+    /// The line that `balsa token create FLAGS` prints.
+    pub fn join_line(&self, flags: &str) -> Result<String> {
+        join_line_in(&self.balsa(&format!("token create {flags}"))?)
+    }
+
+    /// The standard output of a kubectl that must succeed. It acts as the administrator unless `line` names a kubeconfig.
+    pub fn kubectl(&self, line: &str) -> Result<String> {
+        let output = self.output("kubectl", &format!("{KUBECTL_FLAGS} {line}"))?;
+        expect_success(&format!("kubectl {line} on {}", self.name()), &output)
+    }
+
+    /// Applies a manifest, and tries again while the API refuses it.
+    pub fn apply(&self, manifest: &str) -> Result<()> {
+        let file = tempfile::NamedTempFile::new()?;
+        std::fs::write(&file, manifest)?;
+        let line = format!("apply --validate=false -f {}", file.path().display());
+        until("the manifest is applied", || self.kubectl(&line)).map(drop)
+    }
+
+    /// Waits until these nodes are Ready.
+    pub fn wait_for_nodes(&self, names: &[&str]) -> Result<()> {
+        let line = format!("wait --for=condition=Ready --timeout=10s node {}", names.join(" "));
+        until("the nodes are Ready", || self.kubectl(&line)).map(drop)
+    }
+
+    /// Applies `examples/hello.yaml` and waits until its pods are ready.
+    pub fn run_hello(&self) -> Result<()> {
+        self.apply(include_str!("../../../examples/hello.yaml"))?;
+        until("hello is rolled out", || self.kubectl("rollout status deployment/hello --timeout=10s"))
+            .map(drop)
+    }
+
+    /// The ids of the running containers, sandboxes included. The machine's containerd must run.
+    pub fn containers(&self) -> Result<BTreeSet<String>> {
+        let tasks =
+            expect_success("ctr tasks list", &self.output("ctr", &format!("{CTR_FLAGS} tasks list"))?)?;
+        let running = tasks.lines().filter(|line| line.contains("RUNNING"));
+        Ok(running.filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
+    }
+
+    fn output(&self, program: impl AsRef<OsStr>, line: &str) -> Result<Output> {
+        self.command(program)?
+            .args(line.split_whitespace())
+            .output()
+            .context("run nsenter (package util-linux)")
+    }
+}
