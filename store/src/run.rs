@@ -60,6 +60,10 @@ pub enum StartError {
     RaftThread(#[source] io::Error),
     #[error(transparent)]
     Inconsistent(#[from] Inconsistent),
+    #[error(
+        "--advertise-peer-urls: another member is recorded at {urls}; update or remove that member first"
+    )]
+    PeerUrlTaken { urls: String },
     #[error("raft stopped: {reason}")]
     RaftStopped { reason: String },
 }
@@ -74,6 +78,11 @@ pub async fn run(
     shutdown: CancellationToken,
 ) -> Result<(), StartError> {
     data_dir::check(&config.data_dir)?;
+    if config.serving.wants_profiles {
+        tracing::warn!(
+            "--enable-pprof has no effect: there are no Go profiles to serve; use `perf record -p PID`"
+        );
+    }
     let config = with_certificates(config)?;
     let connector = connector(&config)?;
     let ids = identify(&config, &connector).await?;

@@ -1,4 +1,4 @@
-//! The one thread that writes the raft log: whatever waits goes into one synced frame (group commit).
+//! The one thread that writes the raft log. All queued jobs go into one synced frame (group commit).
 //!
 //! In: jobs, in the order in which raft made them. Out: their completions, in the same order, after the sync.
 //! Invariant: a completion means *on disk*; votes and entries are never reordered, since a frame keeps the order of its
@@ -6,6 +6,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use openraft::storage::IOFlushed;
 use tokio::sync::{mpsc, oneshot};
@@ -14,7 +15,7 @@ use super::log_store::Shared;
 use super::types::{Entry, LogId, TypeConfig, Vote};
 use super::wal::Wal;
 use super::wal::record::Records;
-use crate::limits::{LOG_CACHE_BYTES, LOG_CACHE_ENTRIES, MAX_LOG_WRITE_BYTES};
+use crate::limits::{LOG_CACHE_ENTRIES, MAX_LOG_WRITE_BYTES};
 
 pub enum Job {
     Append {
@@ -25,7 +26,7 @@ pub enum Job {
         vote: Vote,
         done: Done,
     },
-    /// Not worth a sync of its own: travels with the next write.
+    /// The commit index needs no sync of its own, so it is saved with the next write.
     SaveCommitted(LogId),
     TruncateAfter {
         last: Option<u64>,
@@ -44,7 +45,7 @@ enum Completion {
     Done(Done),
 }
 
-/// Runs until every sender of jobs is gone. The log is closed before `shared` tells so (parameters drop backwards).
+/// Runs until all senders are dropped. Parameters drop in reverse order, so the log closes before `shared` releases its token.
 pub async fn run(shared: Arc<Shared>, mut wal: Wal, mut jobs: mpsc::Receiver<Job>) {
     let mut pending = Pending::default();
     while let Some(job) = jobs.recv().await {
@@ -123,7 +124,11 @@ impl Pending {
             }
         }
         if let (Ok(()), Some(last)) = (&result, last_appended) {
-            shared.cache.write().evict(last, LOG_CACHE_ENTRIES, LOG_CACHE_BYTES);
+            shared.cache.write().evict(
+                last,
+                LOG_CACHE_ENTRIES,
+                shared.max_cache_bytes.load(Ordering::Relaxed),
+            );
         }
     }
 }
