@@ -1,7 +1,7 @@
 //! `balsa down`: ends what `balsa up` leaves running on this machine, and, if asked, removes its data.
 
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -10,9 +10,10 @@ use balsa_nodeagent::remove_tree::remove_tree;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::up::CLUSTER_DNS;
+use crate::machine::State;
 use crate::up::layout::Layout;
 use crate::up::lock;
+use crate::up::part::Part;
 
 /// A clean stop takes a few seconds; this is when to complain.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,15 +39,35 @@ pub async fn run(args: &Args) -> Result<()> {
     let layout = Layout::under(&args.data_dir)?;
     ensure!(layout.is_ours(), "{} was not made by balsa up: nothing was done", layout.data_dir.display());
     stop_process(&layout).await?;
+    // A damaged machine.json must not keep the containers alive.
+    let state = State::find(&layout).ok().flatten();
+    // A store machine has no container runtime to ask.
+    if layout.node_dir().exists() {
+        tear_down_node(&layout, state.as_ref(), args).await?;
+    }
+    if args.wipe {
+        wipe(&layout)?;
+        if let Some(state) = state.filter(|state| !state.is_sole() && !state.is_removed) {
+            println!(
+                "if its cluster still lists this machine, run balsa node remove {} on a control plane",
+                state.identity.name
+            );
+        }
+    }
+    Ok(())
+}
+
+async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> Result<()> {
+    let cluster = state.map(|state| state.cluster.clone()).unwrap_or_default();
     let node = balsa_nodeagent::Config::in_data_dir(&layout.runtime_dir());
     let node = balsa_nodeagent::Config {
         root_dir: layout.node_dir(),
         pod_logs_dir: POD_LOGS_DIR.into(),
-        cluster_dns: vec![CLUSTER_DNS.into()],
+        cluster_dns: vec![cluster.dns_address().into()],
         ..node
     };
     // Ours last: with it go the network and the mounts that the other's pods still use.
-    let external = external_runtime(&layout)?.map(RuntimeChoice::Endpoint);
+    let external = external_runtime(layout)?.map(RuntimeChoice::Endpoint);
     let runtimes = external.into_iter().chain([node.runtime.clone()]);
     let mut removed = 0;
     for runtime in runtimes {
@@ -57,7 +78,6 @@ pub async fn run(args: &Args) -> Result<()> {
     println!("{removed} pods removed");
     if args.wipe {
         balsa_nodeagent::teardown::remove_logs(&node);
-        wipe(&layout)?;
     }
     Ok(())
 }
@@ -70,12 +90,14 @@ fn wipe(layout: &Layout) -> Result<()> {
     // The pid file last: it says that the directory is ours, should this be broken off.
     let files = [
         layout.kubeconfig(),
+        layout.machine_file(),
+        layout.joining_file(),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),
         layout.lock_file(),
         layout.pid_file(),
     ];
-    for file in files {
+    for file in Part::ALL.map(|part| layout.part_lock_file(part)).into_iter().chain(files) {
         match std::fs::remove_file(&file) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(error).with_context(|| format!("remove {}", file.display()));
@@ -105,13 +127,27 @@ fn external_runtime(layout: &Layout) -> Result<Option<PathBuf>> {
     }
 }
 
-/// SIGTERM to the process of the pid file, if it still is the one that runs on this directory.
+/// Stops the processes of single parts, clients first, or the one process of the machine.
 async fn stop_process(layout: &Layout) -> Result<()> {
-    let pid_file = layout.pid_file();
-    let Ok(text) = std::fs::read_to_string(&pid_file) else { return Ok(()) };
-    let number: i32 = text.trim().parse().with_context(|| format!("read {}", pid_file.display()))?;
+    for file in Part::ALL.map(|part| layout.part_lock_file(part)) {
+        if lock::is_locked(&file) {
+            terminate(&file).await?;
+        }
+    }
     // Without the lock the number may have gone to a balsa of another directory.
-    if !is_balsa(number) || !lock::is_held(layout) {
+    if lock::is_held(layout) {
+        terminate(&layout.pid_file()).await?;
+    }
+    Ok(())
+}
+
+async fn terminate(pid_file: &Path) -> Result<()> {
+    let text = std::fs::read_to_string(pid_file).unwrap_or_default();
+    if text.is_empty() {
+        return Ok(());
+    }
+    let number: i32 = text.trim().parse().with_context(|| format!("read {}", pid_file.display()))?;
+    if !is_balsa(number) {
         return Ok(());
     }
     kill(Pid::from_raw(number), Signal::SIGTERM).with_context(|| format!("stop process {number}"))?;
@@ -130,7 +166,7 @@ async fn stop_process(layout: &Layout) -> Result<()> {
 fn is_balsa(pid: i32) -> bool {
     let command = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let mut words = command.split(|byte| *byte == 0);
-    words.next().is_some_and(|word| word.ends_with(b"balsa")) && words.next() == Some(b"up")
+    words.next().is_some_and(|word| word.ends_with(b"balsa")) && matches!(words.next(), Some(b"up" | b"join"))
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 //! The one binary of Balsa: each verb reads its flags and calls `run(config)` of a crate.
 
 mod down;
+mod join;
 mod log_file;
 mod logging;
+mod machine;
 mod shutdown;
+mod token;
 mod up;
 
 use std::ffi::OsString;
@@ -31,8 +34,12 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Start everything on this machine in one process: store, apiserver, controllers, scheduler, node agent.
+    /// Start this machine in one process: a new cluster the first time, later in the role that it has.
     Up(Box<up::Args>),
+    /// Add this machine to a cluster and start it, with the line that `balsa token create` prints.
+    Join(Box<join::Args>),
+    /// Make, list and delete the tokens with which machines join.
+    Token(token::Args),
     /// Stop what `up` left running on this machine: the process, its containers and their network.
     Down(down::Args),
     /// Serve one member of the store, with etcd's flags.
@@ -94,6 +101,15 @@ async fn run(verb: Verb) -> Result<()> {
             logging::init_for_people(&args.log_level);
             shutdown::on_signal(&shutdown)?;
             up::run(*args, shutdown).await
+        }
+        Verb::Join(args) => {
+            logging::init_for_people(&args.up.log_level);
+            shutdown::on_signal(&shutdown)?;
+            join::run(*args, shutdown).await
+        }
+        Verb::Token(args) => {
+            logging::init_for_people("warn");
+            token::run(args).await
         }
         Verb::Down(args) => down::run(&args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),

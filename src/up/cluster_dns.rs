@@ -2,32 +2,33 @@
 //!
 //! Every node's agent answers on the address itself, so the Service selects no pods and has no endpoints.
 
+use std::net::Ipv4Addr;
+
 use anyhow::{Context, Result};
-use balsa_proto::client::{Client, ClientConfig, Error};
+use balsa_proto::client::{Client, Error};
 use k8s_openapi::api::core::v1::Service;
 use serde_json::json;
 
-use super::settings::{CLUSTER_DNS, Settings};
-
 /// Creates it where it is missing; one that is there already is left as it is.
-pub async fn ensure(settings: &Settings) -> Result<()> {
-    let config = ClientConfig::from_kubeconfig(&settings.layout.kubeconfig(), "balsa-up")
-        .context("read the administrator's kubeconfig")?;
-    let client = Client::new(config).context("connect to the apiserver")?;
-    let outcome = client.create(&service()).await;
+pub async fn ensure(client: &Client, address: Ipv4Addr) -> Result<()> {
+    // A create would also pass the webhooks, whose pods may have yet to start.
+    if client.get::<Service>("kube-system", "kube-dns").await.is_ok() {
+        return Ok(());
+    }
+    let outcome = client.create(&service(address)).await;
     match outcome {
         Ok(_) => Ok(()),
         Err(error) if error.is_already_exists() => Ok(()),
         // A cluster from before this Service may have given the address away: DNS on the nodes is not affected.
         Err(error) if error.is_invalid() => {
-            tracing::warn!(%error, address = %CLUSTER_DNS, "another Service has the cluster DNS address");
+            tracing::warn!(%error, %address, "another Service has the cluster DNS address");
             Ok(())
         }
         Err(error) => Err::<(), Error>(error).context("create the Service kube-system/kube-dns"),
     }
 }
 
-fn service() -> Service {
+fn service(address: Ipv4Addr) -> Service {
     let object = json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {
@@ -37,7 +38,7 @@ fn service() -> Service {
             },
         },
         "spec": {
-            "type": "ClusterIP", "clusterIP": CLUSTER_DNS.to_string(),
+            "type": "ClusterIP", "clusterIP": address.to_string(),
             "ports": [
                 { "name": "dns", "protocol": "UDP", "port": 53, "targetPort": 53 },
                 { "name": "dns-tcp", "protocol": "TCP", "port": 53, "targetPort": 53 },
@@ -51,6 +52,9 @@ fn service() -> Service {
 mod tests {
     #[test]
     fn the_service_is_one() {
-        assert_eq!(super::service().spec.and_then(|spec| spec.cluster_ip).as_deref(), Some("10.96.0.10"));
+        assert_eq!(
+            super::service([10, 96, 0, 10].into()).spec.and_then(|spec| spec.cluster_ip).as_deref(),
+            Some("10.96.0.10")
+        );
     }
 }

@@ -1,160 +1,245 @@
 //! The command line of each part, as it would be on a machine of its own, read by that part's own parser.
 
+use std::fmt::Display;
 use std::net::Ipv4Addr;
 
-use anyhow::{Context, Result};
-use balsa_apiserver::pki::Part;
+use anyhow::{Context, Result, anyhow};
+use balsa_apiserver::pki;
+use balsa_controllers::cloud::CloudArgs;
+use balsa_controllers::run::LeaderElection;
+use balsa_controllers::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
 use clap::{Args, FromArgMatches};
 
-use super::settings::{CLOUD_COMPONENT, CLUSTER_DNS, CLUSTER_DOMAIN, POD_RANGE, SERVICE_RANGE, Settings};
+use super::part::Part;
+use super::settings::Settings;
+use crate::machine::leaves::CLOUD_COMPONENT;
+use crate::machine::{Role, StoreClient};
+
+/// This many machines can join at once, and a join that was given up does not block the next.
+const MAX_LEARNERS: u8 = 8;
 
 pub fn store(settings: &Settings) -> Result<balsa_store::Config> {
-    let (client, peer) = (settings.store_url(), settings.store_peer_url());
-    let mut line = Line::default();
-    line.flag("name", &settings.node_name);
-    line.flag("data-dir", settings.layout.store_dir().display());
-    line.flag("listen-client-urls", &client);
-    line.flag("advertise-client-urls", &client);
-    line.flag("listen-peer-urls", &peer);
-    line.flag("initial-advertise-peer-urls", &peer);
-    line.flag("initial-cluster", format!("{}={peer}", settings.node_name));
-    line.files(Part::Store, settings);
-    line.flag("client-cert-auth", true);
-    line.flag("peer-client-cert-auth", true);
+    let mut line = Line::of(settings, Part::Store);
+    // These two are not printed, because a stock etcd refuses them.
+    if !settings.args.overrides(Part::Store, "initial-advertise-peer-urls") {
+        line.flag("advertise-peer-urls", settings.store_place().peer_url());
+    }
+    line.flag("max-learners", MAX_LEARNERS);
     line.parse::<balsa_store::Args>()?.into_config().context("settings of the store")
 }
 
 pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
-    let mut line = Line::default();
-    match &settings.etcd_servers {
-        Some(servers) => line.flag("etcd-servers", servers),
-        None => {
-            line.flag("etcd-servers", settings.store_url());
-            line.files(Part::StoreClient, settings);
-        }
-    }
-    line.flag("secure-port", settings.secure_port);
-    line.flag("advertise-address", settings.node_ip);
-    line.flag("cert-dir", settings.layout.pki_dir().display());
-    line.files(Part::Apiserver, settings);
-    line.flag("authorization-mode", "Node,RBAC");
-    line.flag("service-cluster-ip-range", SERVICE_RANGE);
-    line.optional("feature-gates", settings.feature_gates.as_ref());
-    line.optional("runtime-config", settings.runtime_config.as_ref());
-    line.parse::<balsa_apiserver::Args>()?.into_config().context("settings of the apiserver")
-}
-
-pub fn controllers(settings: &Settings) -> Result<balsa_controllers::ControllersConfig> {
-    let mut line = Line::default();
-    line.kubeconfigs(settings.layout.component_kubeconfig("kube-controller-manager").display());
-    line.flag("bind-address", Ipv4Addr::LOCALHOST);
-    line.flag("leader-elect", !settings.is_alone());
-    line.flag("allocate-node-cidrs", true);
-    line.flag("cluster-cidr", POD_RANGE);
-    line.flag("use-service-account-credentials", true);
-    line.optional("feature-gates", settings.feature_gates.as_ref());
-    line.files(Part::Controllers, settings);
-    line.parse::<balsa_controllers::ControllersArgs>()?.into_config().context("settings of the controllers")
-}
-
-pub fn cloud_controllers(settings: &Settings) -> Result<balsa_controllers::ControllersConfig> {
-    let mut line = Line::default();
-    line.kubeconfigs(settings.layout.component_kubeconfig(CLOUD_COMPONENT).display());
-    line.flag("bind-address", Ipv4Addr::LOCALHOST);
-    line.flag("leader-elect", !settings.is_alone());
-    line.flag("use-service-account-credentials", true);
-    line.flag("cluster-cidr", POD_RANGE);
-    for range in &settings.load_balancer_ranges {
-        line.flag("load-balancer-range", range);
-    }
-    line.optional("feature-gates", settings.feature_gates.as_ref());
-    line.parse::<balsa_controllers::cloud::CloudArgs>()?
+    Line::of(settings, Part::Apiserver)
+        .parse::<balsa_apiserver::Args>()?
         .into_config()
-        .context("settings of the cloud controllers")
+        .context("settings of the apiserver")
 }
 
-pub fn scheduler(settings: &Settings) -> Result<balsa_controllers::SchedulerConfig> {
-    let mut line = Line::default();
-    line.kubeconfigs(settings.layout.component_kubeconfig("kube-scheduler").display());
-    line.flag("bind-address", Ipv4Addr::LOCALHOST);
-    line.flag("leader-elect", !settings.is_alone());
-    line.optional("feature-gates", settings.feature_gates.as_ref());
-    line.parse::<balsa_controllers::SchedulerArgs>()?.into_config().context("settings of the scheduler")
+pub fn controllers(settings: &Settings) -> Result<ControllersConfig> {
+    let args = Line::of(settings, Part::Controllers).parse::<ControllersArgs>()?;
+    let mut config = args.into_config().context("settings of the controllers")?;
+    keep_identity(settings, config.leader_election.as_mut());
+    Ok(config)
+}
+
+pub fn cloud_controllers(settings: &Settings) -> Result<ControllersConfig> {
+    let args = Line::of(settings, Part::Cloud).parse::<CloudArgs>()?;
+    let mut config = args.into_config().context("settings of the cloud controllers")?;
+    keep_identity(settings, config.leader_election.as_mut());
+    Ok(config)
+}
+
+pub fn scheduler(settings: &Settings) -> Result<SchedulerConfig> {
+    let args = Line::of(settings, Part::Scheduler).parse::<SchedulerArgs>()?;
+    let mut config = args.into_config().context("settings of the scheduler")?;
+    keep_identity(settings, config.leader_election.as_mut());
+    Ok(config)
 }
 
 pub fn nodeagent(settings: &Settings) -> Result<balsa_nodeagent::Config> {
-    let mut line = Line::default();
-    line.flag("kubeconfig", settings.layout.component_kubeconfig("kubelet").display());
-    line.flag("hostname-override", &settings.node_name);
-    line.flag("node-ip", settings.node_ip);
-    line.optional("cloud-provider", settings.has_cloud().then_some("external"));
-    line.flag("root-dir", settings.layout.node_dir().display());
-    line.flag("pod-manifest-path", settings.layout.manifests_dir().display());
-    if let Some(socket) = settings.runtime_socket() {
-        line.flag("container-runtime-endpoint", socket);
+    Line::of(settings, Part::NodeAgent)
+        .parse::<balsa_nodeagent::Args>()?
+        .into_config()
+        .context("settings of the node agent")
+}
+
+pub fn words(settings: &Settings, part: Part) -> Vec<String> {
+    Line::of(settings, part).words
+}
+
+/// Finds a wrong `--PART-arg` before anything is changed.
+pub fn check(settings: &Settings) -> Result<()> {
+    for part in Part::ALL
+        .into_iter()
+        .filter(|part| !settings.args.flags_for(*part).is_empty() && settings.runs(*part))
+    {
+        let line = Line::of(settings, part);
+        match part {
+            Part::Store => drop(line.parse::<balsa_store::Args>()?),
+            Part::Apiserver => drop(line.parse::<balsa_apiserver::Args>()?),
+            Part::Controllers => drop(line.parse::<ControllersArgs>()?),
+            Part::Cloud => drop(line.parse::<CloudArgs>()?),
+            Part::Scheduler => drop(line.parse::<SchedulerArgs>()?),
+            Part::NodeAgent => drop(line.parse::<balsa_nodeagent::Args>()?),
+            Part::Keeper => {}
+        }
     }
-    if let Some(patterns) = &settings.allowed_unsafe_sysctls {
-        line.flag("allowed-unsafe-sysctls", patterns);
+    Ok(())
+}
+
+/// A restarted part takes its lease back at once. The lock of the data directory keeps the identity unique.
+fn keep_identity(settings: &Settings, election: Option<&mut LeaderElection>) {
+    if let Some(election) = election {
+        election.identity = format!("{}_{}", settings.state.identity.name, settings.state.identity.uid);
     }
-    line.flag("cluster-dns", CLUSTER_DNS);
-    line.flag("cluster-domain", CLUSTER_DOMAIN);
-    line.flag("cluster-cidr", POD_RANGE);
-    // Stock's tenth of a disk can be hundreds of gigabytes on a machine that has other work, too.
-    line.flag("eviction-hard", "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<5%");
-    line.files(Part::Nodeagent, settings);
-    line.parse::<balsa_nodeagent::Args>()?.into_config().context("settings of the node agent")
 }
 
 /// A command line in the making.
-#[derive(Default)]
-struct Line(Vec<String>);
+struct Line<'a> {
+    settings: &'a Settings,
+    part: Part,
+    words: Vec<String>,
+}
 
-impl Line {
-    fn flag(&mut self, name: &str, value: impl std::fmt::Display) {
-        self.0.push(format!("--{name}={value}"));
+impl<'a> Line<'a> {
+    fn of(settings: &'a Settings, part: Part) -> Self {
+        let mut line = Self { settings, part, words: Vec::new() };
+        match part {
+            Part::Store => line.store(),
+            Part::Apiserver => line.apiserver(),
+            Part::Controllers => line.controllers(),
+            Part::Cloud => line.cloud_controllers(),
+            Part::Scheduler => line.component("kube-scheduler"),
+            Part::NodeAgent => line.nodeagent(),
+            Part::Keeper => {}
+        }
+        let given = settings.args.flags_for(part).iter();
+        line.words.extend(given.map(|flag| format!("--{}", flag.trim_start_matches('-'))));
+        line
     }
 
-    fn optional(&mut self, name: &str, value: Option<impl std::fmt::Display>) {
+    fn store(&mut self) {
+        let Settings { layout, state, .. } = self.settings;
+        let place = self.settings.store_place();
+        let mut listeners = vec![place.on_loopback().store_url(), place.store_url()];
+        listeners.dedup();
+        self.flag("name", &state.identity.name);
+        self.flag("data-dir", layout.store_dir().display());
+        self.flag("listen-client-urls", listeners.join(","));
+        self.flag("advertise-client-urls", place.store_url());
+        self.flag("listen-peer-urls", place.peer_url());
+        self.flag("initial-advertise-peer-urls", place.peer_url());
+        self.flag("initial-cluster", format!("{}={}", state.identity.name, place.peer_url()));
+        self.optional("initial-cluster-state", state.token_id.as_ref().map(|_| "existing"));
+        self.optional("witness", (state.identity.role == Role::Witness).then_some(true));
+        self.files(pki::Part::Store);
+        self.flag("client-cert-auth", true);
+        self.flag("peer-client-cert-auth", true);
+    }
+
+    fn apiserver(&mut self) {
+        let Settings { layout, state, .. } = self.settings;
+        let StoreClient { endpoints, files } = StoreClient::new(layout, state);
+        self.flag("etcd-servers", endpoints.join(","));
+        for (name, file) in
+            [("etcd-cafile", files.ca), ("etcd-certfile", files.certificate), ("etcd-keyfile", files.key)]
+        {
+            self.optional(name, file.as_ref().map(|file| file.display()));
+        }
+        self.flag("secure-port", state.place.secure_port);
+        self.flag("advertise-address", state.place.address);
+        self.optional("bind-address", state.place.address.is_ipv6().then_some("::"));
+        self.flag("cert-dir", layout.pki_dir().display());
+        self.files(pki::Part::Apiserver);
+        self.flag("authorization-mode", "Node,RBAC");
+        self.flag("enable-bootstrap-token-auth", true);
+        // These are our defaults; a stock server has others.
+        self.flag("service-account-issuer", "https://kubernetes.default.svc.cluster.local");
+        self.flag("enable-admission-plugins", "NodeRestriction");
+        self.flag("allow-privileged", true);
+        self.flag("kubelet-preferred-address-types", "InternalIP,ExternalIP,Hostname");
+        self.flag("service-cluster-ip-range", state.cluster.service_range);
+        self.optional("feature-gates", state.cluster.feature_gates.as_ref());
+        self.optional("runtime-config", state.cluster.runtime_config.as_ref());
+    }
+
+    fn controllers(&mut self) {
+        self.component("kube-controller-manager");
+        self.flag("controllers", "*,bootstrapsigner,tokencleaner");
+        self.flag("allocate-node-cidrs", true);
+        self.flag("cluster-cidr", self.settings.state.cluster.pod_range);
+        self.flag("use-service-account-credentials", true);
+        self.files(pki::Part::Controllers);
+    }
+
+    fn cloud_controllers(&mut self) {
+        let cluster = &self.settings.state.cluster;
+        self.component(CLOUD_COMPONENT);
+        self.flag("use-service-account-credentials", true);
+        self.flag("cluster-cidr", cluster.pod_range);
+        for range in &cluster.load_balancer_ranges {
+            self.flag("load-balancer-range", range);
+        }
+    }
+
+    /// The flags that controllers and scheduler share. One kubeconfig also serves to review the clients of their port.
+    fn component(&mut self, component: &str) {
+        let Settings { layout, state, .. } = self.settings;
+        for name in ["kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig"] {
+            self.flag(name, layout.component_kubeconfig(component).display());
+        }
+        self.flag("bind-address", Ipv4Addr::LOCALHOST);
+        self.flag("leader-elect", true);
+        self.optional("feature-gates", state.cluster.feature_gates.as_ref());
+    }
+
+    fn nodeagent(&mut self) {
+        let Settings { layout, state, args } = self.settings;
+        self.flag("kubeconfig", layout.component_kubeconfig("kubelet").display());
+        self.flag("hostname-override", &state.identity.name);
+        self.flag("node-ip", state.place.address);
+        self.optional("cloud-provider", state.cluster.has_cloud.then_some("external"));
+        self.flag("root-dir", layout.node_dir().display());
+        self.flag("pod-manifest-path", layout.manifests_dir().display());
+        self.optional("container-runtime-endpoint", self.settings.runtime_socket());
+        self.optional("allowed-unsafe-sysctls", args.allowed_unsafe_sysctls.as_ref());
+        self.flag("cluster-dns", state.cluster.dns_address());
+        self.flag("cluster-domain", &state.cluster.domain);
+        self.flag("cluster-cidr", state.cluster.pod_range);
+        // Stock's tenth of a disk can be hundreds of gigabytes on a machine that has other work, too.
+        self.flag("eviction-hard", "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<5%");
+        self.files(pki::Part::Nodeagent);
+    }
+
+    /// Adds the flag, unless `--PART-arg` sets it.
+    fn flag(&mut self, name: &str, value: impl Display) {
+        if !self.settings.args.overrides(self.part, name) {
+            self.words.push(format!("--{name}={value}"));
+        }
+    }
+
+    fn optional(&mut self, name: &str, value: Option<impl Display>) {
         if let Some(value) = value {
             self.flag(name, value);
         }
     }
 
-    /// One kubeconfig for the component's work, and for reviewing the clients of its secure port.
-    fn kubeconfigs(&mut self, path: impl std::fmt::Display) {
-        for name in ["kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig"] {
-            self.flag(name, &path);
-        }
-    }
-
     /// The certificates and keys that `part` reads.
-    fn files(&mut self, part: Part, settings: &Settings) {
-        for (name, file) in part.flags(&settings.layout.pki_dir()) {
+    fn files(&mut self, part: pki::Part) {
+        for (name, file) in part.flags(&self.settings.layout.pki_dir()) {
             self.flag(name, file);
         }
     }
 
     fn parse<A: Args + FromArgMatches>(self) -> Result<A> {
-        let command = A::augment_args(clap::Command::new("balsa").no_binary_name(true));
-        let matches =
-            command.try_get_matches_from(self.0).context("a flag of balsa up that its part refuses")?;
-        A::from_arg_matches(&matches).context("a flag of balsa up that its part refuses")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Args as _;
-
-    use super::Line;
-
-    /// Every flag that is composed here is one that its part has; values are checked by the end-to-end tests.
-    #[test]
-    fn an_unknown_flag_is_an_error() {
-        let mut line = Line::default();
-        line.flag("no-such-flag", 1);
-        assert!(line.parse::<balsa_store::Args>().is_err());
-        let command = balsa_store::Args::augment_args(clap::Command::new("balsa"));
-        assert!(command.get_arguments().any(|argument| argument.get_long() == Some("initial-cluster")));
+        let command =
+            A::augment_args(clap::Command::new("balsa").no_binary_name(true).args_override_self(true));
+        let parsed =
+            command.try_get_matches_from(self.words).and_then(|matches| A::from_arg_matches(&matches));
+        parsed.map_err(|error| {
+            let (part, text) = (self.part, error.to_string());
+            let cause = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ").trim();
+            anyhow!("--{part}-arg: {cause}; see balsa {part} --help")
+        })
     }
 }

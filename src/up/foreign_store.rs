@@ -6,22 +6,34 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use balsa_apiserver::storage::{EtcdConfig, Store, StoreError};
-use tokio_util::sync::CancellationToken;
 
 use super::settings::Settings;
+use crate::machine::{State, StoreClient};
 
 /// Every apiserver writes the CA of its clients here.
 const CLIENT_CA: [&str; 3] = ["configmaps", "kube-system", "extension-apiserver-authentication"];
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Waits until the store answers; returns early on shutdown.
-pub async fn check(settings: &Settings, shutdown: &CancellationToken) -> Result<()> {
-    let Some(servers) = &settings.etcd_servers else { return Ok(()) };
-    let config = EtcdConfig {
-        servers: servers.split(',').map(|server| server.trim().to_owned()).collect(),
-        prefix: "/registry".to_owned(),
-        tls: None,
-    };
+/// Waits until the store answers.
+pub async fn check(settings: &Settings) -> Result<()> {
+    let Settings { layout, state, .. } = settings;
+    // A machine that joined has the CA of this store's cluster, and starts its node also while the store is down.
+    let is_proven = State::find(layout)?.is_some_and(|saved| {
+        saved.token_id.is_some() && saved.cluster.etcd_servers == state.cluster.etcd_servers
+    });
+    if !state.cluster.has_foreign_store() || !state.identity.role.is_control_plane() || is_proven {
+        return Ok(());
+    }
+    let client = StoreClient::new(layout, state);
+    let servers = client.endpoints.join(",");
+    let given = settings
+        .args
+        .apiserver_arg
+        .iter()
+        .rev()
+        .find_map(|flag| flag.trim_start_matches('-').strip_prefix("etcd-prefix="));
+    let prefix = given.unwrap_or("/registry").to_owned();
+    let config = EtcdConfig { tls: Some(client.tls()?), servers: client.endpoints, prefix };
     let store = Store::connect(&config).with_context(|| format!("--etcd-servers {servers}"))?;
     let key = store.key(CLIENT_CA[0], CLIENT_CA[1], CLIENT_CA[2]);
     let mut is_told = false;
@@ -36,17 +48,11 @@ pub async fn check(settings: &Settings, shutdown: &CancellationToken) -> Result<
             }
             Err(error) => return Err(error).with_context(|| format!("read {key} of the store at {servers}")),
         }
-        tokio::select! {
-            () = shutdown.cancelled() => return Ok(()),
-            () = tokio::time::sleep(RETRY_INTERVAL) => {}
-        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
     };
     let Some(stored) = stored else { return Ok(()) };
     let path = settings.layout.pki_file("ca.crt");
-    let remedy = format!(
-        "copy ca.crt, ca.key, sa.key and sa.pub from the folder pki of a machine of that cluster to {} and start again, or use an empty store",
-        settings.layout.pki_dir().display()
-    );
+    let remedy = "join that cluster with the line that balsa token create --control-plane prints on one of its machines, or copy its folder pki here if none is left, or use an empty store";
     match std::fs::read_to_string(&path) {
         Ok(ca) if holds(&stored.bytes, &ca) => Ok(()),
         Ok(_) => {

@@ -4,13 +4,17 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
+use super::part::Part;
+
 /// ```text
 /// kubeconfig          the administrator's
+/// machine.json        role, settings and the last view of the cluster; joining.json until a join is complete
 /// pki/                certificates and keys; the store's own below etcd/
 /// store/              the store's member
 /// node/               pods and volumes; node/runtime is containerd's, node/runtime/images/*.tar is imported at start
 /// manifests/          static pods: what lies here runs on this node
-/// balsa.pid, lock, node-name, runtime-endpoint (of a runtime that is not ours)
+/// set-aside-TIME/     store and certificates of an earlier membership
+/// balsa.pid, lock, PART.lock, node-name, runtime-endpoint (of a runtime that is not ours)
 /// ```
 #[derive(Debug, Clone)]
 pub struct Layout {
@@ -33,7 +37,7 @@ impl Layout {
 
     /// Whether `balsa up` has really started here; a refused start leaves no more than a lock.
     pub fn is_ours(&self) -> bool {
-        self.pid_file().exists()
+        self.pid_file().exists() || self.joining_file().exists()
     }
 
     pub fn pki_dir(&self) -> PathBuf {
@@ -42,6 +46,22 @@ impl Layout {
 
     pub fn pki_file(&self, name: &str) -> PathBuf {
         self.pki_dir().join(name)
+    }
+
+    pub fn certificate(&self, stem: &str) -> PathBuf {
+        self.pki_file(&format!("{stem}.crt"))
+    }
+
+    pub fn key(&self, stem: &str) -> PathBuf {
+        self.pki_file(&format!("{stem}.key"))
+    }
+
+    pub fn machine_file(&self) -> PathBuf {
+        self.data_dir.join("machine.json")
+    }
+
+    pub fn joining_file(&self) -> PathBuf {
+        self.data_dir.join("joining.json")
     }
 
     /// A component's own kubeconfig, with its own identity.
@@ -55,6 +75,10 @@ impl Layout {
 
     pub fn store_dir(&self) -> PathBuf {
         self.data_dir.join("store")
+    }
+
+    pub fn member_dir(&self) -> PathBuf {
+        self.store_dir().join("member")
     }
 
     pub fn node_dir(&self) -> PathBuf {
@@ -81,6 +105,11 @@ impl Layout {
 
     pub fn pid_file(&self) -> PathBuf {
         self.data_dir.join("balsa.pid")
+    }
+
+    /// Holds the id of the process that runs the part with `--only`.
+    pub fn part_lock_file(&self, part: Part) -> PathBuf {
+        self.data_dir.join(format!("{part}.lock"))
     }
 
     pub fn lock_file(&self) -> PathBuf {

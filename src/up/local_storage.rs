@@ -2,29 +2,22 @@
 
 use anyhow::{Context, Result};
 use balsa_controllers::local_volume::PROVISIONER;
-use balsa_proto::client::{Client, ClientConfig, ListOptions, Resource};
+use balsa_proto::client::{Client, ListOptions, Resource};
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass};
 use serde_json::{Value, json};
-
-use super::settings::Settings;
 
 const IS_DEFAULT: [&str; 2] =
     ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
 
 /// A failure is only a warning: the webhook that must admit the objects may be a pod that has yet to start.
-pub async fn ensure(settings: &Settings) {
-    if settings.local_storage
-        && let Err(error) = create_missing(settings).await
-    {
+pub async fn ensure(client: &Client) {
+    if let Err(error) = create_missing(client).await {
         tracing::warn!("{error:#}; start again, or apply examples/local-storage.yaml");
     }
 }
 
 /// The class becomes the default unless the cluster has one.
-async fn create_missing(settings: &Settings) -> Result<()> {
-    let config = ClientConfig::from_kubeconfig(&settings.layout.kubeconfig(), "balsa-up")
-        .context("read the administrator's kubeconfig")?;
-    let client = Client::new(config).context("connect to the apiserver")?;
+async fn create_missing(client: &Client) -> Result<()> {
     let classes = client
         .list::<StorageClass>("", &ListOptions::default())
         .await
@@ -33,12 +26,12 @@ async fn create_missing(settings: &Settings) -> Result<()> {
     let mut annotations = classes.iter().flat_map(|class| class.metadata.annotations.iter().flatten());
     let has_default = annotations.any(|(name, value)| IS_DEFAULT.contains(&name.as_str()) && value == "true");
     let spec = json!({ "storageCapacity": true, "attachRequired": false });
-    create::<CSIDriver>(&client, json!({ "metadata": { "name": PROVISIONER }, "spec": spec })).await?;
+    create::<CSIDriver>(client, json!({ "metadata": { "name": PROVISIONER }, "spec": spec })).await?;
     let class = json!({
         "metadata": { "name": "balsa-local", "annotations": { IS_DEFAULT[0]: (!has_default).to_string() } },
         "provisioner": PROVISIONER, "volumeBindingMode": "WaitForFirstConsumer",
     });
-    create::<StorageClass>(&client, class).await
+    create::<StorageClass>(client, class).await
 }
 
 async fn create<K: Resource>(client: &Client, object: Value) -> Result<()> {

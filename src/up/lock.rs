@@ -1,59 +1,69 @@
-//! One process per data directory, and one node.
+//! The locks of a data directory. The kernel releases them when the process ends or executes another program.
 //!
-//! Under another node's name the containers below the directory would be strangers, and strangers are ended.
+//! A process that runs all parts holds `lock` alone. Processes with `--only` share it, and hold one file a part.
 
 use std::fs::File;
+use std::io::Write;
+use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow};
 use nix::fcntl::{Flock, FlockArg};
 
 use super::layout::Layout;
-use super::settings::Settings;
+use super::part::Part;
 
-/// Held as long as the value lives, and let go by the kernel when the process dies.
+/// Keeps a second process from running the same parts.
 pub struct DataDirLock {
-    _lock: Flock<File>,
+    _locks: Vec<Flock<File>>,
 }
 
 impl DataDirLock {
-    pub fn acquire(settings: &Settings) -> Result<Self> {
-        let layout = &settings.layout;
-        let data_dir = &layout.data_dir;
-        std::fs::create_dir_all(data_dir).with_context(|| format!("create {}", data_dir.display()))?;
-        let path = layout.lock_file();
-        let file = File::create(&path).with_context(|| format!("open {}", path.display()))?;
-        let lock = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-            Ok(lock) => lock,
-            Err((_, error)) => bail!(
-                "another balsa up runs with --data-dir {} ({error}): stop it, or use another directory",
-                data_dir.display()
-            ),
-        };
-        belongs_to(layout, &settings.node_name)?;
-        Ok(Self { _lock: lock })
+    /// Takes the whole directory if `only` is empty. Creates the directory.
+    pub fn acquire(layout: &Layout, only: &[Part]) -> Result<Self> {
+        let data_dir = layout.data_dir.display();
+        std::fs::create_dir_all(&layout.data_dir).with_context(|| format!("create {data_dir}"))?;
+        let mode =
+            if only.is_empty() { FlockArg::LockExclusiveNonblock } else { FlockArg::LockSharedNonblock };
+        let whole = Flock::lock(open(&layout.lock_file())?, mode).map_err(|_| {
+            anyhow!("another balsa up runs with --data-dir {data_dir}: stop it, or use another directory")
+        })?;
+        let mut locks = vec![whole];
+        for part in Part::ALL.into_iter().filter(|part| only.contains(part)) {
+            let path = layout.part_lock_file(part);
+            let mut lock = Flock::lock(open(&path)?, FlockArg::LockExclusiveNonblock).map_err(|_| {
+                anyhow!("another balsa up runs the part {part} with --data-dir {data_dir}: stop it")
+            })?;
+            let noted = lock.set_len(0).and_then(|()| writeln!(lock, "{}", std::process::id()));
+            noted.with_context(|| format!("write {}", path.display()))?;
+            locks.push(lock);
+        }
+        Ok(Self { _locks: locks })
+    }
+}
+
+/// Orders the writers of `machine.json` and `pki/`. It blocks, is not reentrant, and is never held across an await.
+pub struct FilesLock {
+    _lock: Flock<File>,
+}
+
+impl FilesLock {
+    pub fn acquire(layout: &Layout) -> Result<Self> {
+        let failed = || format!("lock {}", layout.data_dir.display());
+        let folder = File::open(&layout.data_dir).with_context(failed)?;
+        let lock = Flock::lock(folder, FlockArg::LockExclusive).map_err(|(_, error)| error);
+        Ok(Self { _lock: lock.with_context(failed)? })
     }
 }
 
 /// Whether a `balsa up` runs on this directory.
 pub fn is_held(layout: &Layout) -> bool {
-    let Ok(file) = File::open(layout.lock_file()) else { return false };
-    Flock::lock(file, FlockArg::LockExclusiveNonblock).is_err()
+    is_locked(&layout.lock_file())
 }
 
-/// The first start writes the name, the others compare.
-fn belongs_to(layout: &Layout, node_name: &str) -> Result<()> {
-    let path = layout.node_name_file();
-    match std::fs::read_to_string(&path) {
-        Ok(owner) if owner.trim() == node_name => Ok(()),
-        Ok(owner) => bail!(
-            "--data-dir {} belongs to the node {owner}, not to {node_name}: start with --node-name {owner}, or use another directory",
-            layout.data_dir.display(),
-            owner = owner.trim()
-        ),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            std::fs::write(&path, format!("{node_name}\n"))
-                .with_context(|| format!("write {}", path.display()))
-        }
-        Err(error) => Err(error).with_context(|| format!("read {}", path.display())),
-    }
+pub fn is_locked(path: &Path) -> bool {
+    File::open(path).is_ok_and(|file| Flock::lock(file, FlockArg::LockExclusiveNonblock).is_err())
+}
+
+fn open(path: &Path) -> Result<File> {
+    File::options().create(true).append(true).open(path).with_context(|| format!("open {}", path.display()))
 }

@@ -1,110 +1,139 @@
-//! `balsa up`: a whole cluster on one machine, in one process.
+//! `balsa up`: runs a machine in its role, in one process. On an unused directory it makes a cluster of one machine.
 //!
-//! The parts are those that run alone on many machines, with the flags they would have there ([`flags`]), and they
-//! speak to each other over the same authenticated gRPC and HTTPS. What is added here: the certificates, an order of
-//! starting and stopping, and one line per part for the person who waits.
+//! The parts have the flags that they would have alone ([`flags`]), and speak to each other over the same authenticated
+//! gRPC and HTTPS. This module prepares the data directory; [`start`] has the order of starting.
 
-mod certificates;
+pub mod address;
+mod args;
 mod cluster_dns;
-mod flags;
+mod cluster_flags;
+pub mod flags;
 mod foreign_store;
 pub mod layout;
 mod local_storage;
 pub mod lock;
-mod part;
-mod preflight;
-mod settings;
+mod member;
+pub mod part;
+pub mod preflight;
+pub mod retry;
+pub mod settings;
+#[cfg(test)]
+mod settings_test;
+mod start;
 
+use std::os::unix::process::CommandExt;
+use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use balsa_apiserver::pki::write_public;
 use tokio_util::sync::CancellationToken;
 
-pub use settings::{Args, CLUSTER_DNS};
+pub use args::Args;
 
-use part::{Part, Parts};
+use crate::machine::{certificates, service};
+use lock::{DataDirLock, FilesLock};
+use part::Part;
 use settings::Settings;
 
 /// Runs until shutdown, or until a part fails.
 pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     let started = Instant::now();
-    let settings = Settings::resolve(args)?;
+    if let Some(part) = args.print_flags {
+        return print_flags(&Settings::resolve(args)?, part);
+    }
     preflight::check_root()?;
+    let settings = Settings::resolve(args)?;
+    flags::check(&settings)?;
     // Before the ports: a second start on the same data finds them taken, which is not what is wrong.
-    let _lock = lock::DataDirLock::acquire(&settings)?;
+    let _lock = DataDirLock::acquire(&settings.layout, &settings.args.only)?;
     preflight::check(&settings)?;
-    note_process(&settings).context("note what runs for balsa down")?;
-    let manifests = settings.layout.manifests_dir();
-    std::fs::create_dir_all(&manifests).with_context(|| format!("create {}", manifests.display()))?;
-    foreign_store::check(&settings, &shutdown).await?;
-    if shutdown.is_cancelled() {
+    let Some(prepared) = shutdown.run_until_cancelled(prepare(settings)).await else { return Ok(()) };
+    let mut settings = prepared?;
+    introduce(&settings);
+    if settings.args.external_store && settings.runs(Part::Store) {
+        member::leave(&mut settings, &shutdown).await?;
+        ensure_certificates(&settings).await?;
+    }
+    if settings.args.no_start {
+        println!("the machine is prepared; start it with balsa up");
         return Ok(());
     }
-    certificates::ensure(&settings)?;
-    println!(
-        "balsa {}: node {}, data in {}",
-        env!("CARGO_PKG_VERSION"),
-        settings.node_name,
-        settings.layout.data_dir.display()
-    );
-
-    let mut parts = Parts::new(started, shutdown.clone());
-    let result = start(&settings, &mut parts, started).await;
-    let ended = match result {
-        Ok(()) => parts.run_until_shutdown().await,
-        Err(error) => Err(error),
-    };
-    parts.stop().await;
-    ended
+    if shutdown.is_cancelled() || !Part::ALL.into_iter().any(|part| settings.runs(part)) {
+        return Ok(());
+    }
+    let Some(program) = start::run(Arc::new(settings), started, shutdown).await? else { return Ok(()) };
+    let error = std::process::Command::new(&program).args(std::env::args_os().skip(1)).exec();
+    Err(error).with_context(|| format!("restart as {}", program.display()))
 }
 
-/// Starts the parts as their dependencies become ready; returns when the node is Ready, or on shutdown.
-async fn start(settings: &Settings, parts: &mut Parts, started: Instant) -> Result<()> {
-    // The container runtime takes as long as the store and the apiserver together, so the node starts first.
-    let node = flags::nodeagent(settings)?;
-    let node = parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(node, ready, token));
-    if settings.etcd_servers.is_none() {
-        let store = flags::store(settings)?;
-        let ready = parts.start(Part::Store, |ready, token| balsa_store::run(store, ready, token));
-        parts.wait(ready, Part::Store, &settings.store_url()).await?;
-    }
-    let apiserver = flags::apiserver(settings)?;
-    let ready = parts.start(Part::Apiserver, |ready, token| balsa_apiserver::run(apiserver, ready, token));
-    parts.wait(ready, Part::Apiserver, &settings.server_url()).await?;
-    if !parts.is_stopping() {
-        cluster_dns::ensure(settings).await?;
-        local_storage::ensure(settings).await;
-    }
-
-    let controllers = flags::controllers(settings)?;
-    let controllers = parts.start(Part::Controllers, |ready, token| {
-        balsa_controllers::run_controllers(controllers, ready, token)
-    });
-    let scheduler = flags::scheduler(settings)?;
-    let scheduler = parts
-        .start(Part::Scheduler, |ready, token| balsa_controllers::run_scheduler(scheduler, ready, token));
-    if settings.has_cloud() {
-        let cloud = flags::cloud_controllers(settings)?;
-        let ready =
-            parts.start(Part::Cloud, |ready, token| balsa_controllers::run_controllers(cloud, ready, token));
-        parts.wait(ready, Part::Cloud, "").await?;
-    }
-    parts.wait(controllers, Part::Controllers, "").await?;
-    parts.wait(scheduler, Part::Scheduler, "").await?;
-    // The node agent is ready when its Node is.
-    parts.wait(node, Part::NodeAgent, &settings.node_url()).await?;
-    if !parts.is_stopping() {
-        let kubeconfig = settings.layout.kubeconfig();
-        println!("the cluster is up after {:.2} s; use it with", started.elapsed().as_secs_f64());
-        println!("  export KUBECONFIG={}", kubeconfig.display());
-    }
+fn print_flags(settings: &Settings, part: Part) -> Result<()> {
+    ensure!(part != Part::Keeper, "the keeper has no flags: run it with balsa up --only keeper");
+    ensure!(
+        settings.layout.machine_file().exists(),
+        "the files that the flags name do not exist yet: make them with balsa up --no-start"
+    );
+    println!("{}", flags::words(settings, part).join("\n"));
     Ok(())
 }
 
-/// The process id and the runtime, for `balsa down`.
+async fn prepare(settings: Settings) -> Result<Settings> {
+    foreign_store::check(&settings).await?;
+    let settings = save(settings)?;
+    ensure_certificates(&settings).await.context("prepare the machine's certificates")?;
+    Ok(settings)
+}
+
+/// Resolves the settings again under the lock, because a process with other parts may have saved its own meanwhile.
+fn save(settings: Settings) -> Result<Settings> {
+    let _lock = FilesLock::acquire(&settings.layout)?;
+    let settings = Settings::resolve(settings.args)?;
+    note_process(&settings).context("note what runs for balsa down")?;
+    settings.state.save(&settings.layout)?;
+    write_public(&settings.layout.node_name_file(), &format!("{}\n", settings.state.identity.name))?;
+    let manifests = settings.layout.manifests_dir();
+    std::fs::create_dir_all(&manifests).with_context(|| format!("create {}", manifests.display()))?;
+    Ok(settings)
+}
+
+async fn ensure_certificates(Settings { layout, state, .. }: &Settings) -> Result<()> {
+    if state.identity.role.is_control_plane() {
+        certificates::sign_own(layout)?;
+    }
+    certificates::write_kubeconfigs(layout)?;
+    if certificates::fit_address(layout, state) {
+        return Ok(());
+    }
+    println!(
+        "the address of this machine is now {}: asking the cluster for certificates",
+        state.place.address
+    );
+    let client = service::client(layout)?;
+    let renew = || async {
+        match certificates::renew(layout, &client).await {
+            Err(error) if !error.downcast_ref().is_some_and(service::is_final) => Err(error),
+            outcome => Ok(outcome),
+        }
+    };
+    retry::until_done("a control plane", renew).await
+}
+
+fn introduce(settings: &Settings) {
+    let Settings { layout, state, args } = settings;
+    let (name, role) = (&state.identity.name, state.identity.role);
+    println!("balsa {}: {role} {name}, data in {}", env!("CARGO_PKG_VERSION"), layout.data_dir.display());
+    // This is no error, so that machines of all roles can share one configuration file.
+    for part in Part::ALL.into_iter().filter(|part| !settings.has(*part) && !args.flags_for(*part).is_empty())
+    {
+        tracing::warn!("--{part}-arg has no effect: this machine does not have that part");
+    }
+}
+
+/// Notes the process id and the runtime for `balsa down`. With `--only`, the ids are in the parts' lock files.
 fn note_process(settings: &Settings) -> std::io::Result<()> {
     if let Some(socket) = settings.runtime_socket() {
         std::fs::write(settings.layout.runtime_endpoint_file(), socket)?;
     }
-    std::fs::write(settings.layout.pid_file(), format!("{}\n", std::process::id()))
+    let pid = if settings.args.only.is_empty() { format!("{}\n", std::process::id()) } else { String::new() };
+    std::fs::write(settings.layout.pid_file(), pid)
 }

@@ -2,60 +2,80 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::future::Future;
+use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Result, anyhow};
+use clap::ValueEnum;
+use futures::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use crate::machine::state::Removed;
+
 /// How long a part may take to stop cleanly before it is left behind.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// A part that takes longer to start is probably waiting for other machines.
+const SLOW_START: Duration = Duration::from_secs(15);
 
 /// In the order of stopping: clients before what they use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Part {
+    Keeper,
+    #[value(name = "nodeagent")]
     NodeAgent,
     Scheduler,
+    #[value(name = "cloud-controllers")]
     Cloud,
     Controllers,
     Apiserver,
     Store,
 }
 
-impl fmt::Display for Part {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NodeAgent => "nodeagent",
-            Self::Scheduler => "scheduler",
-            Self::Cloud => "cloud",
-            Self::Controllers => "controllers",
-            Self::Apiserver => "apiserver",
-            Self::Store => "store",
-        })
+impl Part {
+    pub const ALL: [Part; 7] = [
+        Part::Keeper,
+        Part::NodeAgent,
+        Part::Scheduler,
+        Part::Cloud,
+        Part::Controllers,
+        Part::Apiserver,
+        Part::Store,
+    ];
+
+    fn needs(self) -> &'static str {
+        match self {
+            Part::Store | Part::Apiserver => "a majority of the store's members",
+            Part::Keeper | Part::Scheduler | Part::Cloud | Part::Controllers => "an apiserver",
+            Part::NodeAgent => "an apiserver and the container runtime",
+        }
     }
 }
 
-type Ended = (Part, Result<()>);
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.to_possible_value().expect("no part is skipped").get_name())
+    }
+}
 
 pub struct Parts {
     started: Instant,
-    shutdown: CancellationToken,
     running: BTreeMap<Part, (CancellationToken, JoinHandle<()>)>,
-    ended_sender: mpsc::Sender<Ended>,
-    ended: mpsc::Receiver<Ended>,
+    starting: BTreeMap<Part, oneshot::Receiver<()>>,
+    ended_sender: mpsc::Sender<anyhow::Error>,
+    ended: mpsc::Receiver<anyhow::Error>,
 }
 
 impl Parts {
-    pub fn new(started: Instant, shutdown: CancellationToken) -> Self {
+    pub fn new(started: Instant) -> Self {
         // Each part ends once.
-        let (ended_sender, ended) = mpsc::channel(8);
-        Self { started, shutdown, running: BTreeMap::new(), ended_sender, ended }
+        let (ended_sender, ended) = mpsc::channel(Part::ALL.len());
+        Self { started, running: BTreeMap::new(), starting: BTreeMap::new(), ended_sender, ended }
     }
 
-    /// Starts a part as a task of its own; the receiver fires when it serves.
-    pub fn start<F, Fut, E>(&mut self, part: Part, run: F) -> oneshot::Receiver<()>
+    /// Starts a part as a task of its own. The part fires the sender when it serves.
+    pub fn start<F, Fut, E>(&mut self, part: Part, run: F)
     where
         F: FnOnce(oneshot::Sender<()>, CancellationToken) -> Fut,
         Fut: Future<Output = Result<(), E>> + Send + 'static,
@@ -63,58 +83,50 @@ impl Parts {
     {
         let (ready, is_ready) = oneshot::channel();
         let token = CancellationToken::new();
-        let work = run(ready, token.clone());
+        let work = AssertUnwindSafe(Box::pin(run(ready, token.clone()))).catch_unwind();
         let ended = self.ended_sender.clone();
         let task = tokio::spawn(async move {
-            let result = work.await.map_err(Into::into);
+            let end = match work.await.map(|result| result.map_err(Into::<anyhow::Error>::into)) {
+                Ok(Ok(())) => anyhow!("{part} ended by itself"),
+                Ok(Err(error)) if part == Part::Keeper || error.is::<Removed>() => error,
+                Ok(Err(error)) => error.context(format!("{part} failed")),
+                Err(_) => anyhow!("{part} panicked"),
+            };
             // The receiver lives as long as `Parts`.
-            let _ = ended.send((part, result)).await;
+            let _ = ended.send(end).await;
         });
         self.running.insert(part, (token, task));
-        is_ready
+        self.starting.insert(part, is_ready);
     }
 
-    /// Waits until a part serves and says so; on shutdown it returns at once.
-    pub async fn wait(&mut self, ready: oneshot::Receiver<()>, part: Part, address: &str) -> Result<()> {
-        match self.unless_ended(async { ready.await.context("the part ended before it was ready") }).await {
-            Ok(Some(())) => {
-                println!(
-                    "  {:<12} ready after {:.2} s  {address}",
-                    part.to_string(),
-                    self.started.elapsed().as_secs_f64()
-                );
-                Ok(())
+    /// Waits until a part serves and says so. Returns at once for a part that was not started.
+    pub async fn wait(&mut self, part: Part, address: &str) -> Result<()> {
+        let Some(mut ready) = self.starting.remove(&part) else { return Ok(()) };
+        let ready = async {
+            if let Ok(outcome) = tokio::time::timeout(SLOW_START, &mut ready).await {
+                return outcome;
             }
-            Ok(None) => Ok(()),
-            // The part's own error says more than a readiness signal that never came.
-            Err(error) => match self.ended.try_recv() {
-                Ok((part, result)) => Err(end_of(part, result)),
-                Err(_) => Err(error),
-            },
-        }
-    }
-
-    pub fn is_stopping(&self) -> bool {
-        self.shutdown.is_cancelled()
-    }
-
-    /// `work`, unless a part ends before it (an error) or shutdown comes (None).
-    async fn unless_ended<T>(&mut self, work: impl Future<Output = Result<T>>) -> Result<Option<T>> {
+            println!("  {part:<12} is still starting; it needs {}", part.needs());
+            ready.await
+        };
         tokio::select! {
             biased;
-            () = self.shutdown.cancelled() => Ok(None),
-            Some((part, result)) = self.ended.recv() => Err(end_of(part, result)),
-            done = work => done.map(Some),
+            error = self.first_failure() => return Err(error),
+            Ok(()) = ready => {}
         }
+        println!("  {part:<12} ready after {:.2} s  {address}", self.started.elapsed().as_secs_f64());
+        Ok(())
     }
 
-    pub async fn run_until_shutdown(&mut self) -> Result<()> {
-        self.unless_ended(std::future::pending::<Result<()>>()).await.map(drop)
+    pub async fn first_failure(&mut self) -> anyhow::Error {
+        self.ended.recv().await.expect("`self` holds a sender")
     }
 
     /// Stops what runs, clients first.
     pub async fn stop(&mut self) {
-        println!("stopping; containers go on running (balsa down ends them)");
+        if self.running.contains_key(&Part::NodeAgent) {
+            println!("stopping; containers go on running (balsa down ends them)");
+        }
         while let Some((part, (token, task))) = self.running.pop_first() {
             token.cancel();
             let abort = task.abort_handle();
@@ -123,12 +135,5 @@ impl Parts {
                 abort.abort();
             }
         }
-    }
-}
-
-fn end_of(part: Part, result: Result<()>) -> anyhow::Error {
-    match result {
-        Ok(()) => anyhow!("{part} ended by itself"),
-        Err(error) => error.context(format!("{part} failed")),
     }
 }

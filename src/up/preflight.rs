@@ -8,6 +8,7 @@ use anyhow::{Result, bail, ensure};
 use balsa_controllers::args::{CONTROLLERS_PORT, SCHEDULER_PORT};
 use balsa_controllers::cloud;
 
+use super::part::Part;
 use super::settings::{KUBELET_PORT, Settings};
 
 /// Folders where CNI plugins are installed: Debian's packages, and everyone else.
@@ -23,16 +24,18 @@ pub fn check_root() -> Result<()> {
 }
 
 pub fn check(settings: &Settings) -> Result<()> {
-    commands(settings)?;
-    cni_plugins()?;
-    cgroups()?;
-    nftables()?;
+    if settings.runs(Part::NodeAgent) {
+        commands(settings)?;
+        cni_plugins()?;
+        cgroups()?;
+        nftables()?;
+    }
     ports(settings)
 }
 
 fn commands(settings: &Settings) -> Result<()> {
     let mut wanted = vec![("nft", "nftables"), ("ip", "iproute2"), ("conntrack", "conntrack")];
-    if settings.container_runtime_endpoint.is_none() {
+    if settings.args.container_runtime_endpoint.is_none() {
         wanted.extend([("containerd", "containerd"), ("ctr", "containerd"), ("runc", "runc")]);
     }
     for (command, package) in wanted {
@@ -89,20 +92,17 @@ fn nftables() -> Result<()> {
 fn ports(settings: &Settings) -> Result<()> {
     let loopback = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let anywhere = |port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
-    let mut wanted = vec![
-        (anywhere(settings.secure_port), "the API server", "--secure-port"),
-        (anywhere(KUBELET_PORT), "the node agent", "stopping what uses it"),
+    let place = &settings.state.place;
+    let wanted = [
+        (Part::Apiserver, anywhere(place.secure_port), "the API server", "--secure-port"),
+        (Part::NodeAgent, anywhere(KUBELET_PORT), "the node agent", "stopping what uses it"),
+        (Part::Controllers, loopback(CONTROLLERS_PORT), "the controllers' health", "stopping what uses it"),
+        (Part::Scheduler, loopback(SCHEDULER_PORT), "the scheduler's health", "stopping what uses it"),
+        (Part::Cloud, loopback(cloud::PORT), "the cloud controllers' health", "stopping what uses it"),
+        (Part::Store, loopback(place.store_client_port), "the store", "--store-client-port"),
+        (Part::Store, loopback(place.store_peer_port), "the store's peers", "--store-peer-port"),
     ];
-    wanted.push((loopback(CONTROLLERS_PORT), "the controllers' health", "stopping what uses it"));
-    wanted.push((loopback(SCHEDULER_PORT), "the scheduler's health", "stopping what uses it"));
-    if settings.has_cloud() {
-        wanted.push((loopback(cloud::PORT), "the cloud controllers' health", "stopping what uses it"));
-    }
-    if settings.etcd_servers.is_none() {
-        wanted.push((loopback(settings.store_client_port), "the store", "--store-client-port"));
-        wanted.push((loopback(settings.store_peer_port), "the store's peers", "--store-peer-port"));
-    }
-    for (address, what, remedy) in wanted {
+    for (_, address, what, remedy) in wanted.into_iter().filter(|(part, ..)| settings.runs(*part)) {
         if let Err(error) = TcpListener::bind(address) {
             bail!(
                 "port {} for {what} cannot be used ({error}): choose another with {remedy}, or see who has it with ss -ltnp",

@@ -57,7 +57,7 @@ fn another_machine_makes_no_ca_of_its_own(cluster: &mut Cluster) -> Result<()> {
     let up = binary("balsa")?;
     let mut second = cluster.host().command(&up);
     second.args(["up", "--etcd-servers=http://127.0.0.1:12379", "--data-dir"]).arg(&other);
-    refuses(&mut second, "holds a cluster already, and its CA is not on this machine: copy ca.crt")?;
+    refuses(&mut second, "holds a cluster already, and its CA is not on this machine: join that cluster")?;
     ensure!(!other.join("pki").exists(), "certificates were made all the same");
     cluster.resume()
 }

@@ -1,0 +1,59 @@
+//! `balsa join`: enrols this machine in a cluster, and then runs it as `balsa up` does.
+
+mod discovery;
+mod enrol;
+mod session;
+
+use anyhow::{Result, ensure};
+use tokio_util::sync::CancellationToken;
+
+use crate::machine::State;
+use crate::machine::cluster::parse_endpoint;
+use crate::machine::role::RoleFlags;
+use crate::token::text::Token;
+use crate::up::layout::Layout;
+use crate::up::{self, preflight};
+
+#[derive(clap::Args)]
+#[group(id = "JoinArgs")]
+pub struct Args {
+    /// A control plane of the cluster, or a balancer in front of them.
+    #[arg(value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
+    server: String,
+
+    /// From balsa token create. It decides the role; a flag can only ask for a lesser one.
+    #[arg(long, env = "BALSA_TOKEN", hide_env_values = true)]
+    token: String,
+
+    #[command(flatten)]
+    role: RoleFlags,
+
+    #[command(flatten)]
+    pub up: up::Args,
+}
+
+pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
+    let token: Token = args.token.parse()?;
+    preflight::check_root()?;
+    let layout = Layout::under(&args.up.data_dir)?;
+    match State::find(&layout)? {
+        // The line that enrolled the machine starts it, also after the token has expired.
+        Some(state) if state.token_id.as_ref() == Some(&token.id) => check_role(&args, &state)?,
+        former => {
+            let enrolled = shutdown.run_until_cancelled(enrol::run(&args, &layout, token, former)).await;
+            let Some(enrolled) = enrolled else { return Ok(()) };
+            enrolled?;
+        }
+    }
+    up::run(args.up, shutdown).await
+}
+
+fn check_role(args: &Args, state: &State) -> Result<()> {
+    let (name, role) = (&state.identity.name, state.identity.role);
+    let wanted = args.role.role(args.up.external_store).unwrap_or(role);
+    ensure!(
+        wanted == role || (wanted.is_control_plane() && role.is_control_plane()),
+        "this machine has joined with the role {role}: to change it, run balsa node remove {name} on a control plane and join with a new token"
+    );
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! The settings that the first machine chooses, and that each machine receives when it joins.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use balsa_apiserver::pki::DEFAULT_LIFETIME;
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClusterSettings {
+    /// Random. It survives restores and the replacement of the CA.
+    pub id: String,
+    /// Each restore raises it.
+    pub epoch: u64,
+    pub pod_range: Ipv4Net,
+    pub service_range: Ipv4Net,
+    pub domain: String,
+    /// `HOST:PORT` of a balancer or a DNS name in front of the apiservers.
+    pub control_plane_endpoint: Option<String>,
+    /// Further names of every apiserver.
+    pub tls_sans: Vec<String>,
+    pub certificate_lifetime: Duration,
+    /// A store that the machines do not run. Empty if they do.
+    pub etcd_servers: Vec<String>,
+    pub feature_gates: Option<String>,
+    pub runtime_config: Option<String>,
+    pub load_balancer_ranges: Vec<String>,
+    /// Stays set once a range was given: Services with their finalizer need the cloud controllers to be deleted.
+    pub has_cloud: bool,
+    pub local_storage: bool,
+}
+
+impl Default for ClusterSettings {
+    fn default() -> Self {
+        Self {
+            id: String::new(),
+            epoch: 0,
+            pod_range: Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16),
+            service_range: Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 16),
+            domain: "cluster.local".to_owned(),
+            control_plane_endpoint: None,
+            tls_sans: Vec::new(),
+            certificate_lifetime: DEFAULT_LIFETIME,
+            etcd_servers: Vec::new(),
+            feature_gates: None,
+            runtime_config: None,
+            load_balancer_ranges: Vec::new(),
+            has_cloud: false,
+            local_storage: true,
+        }
+    }
+}
+
+impl ClusterSettings {
+    pub fn has_foreign_store(&self) -> bool {
+        !self.etcd_servers.is_empty()
+    }
+
+    /// The address of the Service `kubernetes`.
+    pub fn first_service(&self) -> Ipv4Addr {
+        self.service_address(1)
+    }
+
+    /// Every stock cluster has its DNS at the tenth address.
+    pub fn dns_address(&self) -> Ipv4Addr {
+        self.service_address(10)
+    }
+
+    pub fn endpoint_url(&self) -> Option<String> {
+        self.control_plane_endpoint.as_ref().map(|endpoint| format!("https://{endpoint}"))
+    }
+
+    pub fn endpoint_host(&self) -> Option<&str> {
+        let (host, _) = self.control_plane_endpoint.as_ref()?.rsplit_once(':')?;
+        Some(host.trim_matches(['[', ']']))
+    }
+
+    fn service_address(&self, index: u32) -> Ipv4Addr {
+        Ipv4Addr::from_bits(self.service_range.network().to_bits() | index)
+    }
+}
+
+/// Parses the address of an apiserver into `HOST:PORT`.
+pub fn parse_endpoint(text: &str) -> Result<String, String> {
+    let bare = text.trim_start_matches("https://").trim_end_matches('/').to_lowercase();
+    match bare.parse::<http::uri::Authority>() {
+        Ok(parsed) if parsed.host() == bare => Ok(format!("{bare}:6443")),
+        Ok(parsed) if parsed.port().is_some() && !parsed.host().is_empty() && !bare.contains('@') => Ok(bare),
+        Ok(_) | Err(_) => Err("give HOST or HOST:PORT, such as m1.example:6443".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn endpoints() {
+        for (given, parsed) in [
+            ("M1.example", Some("m1.example:6443")),
+            ("https://10.0.0.1:443/", Some("10.0.0.1:443")),
+            ("[fd00::1]", Some("[fd00::1]:6443")),
+            ("m1:port", None),
+            ("me@m1:1", None),
+            ("http://m1", None),
+            ("", None),
+        ] {
+            assert_eq!(super::parse_endpoint(given).ok().as_deref(), parsed, "{given}");
+        }
+    }
+}

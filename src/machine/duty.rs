@@ -1,0 +1,55 @@
+//! Duties: the tasks that the keeper runs on every machine, from before the first part starts.
+//!
+//! A duty that does not apply returns `Ok`. An error stops the machine with that sentence, so a duty reports passing
+//! trouble as a problem and goes on. A duty is dropped at shutdown, at any of its awaits.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::Result;
+use balsa_proto::client::Client;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+
+use super::{Report, View, keeper};
+use crate::up::settings::Settings;
+
+#[derive(Clone)]
+pub struct DutyContext {
+    /// `settings.state` is as of the start; `State::load` returns the current one.
+    pub settings: Arc<Settings>,
+    /// Starts as the saved view, whose orders may be out of date.
+    pub view: watch::Receiver<View>,
+    pub report: watch::Sender<Report>,
+    /// Has the machine's own certificate, for [`super::service::call`].
+    pub service: Client,
+    /// Turns true when all parts of this process serve.
+    pub is_up: watch::Receiver<bool>,
+    /// Stops the parts and executes the program with this process's arguments. Containers go on.
+    pub restart: mpsc::Sender<PathBuf>,
+}
+
+impl DutyContext {
+    /// The keeper sends the report if `change` changed it.
+    pub fn change_report(&self, change: impl FnOnce(&mut Report)) {
+        self.report.send_if_modified(|report| {
+            let old = report.clone();
+            change(report);
+            *report != old
+        });
+    }
+
+    /// Sets or clears the problem of `duty`.
+    pub fn set_problem(&self, duty: &str, problem: Option<String>) {
+        self.change_report(|report| {
+            report.problems.remove(duty);
+            report.problems.extend(problem.map(|problem| (duty.to_owned(), problem)));
+        });
+    }
+}
+
+pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
+    let mut duties = JoinSet::new();
+    duties.spawn(keeper::stay_in_sync(context.clone(), view));
+    duties
+}

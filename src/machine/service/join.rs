@@ -1,0 +1,231 @@
+//! `invitation` and `join`: the two calls of a machine that has only a token.
+//!
+//! `invitation` makes all checks and changes nothing. `join` repeats them, signs, spends the token and writes the
+//! record, in this order. A machine that shows the same secret may repeat `join`.
+
+use std::collections::BTreeMap;
+
+use balsa_apiserver::error::ApiError;
+use balsa_apiserver::request::User;
+use k8s_openapi::api::core::v1::Node;
+use serde::{Deserialize, Serialize};
+
+use super::{Service, claim, conflict, refused, renew, unavailable};
+use crate::machine::certificates::{self, Files};
+use crate::machine::identity::uid_of;
+use crate::machine::{ClusterSettings, Identity, Place, Record, Role, View};
+use crate::token::stored::StoredToken;
+
+/// The names under which a control plane gets the CA, certificate and key for a foreign store.
+pub const ETCD_FILES: [&str; 3] =
+    ["foreign-etcd/ca.crt", "foreign-etcd/client.crt", "foreign-etcd/client.key"];
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Applicant {
+    pub name: String,
+    pub secret: String,
+    /// `None` asks for the role of the token.
+    pub role: Option<Role>,
+    pub place: Place,
+    /// The cluster that the machine has been in.
+    pub former_cluster: Option<Lineage>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Lineage {
+    pub id: String,
+    pub epoch: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Invitation {
+    pub role: Role,
+    pub cluster: ClusterSettings,
+    /// Whether the cluster has this very machine already.
+    pub is_known: bool,
+    /// Whether this very machine was removed. It then joins with a new secret, so its old certificate stays void.
+    pub was_removed: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Request {
+    pub applicant: Applicant,
+    /// PKCS#10 requests by the stem of their leaf.
+    pub requests: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Response {
+    pub files: Files,
+    pub view: View,
+}
+
+/// An applicant that has passed all checks.
+struct Admission {
+    token: StoredToken,
+    record: Record,
+    invitation: Invitation,
+}
+
+pub(super) async fn invite(
+    service: &Service,
+    user: &User,
+    applicant: Applicant,
+) -> Result<Invitation, ApiError> {
+    Ok(admit(service, user, applicant).await?.invitation)
+}
+
+pub(super) async fn answer(service: &Service, user: &User, request: Request) -> Result<Response, ApiError> {
+    let Admission { token, record, invitation } = admit(service, user, request.applicant).await?;
+    if invitation.was_removed {
+        return Err(refused("this machine was removed while it joined: join again with a new token"));
+    }
+    let mut files = renew::issue(service, &record, &request.requests)?;
+    if record.identity.role.is_control_plane() {
+        let own = &service.settings.state.etcd_files;
+        for (name, path) in ETCD_FILES.into_iter().zip([&own.ca, &own.certificate, &own.key]) {
+            if let Some(path) = path {
+                files.insert(name.to_owned(), certificates::read(path).map_err(unavailable)?);
+            }
+        }
+    }
+    enrol(service, &token, &record).await?;
+    tracing::info!(name = record.identity.name, role = %record.identity.role, "a machine joined");
+    let view = service.roster.borrow().view(&record, invitation.cluster.epoch);
+    Ok(Response { files, view })
+}
+
+/// Both writes compare and swap, so of two machines with one token, or with one name, only one gets in.
+async fn enrol(service: &Service, token: &StoredToken, record: &Record) -> Result<(), ApiError> {
+    let api = &service.records.api;
+    let mut spent = None;
+    if token.role().is_some_and(Role::is_privileged) && token.used_by().is_none() {
+        let written = token.set_used_by(api, Some(&record.identity)).await;
+        spent =
+            Some(written.map_err(|error| if error.is_conflict() { conflict() } else { unavailable(error) })?);
+    }
+    if service.records.put(record).await.map_err(unavailable)?.is_some() {
+        return Ok(());
+    }
+    let winner = service.records.get(&record.identity.name).await.map_err(unavailable)?;
+    if let Some(spent) =
+        spent.filter(|_| winner.is_some_and(|winner| winner.identity.uid != record.identity.uid))
+    {
+        spent.set_used_by(api, None).await.map_err(unavailable)?;
+    }
+    Err(conflict())
+}
+
+async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<Admission, ApiError> {
+    let id = user.name.strip_prefix("system:bootstrap:").ok_or_else(|| refused("this call needs a token"))?;
+    let Applicant { name, secret, role, place, former_cluster } = applicant;
+    let cluster = service.settings.state.cluster.clone();
+    former_cluster.iter().try_for_each(|former| check_lineage(former, &cluster)).map_err(refused)?;
+    claim::check_name(&name).map_err(refused)?;
+    service.until_ready().await;
+    let token = StoredToken::get(&service.records.api, id).await.map_err(unavailable)?;
+    let token = token.ok_or_else(ApiError::unauthorized)?;
+    let granted = token
+        .role()
+        .ok_or_else(|| refused("the token is not for balsa join: make one with balsa token create"))?;
+    let role = choose_role(granted, role, &cluster).map_err(refused)?;
+    let mut record = Record::new(Identity { name, uid: uid_of(&secret), role }, place);
+    let stored = service.records.get(&record.identity.name).await.map_err(unavailable)?;
+    let own = stored.as_ref().filter(|stored| stored.identity.uid == record.identity.uid);
+    let (is_known, was_removed) = own.map_or((false, false), |own| (!own.is_removed, own.is_removed));
+    if let Some((name, uid)) = token.used_by()
+        && (name != record.identity.name || uid != record.identity.uid || was_removed)
+    {
+        let command = granted.token_command();
+        return Err(refused(format!(
+            "the token was already used, by the machine {name}: make a new one with {command}"
+        )));
+    }
+    renew::check_claim(service, &record).await?;
+    match stored {
+        Some(stored) if !stored.is_removed => record = keep(stored, record).map_err(refused)?,
+        stored => record.revision = stored.map_or(0, |stored| stored.revision),
+    }
+    // After a restore, a control plane finds its Node without its record.
+    let may_have_node = is_known || (granted.is_privileged() && former_cluster.is_some());
+    if !may_have_node {
+        check_no_node(service, &record.identity.name).await?;
+    }
+    Ok(Admission { token, record, invitation: Invitation { role, cluster, is_known, was_removed } })
+}
+
+fn check_lineage(former: &Lineage, cluster: &ClusterSettings) -> Result<(), &'static str> {
+    if former.id != cluster.id {
+        return Err(
+            "the data directory belongs to another cluster: give another --data-dir, or delete its data with balsa down --wipe",
+        );
+    }
+    if former.epoch > cluster.epoch {
+        return Err(
+            "that control plane is from before the cluster was restored: make the token on the restored machine",
+        );
+    }
+    Ok(())
+}
+
+/// A machine that joins again keeps its record.
+fn keep(stored: Record, wanted: Record) -> Result<Record, String> {
+    let Identity { name, uid, role } = &stored.identity;
+    if *uid != wanted.identity.uid {
+        return Err(claim::taken(name));
+    }
+    if *role != wanted.identity.role {
+        return Err(format!(
+            "the machine {name} has the role {role}: use the line that {} prints, or run balsa node remove {name} on a control plane to change the role",
+            role.token_command()
+        ));
+    }
+    Ok(Record { place: wanted.place, ..stored })
+}
+
+/// A stock kubelet has a Node and no record.
+async fn check_no_node(service: &Service, name: &str) -> Result<(), ApiError> {
+    match service.records.api.get::<Node>("", name).await {
+        Ok(_) => Err(refused(format!(
+            "the name {name} is taken by a Node: give another with --node-name, or run kubectl delete node {name} if it is gone"
+        ))),
+        Err(error) if error.is_not_found() => Ok(()),
+        Err(error) => Err(unavailable(error)),
+    }
+}
+
+/// Returns the role that a token for `granted` gives to a machine that asks for `wanted`.
+pub fn choose_role(granted: Role, wanted: Option<Role>, cluster: &ClusterSettings) -> Result<Role, String> {
+    match wanted.unwrap_or(granted) {
+        role if !granted.covers(role) => Err(format!(
+            "the token is for the role {granted}, not {role}: make one with {}",
+            role.token_command()
+        )),
+        Role::ControlPlane if cluster.has_foreign_store() => Ok(Role::ExternalControlPlane),
+        Role::Store | Role::Witness if cluster.has_foreign_store() => {
+            Err("this cluster uses the store of --etcd-servers: add members with that store's own tools"
+                .to_owned())
+        }
+        role => Ok(role),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_never_gives_more_than_its_role() {
+        let roles = |granted, cluster: &ClusterSettings| {
+            let chosen = Role::ALL.map(|wanted| choose_role(granted, Some(wanted), cluster));
+            chosen.into_iter().flatten().collect::<Vec<_>>()
+        };
+        let mut cluster = ClusterSettings::default();
+        assert_eq!(roles(Role::Worker, &cluster), [Role::Worker]);
+        assert_eq!(roles(Role::Witness, &cluster), [Role::Witness]);
+        assert_eq!(roles(Role::Store, &cluster), [Role::Store, Role::Witness]);
+        assert_eq!(roles(Role::ControlPlane, &cluster), Role::ALL);
+        cluster.etcd_servers = vec!["https://etcd.example:2379".into()];
+        assert!(!roles(Role::ControlPlane, &cluster).into_iter().any(Role::has_member));
+    }
+}

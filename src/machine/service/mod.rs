@@ -1,0 +1,150 @@
+//! The machine service: JSON calls below `/balsa/v1/` on the port of every apiserver.
+//!
+//! RBAC lets every machine call every route, and bootstrap tokens call `invitation` and `join`. Each route checks the
+//! rest itself, starting with [`Service::caller`]. A new route is a file and an arm of `Service::route`.
+
+mod claim;
+mod discovery;
+pub mod join;
+pub mod renew;
+mod roster;
+mod run;
+pub mod sync;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use balsa_apiserver::error::ApiError;
+use balsa_apiserver::http::body::{self, Answer};
+use balsa_apiserver::http::extension::{Call, Extension};
+use balsa_apiserver::request::User;
+use balsa_proto::client::{self, Client, ClientConfig};
+use futures::future::BoxFuture;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::watch;
+
+pub use discovery::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
+
+use super::leaves::{ADMIN, MACHINE};
+use super::{Identity, Record, Records};
+use crate::up::layout::Layout;
+use crate::up::settings::Settings;
+use roster::Roster;
+
+/// The reason in the Status that a removed machine gets.
+pub const REMOVED: &str = "MachineRemoved";
+/// The reason in the Status of a call that is useless to repeat.
+pub const REFUSED: &str = "MachineRefused";
+/// Below the 60 s after which a client gives up.
+const CALL_TIMEOUT: Duration = Duration::from_secs(55);
+
+pub struct Service {
+    pub settings: Arc<Settings>,
+    /// Goes through this machine's apiserver, with all rights.
+    pub records: Records,
+    roster: watch::Sender<Roster>,
+}
+
+/// Returns a client with the machine's own certificate.
+pub fn client(layout: &Layout) -> anyhow::Result<Client> {
+    Ok(Client::new(ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?)?)
+}
+
+pub async fn call<T: DeserializeOwned>(
+    client: &Client,
+    route: &str,
+    request: &impl Serialize,
+) -> Result<T, client::Error> {
+    client.post_path(&["balsa", "v1", route], request).await
+}
+
+/// Whether repeating the call cannot help.
+pub fn is_final(error: &client::Error) -> bool {
+    error.is_unauthorized() || [REFUSED, REMOVED].contains(&error.reason())
+}
+
+impl Service {
+    pub fn new(settings: Arc<Settings>) -> anyhow::Result<Arc<Self>> {
+        let config = ClientConfig::from_kubeconfig(&settings.layout.component_kubeconfig(ADMIN), "balsa-up")?;
+        let records = Records { api: Client::new(config)? };
+        Ok(Arc::new(Self { settings, records, roster: watch::Sender::default() }))
+    }
+
+    async fn route(&self, call: Call) -> Result<Answer, ApiError> {
+        let user = &call.user;
+        match call.route.as_str() {
+            "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
+            "join" => reply(&join::answer(self, user, parse(&call)?).await?),
+            "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),
+            "sync" => reply(&sync::answer(self, user, parse(&call)?).await?),
+            _ => Err(ApiError::unknown_resource()),
+        }
+    }
+
+    /// Returns the current record of the calling machine. The identity in it is the certificate's, so an edit of the
+    /// record gives no rights.
+    pub async fn caller(&self, user: &User) -> Result<Record, ApiError> {
+        let identity =
+            Identity::of_user(user).ok_or_else(|| refused("this call needs a machine's certificate"))?;
+        self.until_ready().await;
+        let name = &identity.name;
+        match self.records.get(name).await.map_err(unavailable)? {
+            Some(record) if record.is_removed || record.identity.uid != identity.uid => Err(removed(name)),
+            Some(record) => Ok(Record { identity, ..record }),
+            None => Err(refused(format!(
+                "the cluster has no record of the machine {name}: join again with the line that {} prints",
+                identity.role.token_command()
+            ))),
+        }
+    }
+
+    /// Waits until this control plane has registered itself and has read the records.
+    async fn until_ready(&self) {
+        // `self` holds the sender, so the wait cannot fail.
+        drop(self.roster.subscribe().wait_for(Roster::is_complete).await);
+    }
+}
+
+impl Extension for Service {
+    fn answer(self: Arc<Self>, call: Call) -> BoxFuture<'static, Result<Answer, ApiError>> {
+        Box::pin(async move {
+            let answered = tokio::time::timeout(CALL_TIMEOUT, self.route(call)).await;
+            answered.map_err(|_| ApiError::timeout("the control plane is not ready: see balsa status"))?
+        })
+    }
+
+    /// The node of a removed machine must not register again.
+    fn admit(&self, user: &User) -> Result<(), ApiError> {
+        match user.name.strip_prefix("system:node:") {
+            Some(name) if self.roster.borrow().is_removed(name) => Err(removed(name)),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+pub fn parse<T: DeserializeOwned>(call: &Call) -> Result<T, ApiError> {
+    serde_json::from_slice(&call.body)
+        .map_err(|error| ApiError::bad_request(format!("{}: {error}", call.route)))
+}
+
+pub fn reply(value: &impl Serialize) -> Result<Answer, ApiError> {
+    Ok(body::json(http::StatusCode::OK, serde_json::to_vec(value).map_err(ApiError::internal)?))
+}
+
+pub fn refused(sentence: impl Into<String>) -> ApiError {
+    ApiError::new(403, REFUSED, sentence, None)
+}
+
+pub fn unavailable(error: impl std::fmt::Display) -> ApiError {
+    ApiError::service_unavailable(format!("{error:#}"))
+}
+
+fn removed(name: &str) -> ApiError {
+    ApiError::new(403, REMOVED, format!("the machine {name} was removed from the cluster"), None)
+}
+
+/// The caller repeats the call, which then sees the other write.
+fn conflict() -> ApiError {
+    ApiError::new(409, "Conflict", "another call changed the same machine or token", None)
+}

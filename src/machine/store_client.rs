@@ -1,0 +1,102 @@
+//! A machine's access to the store. It reads the certificates for each channel, so renewals reach it.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use balsa_apiserver::storage::EtcdTls;
+use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_proto::etcd::etcdserverpb::{Member, MemberListRequest, MemberListResponse};
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+
+use super::State;
+use super::state::EtcdFiles;
+use crate::up::layout::Layout;
+
+/// A member that is silent for this long counts as down.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Each endpoint gets this head start over the next one.
+const STAGGER: Duration = Duration::from_millis(200);
+
+#[derive(Clone)]
+pub struct StoreClient {
+    pub endpoints: Vec<String>,
+    pub files: EtcdFiles,
+}
+
+impl StoreClient {
+    /// Works for every role but the worker.
+    pub fn new(layout: &Layout, state: &State) -> Self {
+        let stem = if state.identity.role.is_control_plane() { "apiserver-etcd-client" } else { "etcd/peer" };
+        let own = EtcdFiles {
+            ca: Some(layout.pki_file("etcd/ca.crt")),
+            certificate: Some(layout.pki_file(&format!("{stem}.crt"))),
+            key: Some(layout.pki_file(&format!("{stem}.key"))),
+        };
+        let files = if state.cluster.has_foreign_store() { state.etcd_files.clone() } else { own };
+        Self { endpoints: state.store_endpoints(), files }
+    }
+
+    pub fn tls(&self) -> Result<EtcdTls> {
+        let read = |path: &Option<PathBuf>| {
+            let read =
+                |path: &PathBuf| std::fs::read(path).with_context(|| format!("read {}", path.display()));
+            path.as_ref().map(read).transpose()
+        };
+        let identity_pem = read(&self.files.certificate)?.zip(read(&self.files.key)?);
+        Ok(EtcdTls { ca_pem: read(&self.files.ca)?, identity_pem })
+    }
+
+    /// Connects to one member at the first call. Calls have no deadline, but fail when the member falls silent.
+    pub fn channel(&self, url: &str) -> Result<Channel> {
+        let mut endpoint = Endpoint::from_shared(url.to_owned())
+            .with_context(|| format!("{url} is not a URL"))?
+            .connect_timeout(ANSWER_TIMEOUT)
+            .http2_keep_alive_interval(2 * ANSWER_TIMEOUT)
+            .keep_alive_timeout(ANSWER_TIMEOUT);
+        if url.starts_with("https://") {
+            let EtcdTls { ca_pem, identity_pem } = self.tls()?;
+            let mut tls = ClientTlsConfig::new().ca_certificates(ca_pem.map(Certificate::from_pem));
+            if let Some((certificate, key)) = identity_pem {
+                tls = tls.identity(Identity::from_pem(certificate, key));
+            }
+            endpoint = endpoint.tls_config(tls).with_context(|| format!("TLS settings for {url}"))?;
+        }
+        Ok(endpoint.connect_lazy())
+    }
+
+    /// Finds a member that is in touch with a majority, and returns its list of members too.
+    pub async fn connect(&self) -> Result<(Channel, MemberListResponse)> {
+        ensure!(!self.endpoints.is_empty(), "this machine knows no member of the store");
+        let tries = self.endpoints.iter().zip(0..).map(|(url, turn)| {
+            Box::pin(async move {
+                tokio::time::sleep(STAGGER * turn).await;
+                let channel = self.channel(url)?;
+                let list = members(&channel).await?;
+                anyhow::Ok((channel, list))
+            })
+        });
+        let found = futures::future::select_ok(tries.collect::<Vec<_>>()).await.map(|(found, _)| found);
+        found.with_context(|| format!("no majority of the store answers at {}", self.endpoints.join(", ")))
+    }
+}
+
+/// Needs a majority.
+pub async fn members(channel: &Channel) -> Result<MemberListResponse> {
+    let mut client = ClusterClient::new(channel.clone());
+    let call = client.member_list(MemberListRequest { linearizable: true });
+    Ok(tokio::time::timeout(ANSWER_TIMEOUT, call).await?.map_err(plain)?.into_inner())
+}
+
+/// The client URLs of the voters. A witness has none.
+pub fn serving_urls(members: &[Member]) -> Vec<String> {
+    let voters = members.iter().filter(|member| !member.is_learner);
+    let mut urls: Vec<String> = voters.filter_map(|member| member.client_ur_ls.first().cloned()).collect();
+    urls.sort();
+    urls
+}
+
+/// Keeps only the message of a failed call.
+pub fn plain(status: tonic::Status) -> anyhow::Error {
+    anyhow::anyhow!("{}", status.message())
+}

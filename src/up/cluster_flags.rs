@@ -1,0 +1,175 @@
+//! The flags that set [`ClusterSettings`]. A flag that is not given keeps the remembered value.
+
+use std::fmt::Display;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use balsa_controllers::cloud::AddressRange;
+use balsa_proto::flags::duration;
+use balsa_proto::flags::kubernetes::gates;
+use ipnet::Ipv4Net;
+
+use crate::machine::cluster::parse_endpoint;
+use crate::machine::{ClusterSettings, Role, State};
+
+/// A renewal at two thirds must have time to spread before the end.
+const SHORTEST_LIFETIME: Duration = Duration::from_secs(20);
+/// The lifetime of the CA.
+const LONGEST_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
+
+#[derive(Debug, Clone, clap::Args)]
+#[command(next_help_heading = "The cluster (remembered, and passed to machines when they join)")]
+pub struct ClusterFlags {
+    /// Addresses of pods; fixed at the first start [default: 10.244.0.0/16]
+    #[arg(long, value_name = "CIDR", value_parser = network)]
+    cluster_cidr: Option<Ipv4Net>,
+
+    /// Addresses of Services; fixed at the first start [default: 10.96.0.0/16]
+    #[arg(long, value_name = "CIDR", value_parser = network)]
+    service_cidr: Option<Ipv4Net>,
+
+    /// DNS domain of Services; fixed at the first start [default: cluster.local]
+    #[arg(long, value_name = "DOMAIN")]
+    cluster_domain: Option<String>,
+
+    /// A balancer or DNS name in front of the API servers, for join lines and the administrator's kubeconfig.
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
+    control_plane_endpoint: Option<String>,
+
+    /// How long a certificate is valid [default: 8760h]
+    #[arg(long, value_name = "DURATION", value_parser = lifetime)]
+    certificate_lifetime: Option<Duration>,
+
+    /// Unused addresses of this machine's network for Services of type LoadBalancer: CIDRs or FIRST-LAST. No value: none.
+    #[arg(long, value_name = "RANGES", value_delimiter = ',', num_args = 0..=1)]
+    load_balancer_range: Option<Vec<AddressRange>>,
+
+    /// Feature gates of the control plane: NAME=true|false with commas between.
+    #[arg(long, value_name = "GATES", value_parser = gates::parse)]
+    feature_gates: Option<String>,
+
+    /// API versions to switch on or off, such as scheduling.k8s.io/v1alpha2=true.
+    #[arg(long, value_name = "VERSIONS")]
+    runtime_config: Option<String>,
+
+    /// Create the StorageClass balsa-local, whose volumes are folders of a node; the default class unless there is one [default: true]
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    local_storage: Option<bool>,
+
+    /// An etcd to use in place of the store inside: http:// or https:// URLs with commas between. Empty: the store inside.
+    #[arg(long, value_name = "URLS")]
+    pub etcd_servers: Option<String>,
+
+    /// The CA of that etcd.
+    #[arg(long, value_name = "FILE")]
+    etcd_cafile: Option<PathBuf>,
+
+    /// A client certificate for that etcd. A control plane that joins without one gets a copy.
+    #[arg(long, value_name = "FILE", requires = "etcd_keyfile")]
+    etcd_certfile: Option<PathBuf>,
+
+    /// The key of that certificate.
+    #[arg(long, value_name = "FILE", requires = "etcd_certfile")]
+    etcd_keyfile: Option<PathBuf>,
+}
+
+impl ClusterFlags {
+    /// Sets the values that only a new cluster can choose.
+    pub fn found(&self, cluster: &mut ClusterSettings) {
+        cluster.pod_range = self.cluster_cidr.unwrap_or(cluster.pod_range);
+        cluster.service_range = self.service_cidr.unwrap_or(cluster.service_range);
+        if let Some(domain) = &self.cluster_domain {
+            cluster.domain.clone_from(domain);
+        }
+    }
+
+    pub fn apply(&self, state: &mut State) -> Result<()> {
+        let cluster = &mut state.cluster;
+        unchanged("cluster-cidr", self.cluster_cidr, cluster.pod_range)?;
+        unchanged("service-cidr", self.service_cidr, cluster.service_range)?;
+        unchanged("cluster-domain", self.cluster_domain.as_ref(), &cluster.domain)?;
+        self.apply_ranges(cluster)?;
+        for (given, kept) in [
+            (&self.control_plane_endpoint, &mut cluster.control_plane_endpoint),
+            (&self.feature_gates, &mut cluster.feature_gates),
+            (&self.runtime_config, &mut cluster.runtime_config),
+        ] {
+            *kept = given.clone().or(kept.take()).filter(|value| !value.is_empty());
+        }
+        cluster.certificate_lifetime = self.certificate_lifetime.unwrap_or(cluster.certificate_lifetime);
+        cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
+        self.apply_etcd_servers(state)?;
+        self.apply_etcd_files(state)
+    }
+
+    fn apply_ranges(&self, cluster: &mut ClusterSettings) -> Result<()> {
+        let (pods, services) = (cluster.pod_range, cluster.service_range);
+        ensure!(
+            !pods.contains(&services) && !services.contains(&pods),
+            "--cluster-cidr {pods} and --service-cidr {services} overlap: give separate networks"
+        );
+        let Some(ranges) = &self.load_balancer_range else { return Ok(()) };
+        for inner in [pods, services] {
+            ensure!(
+                !ranges.iter().any(|range| range.overlaps(inner)),
+                "--load-balancer-range: the cluster uses {inner}: give unused addresses of this machine's network"
+            );
+        }
+        cluster.load_balancer_ranges = ranges.iter().map(ToString::to_string).collect();
+        cluster.has_cloud |= !ranges.is_empty();
+        Ok(())
+    }
+
+    fn apply_etcd_servers(&self, state: &mut State) -> Result<()> {
+        let Some(servers) = &self.etcd_servers else { return Ok(()) };
+        let servers: Vec<String> =
+            servers.split(',').map(str::trim).filter(|url| !url.is_empty()).map(str::to_owned).collect();
+        if servers.is_empty() == state.cluster.has_foreign_store() {
+            ensure!(
+                state.is_sole(),
+                "--etcd-servers would give this machine another store than the rest of its cluster: leave the flag out"
+            );
+            state.identity.role =
+                if servers.is_empty() { Role::ControlPlane } else { Role::ExternalControlPlane };
+        }
+        state.cluster.etcd_servers = servers;
+        Ok(())
+    }
+
+    fn apply_etcd_files(&self, state: &mut State) -> Result<()> {
+        let files = &mut state.etcd_files;
+        for (flag, given, kept) in [
+            ("--etcd-cafile", &self.etcd_cafile, &mut files.ca),
+            ("--etcd-certfile", &self.etcd_certfile, &mut files.certificate),
+            ("--etcd-keyfile", &self.etcd_keyfile, &mut files.key),
+        ] {
+            if !state.cluster.has_foreign_store() {
+                ensure!(given.is_none(), "{flag} is for the store of --etcd-servers: give both, or neither");
+                *kept = None;
+            } else if let Some(path) = given {
+                *kept = Some(std::path::absolute(path)?);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn unchanged<T: PartialEq + Display>(flag: &str, given: Option<T>, kept: T) -> Result<()> {
+    ensure!(
+        given.is_none_or(|given| given == kept),
+        "the cluster was made with --{flag} {kept}, which cannot change: leave the flag out"
+    );
+    Ok(())
+}
+
+fn network(text: &str) -> Result<Ipv4Net, String> {
+    let parsed = text.parse::<Ipv4Net>().ok().filter(|network| (8..=24).contains(&network.prefix_len()));
+    parsed.map(|network| network.trunc()).ok_or_else(|| "give one IPv4 network between /8 and /24".to_owned())
+}
+
+fn lifetime(text: &str) -> Result<Duration, String> {
+    let parsed =
+        Some(duration::parse(text)?).filter(|parsed| (SHORTEST_LIFETIME..=LONGEST_LIFETIME).contains(parsed));
+    parsed.ok_or_else(|| "give at least 20s and at most 87600h".to_owned())
+}

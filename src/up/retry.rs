@@ -1,0 +1,29 @@
+//! Waits for something that depends on other parts or machines, and says why when it takes long.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use tokio::time::Instant;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// A shorter wait is normal during a start.
+const QUIET: Duration = Duration::from_secs(3);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Repeats `attempt` until it succeeds. The caller ends the wait by dropping the future.
+pub async fn until_done<T, F: Future<Output = Result<T>>>(what: &str, attempt: impl Fn() -> F) -> T {
+    let (mut pause, mut tell_at) = (FIRST_PAUSE, Instant::now() + QUIET);
+    loop {
+        match attempt().await {
+            Ok(done) => return done,
+            Err(error) if Instant::now() >= tell_at => {
+                tracing::warn!("waiting for {what}: {error:#}");
+                tell_at = Instant::now() + REMINDER_INTERVAL;
+            }
+            Err(_) => {}
+        }
+        tokio::time::sleep(pause).await;
+        pause = LONGEST_PAUSE.min(2 * pause);
+    }
+}

@@ -1,0 +1,134 @@
+//! Starts the parts of this process as their dependencies become ready, and runs them until the process must end.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::Result;
+use balsa_controllers::{run_controllers, run_scheduler};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::part::{Part, Parts};
+use super::retry::until_done;
+use super::settings::{KUBELET_PORT, Settings};
+use super::{cluster_dns, flags, local_storage, member};
+use crate::machine::State;
+use crate::machine::keeper::Keeper;
+use crate::machine::service::Service;
+
+/// Returns when all parts have stopped, with the program that a duty wants to run next.
+pub async fn run(
+    settings: Arc<Settings>,
+    started: Instant,
+    shutdown: CancellationToken,
+) -> Result<Option<PathBuf>> {
+    let mut parts = Parts::new(started);
+    let (up, is_up) = watch::channel(false);
+    let (restart, mut restarts) = mpsc::channel(1);
+    if settings.runs(Part::Keeper) {
+        let keeper = Keeper { settings: settings.clone(), is_up, restart };
+        parts.start(Part::Keeper, |_, token| keeper.run(token));
+    }
+    let serve = async {
+        start(&settings, &mut parts).await?;
+        announce(&settings, started);
+        up.send_replace(true);
+        Err(parts.first_failure().await)
+    };
+    let removal = State::wait_for(&settings.layout, |state| state.is_removed);
+    let outcome = tokio::select! {
+        biased;
+        () = shutdown.cancelled() => Ok(None),
+        Some(program) = restarts.recv() => Ok(Some(program)),
+        failure = serve => failure,
+        removed = removal, if !settings.runs(Part::Keeper) => removed.and_then(|state| Err(state.removal())),
+    };
+    parts.stop().await;
+    outcome.map(|program| program.filter(|_| !shutdown.is_cancelled()))
+}
+
+async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
+    let place = &settings.state.place;
+    // The container runtime takes as long as the store and the apiserver together, so the node starts first.
+    if settings.runs(Part::NodeAgent) {
+        let config = flags::nodeagent(settings)?;
+        parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(config, ready, token));
+    }
+    if settings.runs(Part::Store) {
+        parts.start(Part::Store, |ready, token| member::run(Settings::clone(settings), ready, token));
+    }
+    parts.wait(Part::Store, &settings.store_place().store_url()).await?;
+    if settings.runs(Part::Apiserver) {
+        parts.start(Part::Apiserver, |ready, token| run_apiserver(settings.clone(), ready, token));
+    }
+    parts.wait(Part::Apiserver, &place.on_loopback().apiserver_url()).await?;
+    start_controllers(settings, parts)?;
+    for part in [Part::Cloud, Part::Controllers, Part::Scheduler] {
+        parts.wait(part, "").await?;
+    }
+    // The node agent is ready when its Node is.
+    parts.wait(Part::NodeAgent, &place.url(KUBELET_PORT)).await
+}
+
+fn start_controllers(settings: &Settings, parts: &mut Parts) -> Result<()> {
+    if settings.runs(Part::Controllers) {
+        let config = flags::controllers(settings)?;
+        parts.start(Part::Controllers, |ready, token| run_controllers(config, ready, token));
+    }
+    if settings.runs(Part::Scheduler) {
+        let config = flags::scheduler(settings)?;
+        parts.start(Part::Scheduler, |ready, token| run_scheduler(config, ready, token));
+    }
+    if settings.runs(Part::Cloud) {
+        let config = flags::cloud_controllers(settings)?;
+        parts.start(Part::Cloud, |ready, token| run_controllers(config, ready, token));
+    }
+    Ok(())
+}
+
+/// Runs the apiserver with the machine service in it. `ready` fires when the cluster's first objects exist too.
+async fn run_apiserver(
+    settings: Arc<Settings>,
+    ready: oneshot::Sender<()>,
+    stop: CancellationToken,
+) -> Result<()> {
+    let service = Service::new(settings.clone())?;
+    let mut config = flags::apiserver(&settings)?;
+    let (endpoints, followed) = watch::channel(config.etcd.servers.clone());
+    config.etcd_servers = (!settings.args.overrides(Part::Apiserver, "etcd-servers")).then_some(followed);
+    config.extension = Some(service.clone());
+    let (serving, is_serving) = oneshot::channel();
+    let furnish = async {
+        let (api, cluster) = (&service.records.api, &settings.state.cluster);
+        until_done("the Service kube-dns", || cluster_dns::ensure(api, cluster.dns_address())).await;
+        if cluster.local_storage {
+            local_storage::ensure(api).await;
+        }
+        // The receiver is gone only during shutdown.
+        let _ = ready.send(());
+    };
+    let work = async {
+        if is_serving.await.is_ok() {
+            tokio::join!(furnish, service.run());
+        }
+        Ok(())
+    };
+    let beside = async { tokio::try_join!(work, service.follow_store(&endpoints)) };
+    tokio::select! {
+        ended = balsa_apiserver::run(config, serving, stop.clone()) => Ok(ended?),
+        Some(Err(error)) = stop.run_until_cancelled(beside) => Err(error),
+    }
+}
+
+fn announce(settings: &Settings, started: Instant) {
+    let (seconds, identity) = (started.elapsed().as_secs_f64(), &settings.state.identity);
+    if !settings.args.only.is_empty() {
+        println!("this process is up after {seconds:.2} s");
+    } else if identity.role.is_control_plane() {
+        println!("the cluster is up after {seconds:.2} s; use it with");
+        println!("  export KUBECONFIG={}", settings.layout.kubeconfig().display());
+    } else {
+        println!("the {} {} is up after {seconds:.2} s", identity.role, identity.name);
+    }
+}
