@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::etcd::etcdserverpb::Member;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -28,14 +27,6 @@ impl Record {
     pub fn new(identity: Identity, place: Place) -> Self {
         let (report, orders) = (Report::default(), Orders::default());
         Self { identity, place, report, orders, is_removed: false, revision: 0 }
-    }
-
-    /// Whether `member` is this machine's. A member has no name until it has started.
-    pub fn owns(&self, member: &Member) -> bool {
-        match member.name.trim_end_matches("/witness") {
-            "" => member.peer_ur_ls.contains(&self.place.peer_url()),
-            name => name == self.identity.name,
-        }
     }
 }
 

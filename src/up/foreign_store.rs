@@ -12,6 +12,7 @@ use crate::machine::{State, StoreClient};
 
 /// Every apiserver writes the CA of its clients here.
 const CLIENT_CA: [&str; 3] = ["configmaps", "kube-system", "extension-apiserver-authentication"];
+const PEM_END: &str = "-----END CERTIFICATE-----";
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Waits until the store answers.
@@ -54,7 +55,8 @@ pub async fn check(settings: &Settings) -> Result<()> {
     let path = settings.layout.pki_file("ca.crt");
     let remedy = "join that cluster with the line that balsa token create --control-plane prints on one of its machines, or copy its folder pki here if none is left, or use an empty store";
     match std::fs::read_to_string(&path) {
-        Ok(ca) if holds(&stored.bytes, &ca) => Ok(()),
+        // While the CA is being replaced, the store may not have the new one yet.
+        Ok(cas) if cas.split_inclusive(PEM_END).any(|ca| holds(&stored.bytes, ca)) => Ok(()),
         Ok(_) => {
             bail!("the store at {servers} holds a cluster with another CA than {}: {remedy}", path.display())
         }

@@ -103,9 +103,16 @@ fn has_data(layout: &Layout) -> bool {
 /// fail when another machine joins at the same time.
 async fn enter(settings: &Settings) -> Result<()> {
     let Settings { layout, state, args } = settings;
-    if !state.is_open || has_data(layout) || args.overrides(Part::Store, "initial-cluster") {
+    let is_founding = !state.is_open && state.view.store_endpoints.is_empty();
+    if is_founding || has_data(layout) || args.overrides(Part::Store, "initial-cluster") {
         return Ok(());
     }
+    // On an empty store the node would end all of its containers.
+    ensure!(
+        !state.is_sole(),
+        "the cluster's data is missing in {}: bring it back with balsa restore, or start anew after balsa down --wipe",
+        layout.store_dir().display()
+    );
     let lost = || {
         let (folder, name) = (layout.store_dir(), &state.identity.name);
         anyhow!(

@@ -58,7 +58,10 @@ impl Settings {
             "--external-store needs a store on other machines: start without it, and add some with balsa token create --store-only"
         );
         let settings = Self { layout, state, args };
-        for part in settings.args.only.iter().chain(&settings.args.print_flags) {
+        // The line that gave up the member can be repeated.
+        let only =
+            settings.args.only.iter().filter(|part| !(settings.args.external_store && **part == Part::Store));
+        for part in only.chain(&settings.args.print_flags) {
             let remedy =
                 if *part == Part::Cloud { "they need --load-balancer-range" } else { "name another" };
             ensure!(settings.has(*part), "this machine has the role {role} and no part {part}: {remedy}");

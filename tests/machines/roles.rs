@@ -1,0 +1,124 @@
+//! Machines that join in the smaller roles, join at the same time, join again, and change their role.
+
+use std::thread;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::harness::{self, Machine, until};
+
+/// These tests need no controllers and no containers.
+const API_ONLY: &str = "--only store,apiserver,keeper";
+
+#[test]
+fn the_store_moves_from_the_first_machine_to_machines_of_its_own() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", API_ONLY)?;
+        m1.kubectl("create configmap before")?;
+        let s1 = site.join("s1", &m1, "--store-only")?;
+        has(&s1.log(), "two are no majority")?;
+        has(&s1.log(), "balsa token create --witness")?;
+
+        let (s2, x1) = (site.machine("s2")?, site.machine("x1")?);
+        let lines = [m1.join_line("--store-only")?, m1.join_line("--witness")?];
+        s2.spawn(&lines[0])?;
+        x1.start(&lines[1])?;
+        s2.wait_for_log(" is up after ")?;
+        for key in ["ca.key", "etcd/ca.key", "sa.key"] {
+            ensure!(!s2.data_dir().join("pki").join(key).exists(), "a store machine has {key}");
+        }
+
+        m1.stop()?;
+        m1.start(&format!("up --external-store {API_ONLY}"))?;
+        ensure!(kept_stores(&m1)? == 1, "the former store is not kept");
+        s1.power_off()?;
+        until("one member and the witness take a write", || {
+            m1.kubectl("label --overwrite configmap before a=b")
+        })?;
+        m1.stop()?;
+        m1.start(&format!("up --external-store {API_ONLY}"))?;
+        until("the record has the new role", || {
+            has(&m1.kubectl("get configmap -n kube-system -l balsa.io/machine=external-control-plane")?, "m1")
+        })
+    })
+}
+
+#[test]
+fn one_token_admits_one_machine_which_can_join_again() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", API_ONLY)?;
+        let rivals = [site.machine("a")?, site.machine("b")?];
+        let line = format!("{} --no-start", m1.join_line("--store-only")?);
+        let outcomes = thread::scope(|scope| {
+            let joins = rivals.each_ref().map(|machine| scope.spawn(|| machine.balsa(&line)));
+            joins.map(|join| join.join().expect("the thread does not panic"))
+        });
+        let (winner, loser, refusal) = match outcomes {
+            [Ok(_), Err(refusal)] => (&rivals[0], &rivals[1], refusal),
+            [Err(refusal), Ok(_)] => (&rivals[1], &rivals[0], refusal),
+            outcomes => anyhow::bail!("not exactly one joined: {outcomes:?}"),
+        };
+        has(&format!("{refusal:#}"), "already used")?;
+        ensure!(!loser.data_dir().join("pki").exists(), "the refused machine kept its keys");
+        has(&m1.balsa("token list")?, &format!("used by {}", winner.name()))?;
+
+        // A join that ended before its last step left the secret in joining.json.
+        let state_file = winner.data_dir().join("machine.json");
+        let mut state: serde_json::Value = serde_json::from_slice(&std::fs::read(&state_file)?)?;
+        state["name"] = winner.name().into();
+        std::fs::write(winner.data_dir().join("joining.json"), state.to_string())?;
+        std::fs::remove_file(&state_file)?;
+        has(&winner.balsa_fails("up")?, "run the balsa join line again")?;
+        winner.balsa(&line)?;
+        winner.start("up")?;
+
+        // The witness keeps the majority while the machine is stopped.
+        loser.start(&m1.join_line("--witness")?)?;
+        let line = m1.join_line("--store-only")?;
+        winner.stop()?;
+        std::fs::remove_dir_all(winner.data_dir().join("pki"))?;
+        winner.start(&line)?;
+        ensure!(kept_stores(winner)? == 0, "new certificates cost the machine its store");
+        Ok(())
+    })
+}
+
+#[test]
+fn only_a_token_for_kubelets_has_the_rights_of_their_bootstrap() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--only store,apiserver,controllers")?;
+        let kubelet = bearer(&m1.balsa("token create --stock-kubelet")?)?;
+        let worker = bearer(&m1.join_line("")?)?;
+        let with = |token: &str, line: &str| {
+            let server = "--server=https://127.0.0.1:6443 --certificate-authority=/var/lib/balsa/pki/ca.crt";
+            m1.kubectl(&format!("--kubeconfig=/dev/null {server} --token={token} {line}"))
+        };
+        until("cluster-info is signed", || {
+            let info = with(&worker, "get --raw /api/v1/namespaces/kube-public/configmaps/cluster-info")?;
+            has(&info, &format!("jws-kubeconfig-{}", &worker[..6]))
+        })?;
+        for right in ["create csr", "create csr --subresource=nodeclient"] {
+            with(&kubelet, &format!("auth can-i {right}"))?;
+            ensure!(with(&worker, &format!("auth can-i {right}")).is_err(), "a worker's token may {right}");
+        }
+
+        let (w1, line) = (site.machine("w1")?, m1.join_line("")?);
+        has(&w1.balsa_fails(&format!("{line} --control-plane"))?, "the token is for the role worker")?;
+        m1.balsa(&format!("token delete {}", bearer(&line)?))?;
+        has(&w1.balsa_fails(&line)?, "the token was deleted")
+    })
+}
+
+/// Returns the stock bootstrap token in a printed line.
+fn bearer(line: &str) -> Result<String> {
+    Ok(line.split_once("--token ").context("no token")?.1[.."abcdef.0123456789abcdef".len()].to_owned())
+}
+
+fn kept_stores(machine: &Machine) -> Result<usize> {
+    let entries = std::fs::read_dir(machine.data_dir())?.flatten();
+    Ok(entries.filter(|entry| entry.path().join("store/member/wal").exists()).count())
+}
+
+fn has(text: &str, part: &str) -> Result<()> {
+    ensure!(text.contains(part), "no {part:?} in:\n{text}");
+    Ok(())
+}
