@@ -1,5 +1,6 @@
 //! The one binary of Balsa: each verb reads its flags and calls `run(config)` of a crate.
 
+mod certs;
 mod down;
 mod join;
 mod log_file;
@@ -42,6 +43,8 @@ enum Verb {
     Token(token::Args),
     /// Stop what `up` left running on this machine: the process, its containers and their network.
     Down(down::Args),
+    /// List the certificates of all machines, renew them, or replace the CAs.
+    Certs(certs::Args),
     /// Serve one member of the store, with etcd's flags.
     Store(Box<balsa_store::Args>),
     /// Serve the Kubernetes API over an etcd, with kube-apiserver's flags.
@@ -112,6 +115,7 @@ async fn run(verb: Verb) -> Result<()> {
             token::run(args).await
         }
         Verb::Down(args) => down::run(&args).await,
+        Verb::Certs(args) => certs::run(args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
         Verb::Store(args) => {
             if args.version {

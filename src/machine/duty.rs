@@ -50,6 +50,7 @@ impl DutyContext {
 
 pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
+    duties.spawn(crate::certs::duty::run(context.clone()));
     duties.spawn(keeper::stay_in_sync(context.clone(), view));
     duties
 }

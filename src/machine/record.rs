@@ -47,6 +47,7 @@ pub struct Report {
     pub version: String,
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
+    pub certificates: crate::certs::Inventory,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }
@@ -55,6 +56,7 @@ pub struct Report {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Orders {
+    pub certificates: Option<crate::certs::Order>,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }

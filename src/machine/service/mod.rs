@@ -74,6 +74,7 @@ impl Service {
     async fn route(&self, call: Call) -> Result<Answer, ApiError> {
         let user = &call.user;
         match call.route.as_str() {
+            "authorities" => reply(&crate::certs::authorities::answer(self, user).await?),
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
             "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),

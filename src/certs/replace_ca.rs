@@ -1,0 +1,159 @@
+//! `balsa certs replace-ca`: the CAs of the cluster, the store and the front proxy are replaced together.
+//!
+//! Each phase changes this machine's files, then brings the other machines in line with them, one at a time.
+//! Invariants: a CA signs only after all machines and pods trust it, and it stays trusted until no machine has a leaf of it.
+//! An interrupted step is simply repeated. If the leading machine is lost, `start` on another one adds a further set of CAs.
+
+use std::fs::File;
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use balsa_proto::client::{ListOptions, ObjectRef, Patch};
+use futures::{StreamExt, TryStreamExt};
+use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
+use nix::fcntl::{Flock, FlockArg};
+use serde_json::json;
+
+use super::authorities::Authorities;
+use super::inventory;
+use super::order::{AT_ONCE, Dispatcher, Task};
+use crate::machine::leaves::Ca;
+use crate::machine::{Admin, Record, Role, certificates};
+
+pub async fn start(dispatcher: &Dispatcher) -> Result<()> {
+    let Admin { layout, state, .. } = &dispatcher.admin;
+    let _lock = lock(&dispatcher.admin)?;
+    roll_call(dispatcher).await?;
+    let next = Authorities::stage(layout)?;
+    spread(dispatcher, "trusts the new CAs too").await?;
+    dispatcher.until(async || check_trust(dispatcher, &next).await).await?;
+    println!("all machines and pods trust the new CAs; the old ones still sign. Next:");
+    println!("  restart the pods whose programs read ca.crt only at their start");
+    println!("  give {} to clients outside the cluster", layout.certificate(Ca::Cluster.stem()).display());
+    println!("  run balsa certs replace-ca finish on {}", state.identity.name);
+    Ok(())
+}
+
+pub async fn finish(dispatcher: &Dispatcher, ignore_other_nodes: bool) -> Result<()> {
+    let layout = &dispatcher.admin.layout;
+    let _lock = lock(&dispatcher.admin)?;
+    let next = Authorities::next(layout)?.context(
+        "no replacement was started on this machine: run balsa certs replace-ca start, or finish where that was run",
+    )?;
+    roll_call(dispatcher).await?;
+    check_trust(dispatcher, &next).await?;
+    if !ignore_other_nodes {
+        check_no_other_node(dispatcher).await?;
+    }
+    next.switch(layout)?;
+    spread(dispatcher, "has certificates of the new CAs").await?;
+    next.install(layout)?;
+    spread(dispatcher, "trusts only the new CAs").await?;
+    dispatcher.until(async || tell_extension_servers(&dispatcher.admin).await).await?;
+    Authorities::forget(layout)?;
+    // This takes the reminder to finish out of `balsa status`.
+    dispatcher.order(&dispatcher.admin.state.identity.name, Task::Report).await?;
+    println!("the CAs are replaced. Earlier join tokens and copies of the kubeconfig are void. Next:");
+    println!("  copy {} to where it is used", layout.kubeconfig().display());
+    println!("  make a backup, because earlier ones hold the old CAs");
+    Ok(())
+}
+
+fn lock(admin: &Admin) -> Result<Flock<File>> {
+    let path = admin.layout.pki_file("replace-ca.lock");
+    let file = File::create(&path).with_context(|| format!("open {}", path.display()))?;
+    let locked = Flock::lock(file, FlockArg::LockExclusiveNonblock);
+    locked.map_err(|_| anyhow!("another balsa certs replace-ca runs on this machine: wait for it"))
+}
+
+/// A machine that is down would be locked out, and the restart of another one could cost the store its majority.
+async fn roll_call(dispatcher: &Dispatcher) -> Result<()> {
+    let machines = dispatcher.machines_now().await?;
+    println!("checking that every machine answers");
+    let orders = machines.iter().map(|record| dispatcher.order(&record.identity.name, Task::Report));
+    let mut answers = futures::stream::iter(orders).buffer_unordered(AT_ONCE);
+    while let Some(Record { identity, report, .. }) = answers.try_next().await? {
+        let name = identity.name;
+        ensure!(!report.certificates.is_split, "{name} cannot restart its parts: start it without --only");
+    }
+    Ok(())
+}
+
+/// Lists the machines again after each one, so that a machine that joins meanwhile is not missed.
+async fn spread(dispatcher: &Dispatcher, outcome: &str) -> Result<()> {
+    let admin = &dispatcher.admin;
+    let is_in_line = in_line_with(admin)?;
+    while let Some(record) = dispatcher.machines().await?.into_iter().find(|record| !is_in_line(record)) {
+        let name = &record.identity.name;
+        let source = (!dispatcher.is_own(&record)).then(|| admin.state.place.apiserver_url());
+        let record = dispatcher.order(name, Task::Adopt { source }).await?;
+        ensure!(
+            is_in_line(&record),
+            "{name} got other CAs than this machine has: see balsa certs, and repeat this command"
+        );
+        println!("  {name} {outcome}");
+    }
+    Ok(())
+}
+
+/// Returns a test of whether a machine trusts the CAs in this machine's files, and has only leaves of their signers.
+fn in_line_with(admin: &Admin) -> Result<impl Fn(&Record) -> bool> {
+    let trusted = inventory::authorities(&admin.layout, Role::ControlPlane)?;
+    let signer = |ca: &Ca| Ok(Some(inventory::id(ca.open(&admin.layout, &admin.state.cluster)?.signer())));
+    let signers: Vec<_> = Ca::of(Role::ControlPlane).iter().map(signer).collect::<Result<_>>()?;
+    Ok(move |record: &Record| {
+        let held = &record.report.certificates;
+        let needed = trusted
+            .iter()
+            .filter(|entry| Ca::of(record.identity.role).iter().any(|ca| ca.stem() == entry.name));
+        needed.eq(&held.authorities) && held.leaves.iter().all(|leaf| signers.contains(&leaf.signer))
+    })
+}
+
+async fn check_trust(dispatcher: &Dispatcher, next: &Authorities) -> Result<()> {
+    for Record { identity, report, .. } in dispatcher.machines().await? {
+        let (name, held) = (&identity.name, report.certificates);
+        ensure!(
+            next.ids(identity.role).iter().all(|id| held.authorities.iter().any(|ca| ca.id == *id)),
+            "{name} does not trust the new CAs yet: run balsa certs replace-ca start again"
+        );
+        if let Some(pod) = running_pod(&dispatcher.admin, name, &held.stale_pods).await? {
+            bail!("the pod {pod} on {name} lacks the new CA: wait or delete it, then repeat this command");
+        }
+    }
+    Ok(())
+}
+
+/// Names one of `uids` that has not ended. The volumes of the others are no longer updated.
+async fn running_pod(admin: &Admin, node: &str, uids: &[String]) -> Result<Option<String>> {
+    if uids.is_empty() {
+        return Ok(None);
+    }
+    let field_selector = format!("spec.nodeName={node},status.phase!=Succeeded,status.phase!=Failed");
+    let pods = admin.api.list::<Pod>("", &ListOptions { field_selector, ..ListOptions::default() }).await?;
+    let mut pods = pods.items.into_iter().map(|pod| pod.metadata);
+    let found = pods.find(|pod| pod.uid.as_ref().is_some_and(|uid| uids.contains(uid)));
+    Ok(found.map(|pod| format!("{}/{}", pod.namespace.unwrap_or_default(), pod.name.unwrap_or_default())))
+}
+
+async fn check_no_other_node(dispatcher: &Dispatcher) -> Result<()> {
+    let nodes = dispatcher
+        .until(async || Ok(dispatcher.admin.api.list::<Node>("", &ListOptions::default()).await?))
+        .await?;
+    let machines = dispatcher.machines().await?;
+    for name in nodes.items.into_iter().filter_map(|node| node.metadata.name) {
+        ensure!(
+            machines.iter().any(|record| record.identity.name == name),
+            "the node {name} did not join with balsa join, and would be locked out: pass --ignore-other-nodes, and give it new credentials afterwards"
+        );
+    }
+    Ok(())
+}
+
+/// Apiservers only ever add CAs to this ConfigMap. They put back any further ones that their flags name.
+async fn tell_extension_servers(admin: &Admin) -> Result<()> {
+    let bundle = |ca: Ca| certificates::read(&admin.layout.certificate(ca.stem()));
+    let data = json!({ "client-ca-file": bundle(Ca::Cluster)?, "requestheader-client-ca-file": bundle(Ca::FrontProxy)? });
+    let target = ObjectRef::new("kube-system", "extension-apiserver-authentication");
+    admin.api.patch::<ConfigMap>(&target, &Patch::Merge(json!({ "data": data }))).await?;
+    Ok(())
+}

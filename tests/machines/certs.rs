@@ -1,0 +1,125 @@
+//! Certificates renew themselves, a machine comes back after their end, and the CAs are replaced under running pods.
+
+use std::fs::{self, File};
+
+use anyhow::{Context, Result, ensure};
+use jiff::Timestamp;
+use serde_json::Value;
+
+use crate::harness::{self, Machine, Site, until};
+
+const POD_CA: &str = "exec deploy/hello -- cat /var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
+
+#[test]
+fn certificates_renew_and_the_cas_are_replaced() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--certificate-lifetime 60s")?;
+        let witness = site.machine("x1")?;
+        witness.balsa(&format!("{} --no-start", m1.join_line("--witness")?))?;
+        let w1 = site.join("w1", &m1, "")?;
+        outlive_the_first_certificates(&m1, &w1)?;
+        let containers = w1.containers()?;
+
+        // Restarts on a loaded machine can take longer than a third of a short life.
+        w1.stop()?;
+        m1.stop()?;
+        m1.start("up --certificate-lifetime 24h")?;
+        m1.balsa("certs renew m1")?;
+        says(&m1.balsa_fails("certs replace-ca start --timeout 5s")?, "does not answer")?;
+        ensure!(
+            count_cas(&fs::read_to_string(m1.data_dir().join("pki/ca.crt"))?) == 1,
+            "a refusal changed the CAs"
+        );
+        w1.start(&m1.join_line("")?)?;
+        bring_back(site, &witness, &m1)?;
+        let m2 = site.join("m2", &m1, "--control-plane")?;
+        says(&m2.balsa("certs renew")?, "w1: 3 certificates renewed")?;
+
+        replace_the_cas(site, &m1, &m2)?;
+        ensure!(w1.containers()? == containers, "the containers of w1 changed");
+        m1.power_off()?;
+        until("a worker that follows the other control plane", || m2.balsa("certs renew w1"))?;
+        until("endpoints without m1", || {
+            let listed = m2.kubectl("get endpoints kubernetes -o jsonpath={.subsets[*].addresses[*].ip}")?;
+            ensure!(listed.trim() == m2.address().to_string(), "they are {listed}");
+            Ok(())
+        })
+    })
+}
+
+fn outlive_the_first_certificates(m1: &Machine, w1: &Machine) -> Result<()> {
+    let end: Timestamp =
+        column(w1, "certificates", "not_after")?.iter().max().context("no certificate")?.parse()?;
+    until("the end of the first certificates", || (Timestamp::now() > end).then_some(()).context("not yet"))?;
+    // This takes the administrator, store, controllers, scheduler, and both directions between apiserver and node.
+    m1.kubectl("cordon m1")?;
+    m1.run_hello()?;
+    m1.kubectl(POD_CA)?;
+    for log in [m1.log(), w1.log()] {
+        ensure!(log.matches(" is up after ").count() == 1, "a renewal restarted a machine");
+    }
+    Ok(())
+}
+
+fn bring_back(site: &Site, witness: &Machine, m1: &Machine) -> Result<()> {
+    says(&witness.balsa("certs")?, "ENDED")?;
+    says(&witness.balsa_fails("up")?, "the certificates of this machine ended at")?;
+    let pipe = |machine: &Machine, line: &str, input: &str| {
+        let path = site.scratch().join("input");
+        fs::write(&path, input)?;
+        let output =
+            machine.command(harness::program()?)?.args(line.split(' ')).stdin(File::open(path)?).output()?;
+        anyhow::Ok(String::from_utf8([output.stdout, output.stderr].concat())?)
+    };
+    let request = witness.balsa("certs request")?;
+    says(&pipe(m1, "certs sign x2", &request)?, "the request is from \"x1\"")?;
+    says(&pipe(m1, "certs sign x1", &request.replace("\"witness\"", "\"control-plane\""))?, "has the role")?;
+    let signed = pipe(m1, "certs sign x1", &request)?;
+    says(&pipe(m1, "certs install", &signed)?, "for another machine")?;
+    says(&pipe(witness, "certs install", &signed)?, "valid until")?;
+    witness.start("up")
+}
+
+fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
+    let old = column(m1, "authorities", "id")?;
+    let old_kubeconfig = site.scratch().join("kubeconfig");
+    says(&m1.balsa_fails("certs replace-ca finish")?, "no replacement was started")?;
+    print!("{}", m1.balsa("certs replace-ca start")?);
+    ensure!(count_cas(&m1.kubectl(POD_CA)?) == 2, "a pod does not trust both CAs");
+    ensure!(
+        column(m1, "certificates", "signer")?.iter().all(|id| old.contains(id)),
+        "a new CA signs too early"
+    );
+    fs::copy(m1.data_dir().join("kubeconfig"), &old_kubeconfig)?;
+    let as_before = format!("--kubeconfig {} get --raw /api", old_kubeconfig.display());
+    m1.kubectl(&as_before)?;
+
+    print!("{}{}", m1.balsa("certs replace-ca finish")?, m2.balsa("certs")?);
+    let used = [column(m2, "authorities", "id")?, column(m2, "certificates", "signer")?].concat();
+    ensure!(!used.iter().any(|id| old.contains(id)), "an old CA is still in use");
+    ensure!(m1.kubectl(&as_before).is_err(), "a certificate of the old CA still works");
+    let new = fs::read_to_string(m2.data_dir().join("pki/ca.crt"))?;
+    until("a pod with the new CA alone", || {
+        (m2.kubectl(POD_CA)?.trim() == new.trim()).then_some(()).context("not yet")
+    })
+}
+
+/// One field of every entry of `list` in `balsa certs -o json`.
+fn column(machine: &Machine, list: &str, field: &str) -> Result<Vec<String>> {
+    let machines: Vec<Value> = serde_json::from_str(&machine.balsa("certs -o json")?)?;
+    let entries = machines.iter().filter_map(|machine| machine[list].as_array()).flatten();
+    entries
+        .map(|entry| {
+            entry[field].as_str().map(str::to_owned).with_context(|| format!("no {field} in {entry}"))
+        })
+        .collect()
+}
+
+fn count_cas(bundle: &str) -> usize {
+    bundle.matches("BEGIN CERTIFICATE").count()
+}
+
+fn says(output: &str, wanted: &str) -> Result<()> {
+    ensure!(output.contains(wanted), "expected {wanted:?} in: {output}");
+    Ok(())
+}
