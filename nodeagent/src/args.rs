@@ -11,13 +11,13 @@ use crate::error::Error;
 use crate::node::cloud::CloudFlags;
 use crate::node::thresholds::Thresholds;
 use crate::pod::sysctls;
-use crate::{kubelet_config, services};
+use crate::{cgroup, kubelet_config, services};
 
-const USER_AGENT: &str = concat!("kubelet/balsa-", env!("CARGO_PKG_VERSION"));
+pub(crate) const USER_AGENT: &str = concat!("kubelet/balsa-", env!("CARGO_PKG_VERSION"));
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// KubeletConfiguration file; flags win over it
+    /// File with a KubeletConfiguration, a KubeProxyConfiguration or both; flags win over it
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// How to reach the API server; without it only static pods run
@@ -74,9 +74,21 @@ pub struct Args {
     /// Most pods on this node
     #[arg(long)]
     pub max_pods: Option<u32>,
-    /// Below which the node is under pressure, such as memory.available<100Mi,nodefs.available<10%
+    /// Below which pods are evicted, such as memory.available<100Mi,nodefs.available<10%
     #[arg(long, value_name = "THRESHOLDS", value_parser = Thresholds::parse)]
     pub eviction_hard: Option<Thresholds>,
+    /// The driver that makes the cgroups of pods; the container runtime must use the same
+    #[arg(long)]
+    pub cgroup_driver: Option<cgroup::Driver>,
+    /// Loopback port of /healthz in plain HTTP; 0 for none
+    #[arg(long)]
+    pub healthz_port: Option<u16>,
+    /// Pull one image at a time
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    pub serialize_image_pulls: Option<bool>,
+    /// Renew the client certificate of --kubeconfig by a CertificateSigningRequest
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    pub rotate_certificates: Option<bool>,
     /// Enforce CPU limits by CFS quota
     #[arg(long)]
     pub cpu_cfs_quota: Option<bool>,
@@ -93,11 +105,14 @@ impl Args {
         config.root_dir.clone_from(&self.root_dir);
         config.services = self.services.clone();
         config.pod_logs_dir = PathBuf::from(crate::config::POD_LOGS_DIR);
+        // This flag comes first, because the clientCAFile that it overrules need not exist.
+        config.client_ca_pem = self.client_ca_file.as_deref().map(read).transpose()?;
         if let Some(path) = &self.config {
             kubelet_config::apply(path, &mut config)?;
         }
         self.apply_identity(&mut config)?;
         self.apply_paths(&mut config)?;
+        self.apply_behaviour(&mut config);
         if let Some(path) = &self.kubeconfig {
             config.client = Some(ClientConfig::from_kubeconfig(path, USER_AGENT)?);
         }
@@ -137,11 +152,31 @@ impl Args {
         Ok(())
     }
 
+    fn apply_behaviour(&self, config: &mut Config) {
+        config.healthz.set_port(self.healthz_port.unwrap_or(config.healthz.port()));
+        config.serializes_pulls = self.serialize_image_pulls.unwrap_or(config.serializes_pulls);
+        config.rotates_certificates = self.rotate_certificates.unwrap_or(config.rotates_certificates);
+        config.kubeconfig.clone_from(&self.kubeconfig);
+        config.cgroup_driver = self.cgroup_driver.unwrap_or(config.cgroup_driver);
+        if !config.cgroup_driver.is_available() {
+            config
+                .notes
+                .push("systemd does not run on this machine; the cgroup driver is cgroupfs".to_owned());
+            config.cgroup_driver = cgroup::Driver::Cgroupfs;
+        }
+        if let RuntimeChoice::Supervised(containerd) = &mut config.runtime {
+            containerd.cgroup_driver = config.cgroup_driver;
+        }
+    }
+
     fn apply_paths(&self, config: &mut Config) -> Result<(), Error> {
         if let Some(socket) = &self.container_runtime_endpoint {
             config.runtime = RuntimeChoice::Endpoint(socket.clone());
         }
         if !self.cluster_dns.is_empty() {
+            if !config.cluster_dns.is_empty() && config.cluster_dns != self.cluster_dns {
+                config.notes.push(format!("--cluster-dns overrules clusterDNS with {:?}", self.cluster_dns));
+            }
             config.cluster_dns.clone_from(&self.cluster_dns);
         }
         if let Some(domain) = &self.cluster_domain {
@@ -155,9 +190,6 @@ impl Args {
         }
         let address = self.address.unwrap_or(config.listen.ip());
         config.listen = SocketAddr::new(address, self.port.unwrap_or(config.listen.port()));
-        if let Some(path) = &self.client_ca_file {
-            config.client_ca_pem = Some(read(path)?);
-        }
         if let (Some(cert), Some(key)) = (&self.tls_cert_file, &self.tls_private_key_file) {
             config.serving_pem = Some((read(cert)?, read(key)?));
         }

@@ -4,12 +4,16 @@
 //! the containers' own groups below a pod's; here the pod's group gets the sum of its containers, so that one pod
 //! cannot take from its neighbours. Where cgroups cannot be written, nothing is done and containers go without.
 
+mod driver;
+mod systemd;
+
 use std::io;
 use std::path::{Path, PathBuf};
 
 use nix::sys::statfs::{CGROUP2_SUPER_MAGIC, statfs};
 use tracing::warn;
 
+pub use self::driver::Driver;
 use crate::limits;
 
 const ROOT: &str = "/sys/fs/cgroup";
@@ -119,9 +123,25 @@ impl Hierarchy {
         self.controller_root(controller).join(parent.trim_start_matches('/'))
     }
 
+    /// How many tasks the pod has in a group of this driver.
+    pub(crate) fn processes(self, driver: Driver, uid: &str) -> u64 {
+        let count = |group: &String| {
+            let file = self.group("pids", &driver.path(group)).join("pids.current");
+            std::fs::read_to_string(file).ok()?.trim().parse::<u64>().ok()
+        };
+        groups_of(uid).iter().filter_map(count).sum()
+    }
+
     /// Removes the pod's group, of whichever class it was, in every controller that has it. The kernel lets go of a group some
     /// moments after its last process; one that still has processes after [`limits::CGROUP_TRIES`] stays.
     pub async fn remove_pod(self, uid: &str) {
+        for group in groups_of(uid) {
+            if self.group("memory", &systemd::path(&group)).exists()
+                && let Err(error) = systemd::stop(&group).await
+            {
+                warn!(%error, uid, "the pod's slice was not stopped");
+            }
+        }
         for _ in 0..limits::CGROUP_TRIES {
             if self.try_remove_pod(uid) {
                 return;
@@ -136,7 +156,8 @@ impl Hierarchy {
         if uid.is_empty() || uid.contains('/') {
             return true;
         }
-        let of_pod = |root: PathBuf| CLASSES.map(|class| root.join(class).join(format!("pod{uid}")));
+        let paths = groups_of(uid).map(|group| Driver::ALL.map(|driver| driver.path(&group))).concat();
+        let of_pod = |root: PathBuf| paths.iter().map(move |path| root.join(path.trim_start_matches('/')));
         let groups: Vec<PathBuf> = self.every_root().into_iter().flat_map(of_pod).collect();
         groups.iter().for_each(|group| remove_tree(group));
         !groups.iter().any(|group| group.exists())
@@ -168,6 +189,11 @@ impl Hierarchy {
             }
         }
     }
+}
+
+/// The group that the pod would have in each class.
+fn groups_of(uid: &str) -> [String; 3] {
+    CLASSES.map(|class| format!("/{class}/pod{uid}"))
 }
 
 /// Only folders can be removed in a cgroup file system; their files go with them.

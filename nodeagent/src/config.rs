@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use balsa_proto::client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
@@ -11,10 +13,12 @@ use crate::node::capacity::Reserved;
 use crate::node::cloud::CloudFlags;
 use crate::node::info;
 use crate::node::thresholds::Thresholds;
+use crate::pod::paths::Paths;
 use crate::pod::sysctls;
+use crate::rotation::Rotation;
 use crate::runtime::containerd;
 use crate::serve::rotate;
-use crate::services;
+use crate::{cgroup, limits, services};
 
 /// Which runtime is used.
 #[derive(Debug, Clone)]
@@ -59,6 +63,20 @@ pub struct Config {
     pub log_rotation: rotate::Policy,
     /// Service proxy, cluster DNS and pod network.
     pub services: services::Args,
+    /// The proxy's own way to the API server; `None`: that of `client`.
+    pub proxy_client: Option<ClientConfig>,
+    /// How long a pressure condition outlasts its shortage.
+    pub pressure_transition: Duration,
+    pub cgroup_driver: cgroup::Driver,
+    pub serializes_pulls: bool,
+    pub max_parallel_pulls: Option<NonZeroU16>,
+    /// Port 0: not served.
+    pub healthz: SocketAddr,
+    pub rotates_certificates: bool,
+    /// The file that `client` was read from.
+    pub kubeconfig: Option<PathBuf>,
+    /// Settings that act differently than they say; each is logged at the start.
+    pub notes: Vec<String>,
 }
 
 /// Where stock has the logs of pods, and where collectors look for them.
@@ -96,6 +114,29 @@ impl Config {
             sysctls: sysctls::Allowed::default(),
             log_rotation: rotate::Policy { max_bytes: 10 << 20, max_files: 5 },
             services: services::Args::default(),
+            proxy_client: None,
+            pressure_transition: Duration::from_secs(300),
+            cgroup_driver: cgroup::Driver::default(),
+            serializes_pulls: false,
+            max_parallel_pulls: None,
+            healthz: SocketAddr::from(([127, 0, 0, 1], 0)),
+            rotates_certificates: false,
+            kubeconfig: None,
+            notes: Vec::new(),
         }
+    }
+
+    pub(crate) fn paths(&self) -> Paths {
+        Paths { root_dir: self.root_dir.clone(), pod_logs_dir: self.pod_logs_dir.clone() }
+    }
+
+    pub(crate) fn parallel_pulls(&self) -> usize {
+        let most = self.max_parallel_pulls.map_or(limits::PARALLEL_PULLS, |count| count.get().into());
+        if self.serializes_pulls { 1 } else { most }
+    }
+
+    pub(crate) fn rotation(&self) -> Option<Rotation> {
+        let kubeconfig = self.kubeconfig.clone().filter(|_| self.rotates_certificates)?;
+        Some(Rotation { kubeconfig, cert_dir: self.root_dir.join("pki"), node_name: self.node_name.clone() })
     }
 }

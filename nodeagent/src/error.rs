@@ -22,6 +22,16 @@ pub enum Error {
     },
     #[error("parse {}: {message}", path.display())]
     Parse { path: PathBuf, message: String },
+    #[error("listen on {address}: choose another healthzPort, or 0 for none")]
+    Healthz {
+        address: std::net::SocketAddr,
+        #[source]
+        source: std::io::Error,
+    },
+    #[error(
+        "pods of this node run under the other cgroupDriver: change it back, or end them first (balsa down, or a reboot)"
+    )]
+    CgroupDriverChanged,
     #[error("kubeconfig")]
     Kubeconfig(#[from] balsa_proto::client::ConfigError),
     #[error("client of the API server")]

@@ -6,36 +6,45 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use balsa_proto::flags::duration;
 use balsa_proto::meta::Quantity;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::args::read;
 use crate::config::{Config, RuntimeChoice};
+use crate::config_file::{self, Document, is_default, typed, unsupported};
 use crate::error::Error;
 use crate::node::thresholds::Thresholds;
 use crate::pod::sysctls;
+use crate::proxy_config;
 
+/// The kinds of documents that the node agent reads.
+pub const KINDS: [&str; 2] = ["KubeletConfiguration", "KubeProxyConfiguration"];
+
+/// Applies the file's documents of [`KINDS`]; the others belong to `balsa up`. An error names all wrong fields.
 pub fn apply(path: &Path, config: &mut Config) -> Result<(), Error> {
-    let text = String::from_utf8_lossy(&read(path)?).into_owned();
-    let failed = |message: String| Error::Parse { path: path.to_path_buf(), message };
-    let document: Value = serde_saphyr::from_str(&text).map_err(|error| failed(error.to_string()))?;
-    apply_document(&document, config).map_err(failed)
+    let mut documents = config_file::documents(path)?;
+    documents.retain(|document| KINDS.contains(&config_file::kind(document)));
+    let mut mistakes: Vec<String> =
+        documents.iter().flat_map(|document| apply_document(document, config)).collect();
+    if documents.is_empty() {
+        mistakes.push(format!("kind must be {}", KINDS.join(" or ")));
+    }
+    if mistakes.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Parse { path: path.to_path_buf(), message: mistakes.join("\n") })
 }
 
-fn apply_document(document: &Value, config: &mut Config) -> Result<(), String> {
-    let fields = document.as_object().ok_or("not a KubeletConfiguration")?;
-    if fields.get("kind").and_then(Value::as_str) != Some("KubeletConfiguration") {
-        return Err("kind must be KubeletConfiguration".to_owned());
-    }
-    for (name, value) in fields {
-        apply_field(name, value, config)?;
-    }
-    Ok(())
-}
-
-fn typed<T: DeserializeOwned>(name: &str, value: &Value) -> Result<T, String> {
-    serde_json::from_value(value.clone()).map_err(|error| format!("field {name}: {error}"))
+/// Applies one document of [`KINDS`], and returns its mistakes.
+pub fn apply_document(document: &Document, config: &mut Config) -> Vec<String> {
+    let kind = config_file::kind(document);
+    let apply = if kind == "KubeletConfiguration" { apply_field } else { proxy_config::apply_field };
+    let fields = document.iter().filter(|(_, value)| !value.is_null());
+    fields
+        .filter_map(|(name, value)| apply(name, value, config).err())
+        .map(|why| format!("{kind}: {why}"))
+        .collect()
 }
 
 fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
@@ -75,38 +84,32 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
                 config.runtime = RuntimeChoice::Endpoint(PathBuf::from(socket));
             }
         }
-        "evictionHard" if !is_default(value) => {
+        "evictionHard" if value != &serde_json::json!({}) => {
             let thresholds = Thresholds::from_signals(&typed(name, value)?);
             config.thresholds = thresholds.map_err(|error| format!("field {name}: {error}"))?;
         }
         "kubeReserved" | "systemReserved" => reserve(name, value, config)?,
-        "cgroupDriver" if value == "cgroupfs" => {}
+        "serializeImagePulls" => config.serializes_pulls = typed(name, value)?,
+        "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
+        "healthzPort" => config.healthz.set_port(typed(name, value)?),
+        "imageGCHighThresholdPercent" if value == 100 => {}
         "failSwapOn" if value == false => {}
         "enforceNodeAllocatable" if value == &serde_json::json!(["none"]) => {}
         _ if is_default(value) => {}
-        _ => {
-            return Err(format!(
-                "field {name} is not supported by this node agent; remove it or set it to its zero value"
-            ));
+        "healthzBindAddress" => config.healthz.set_ip(typed(name, value)?),
+        "cgroupDriver" => config.cgroup_driver = typed(name, value)?,
+        "maxParallelImagePulls" => config.max_parallel_pulls = typed(name, value)?,
+        "evictionPressureTransitionPeriod" => {
+            let period = duration::parse(&typed::<String>(name, value)?);
+            config.pressure_transition = period.map_err(|error| format!("field {name}: {error}"))?;
         }
+        _ => return Err(unsupported(name)),
     }
     Ok(())
 }
 
 fn non_empty(text: String) -> Option<String> {
     Some(text).filter(|text| !text.is_empty())
-}
-
-/// kubeadm writes every duration as `0s` to mean the default.
-fn is_default(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(set) => !set,
-        Value::Number(number) => number.as_f64() == Some(0.0),
-        Value::String(text) => matches!(text.as_str(), "" | "0s" | "0"),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.values().all(is_default),
-    }
 }
 
 fn bytes(name: &str, value: &Value) -> Result<u64, String> {
@@ -137,6 +140,10 @@ fn apply_authentication(value: &Value, config: &mut Config) -> Result<(), String
         );
     }
     if let Some(path) = value["x509"]["clientCAFile"].as_str().filter(|path| !path.is_empty()) {
+        if config.client_ca_pem.is_some() {
+            config.notes.push(format!("--client-ca-file overrules clientCAFile {path}"));
+            return Ok(());
+        }
         config.client_ca_pem = Some(read(Path::new(path)).map_err(|error| error.to_string())?);
     }
     Ok(())
@@ -160,14 +167,19 @@ mod tests {
             "kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1",
             "clusterDNS": ["10.96.0.10"], "maxPods": 42, "containerLogMaxSize": "1Mi",
             "kubeReserved": { "cpu": "100m" }, "systemReserved": { "cpu": "150m" },
-            "syncFrequency": "0s", "memorySwap": {}, "cgroupDriver": "cgroupfs",
+            "syncFrequency": "0s", "memorySwap": {}, "cgroupDriver": "systemd",
+            "serializeImagePulls": true, "evictionHard": { "memory.available": "0" },
         });
-        apply_document(&document, &mut config).unwrap();
+        assert_eq!(apply_document(document.as_object().unwrap(), &mut config), [""; 0]);
+        assert_eq!((config.parallel_pulls(), config.cgroup_driver), (1, crate::cgroup::Driver::Systemd));
+        assert_eq!(config.thresholds.storage_available, None);
         assert_eq!(config.cluster_dns, ["10.96.0.10".parse::<IpAddr>().unwrap()]);
         assert_eq!((config.max_pods, config.log_rotation.max_bytes), (42, 1 << 20));
         assert_eq!(config.reserved.cpu_millis, 250);
 
-        let strange = serde_json::json!({ "kind": "KubeletConfiguration", "cgroupDriver": "systemd" });
-        assert!(apply_document(&strange, &mut config).unwrap_err().contains("cgroupDriver"));
+        let strange =
+            serde_json::json!({ "kind": "KubeletConfiguration", "cgroupDriver": "x", "podsPerCore": 1 });
+        let mistakes = apply_document(strange.as_object().unwrap(), &mut config);
+        assert!(mistakes[0].contains("cgroupDriver") && mistakes[1].contains("podsPerCore"));
     }
 }

@@ -5,6 +5,8 @@
 //! | [`run`] | wiring: which tasks there are and how they end |
 //! | [`api_link`] | the only file that talks to the API server |
 //! | [`admission`] | whether the node has room for a pod |
+//! | [`eviction`] | ends pods when the machine runs short |
+//! | [`rotation`] | renews the client certificate |
 //! | [`pod`] | from what should run to what runs |
 //! | [`runtime`] | the container runtime behind CRI; containerd as a child; carried images |
 //! | [`volume`] | a pod's volumes |
@@ -17,9 +19,11 @@
 
 pub mod args;
 pub mod config;
+pub mod config_file;
 pub mod error;
 pub mod kubelet_config;
 pub mod limits;
+mod proxy_config;
 pub mod run;
 
 pub mod admission;
@@ -27,11 +31,13 @@ pub mod api_link;
 pub mod cgroup;
 mod command;
 pub mod event;
+pub mod eviction;
 pub mod image_archive;
 pub mod node;
 pub mod observe;
 pub mod pod;
 pub mod remove_tree;
+pub mod rotation;
 pub mod runtime;
 pub mod serve;
 pub mod volume;

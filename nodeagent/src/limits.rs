@@ -160,3 +160,24 @@ pub const LOG_CHUNKS: usize = 16;
 pub const SERVER_CONNECTIONS: usize = 512;
 /// TLS handshake and request head.
 pub const SERVER_HANDSHAKE: Duration = Duration::from_secs(10);
+/// Connections to `healthzPort`; further ones wait in the kernel's backlog.
+pub const HEALTHZ_CONNECTIONS: usize = 64;
+
+/// All that kubeadm prints is under 4 KiB.
+pub const CONFIG_FILE_BYTES: u64 = 1 << 20;
+
+/// The pause between two measurements of the machine, and so between two evictions (stock).
+pub const EVICTION_ROUND: Duration = Duration::from_secs(10);
+/// The grace period of an evicted pod, and how long the next round waits for its end (both stock).
+pub const EVICTION_GRACE_SECONDS: i64 = 1;
+pub const EVICTION_END: Duration = Duration::from_secs(30);
+/// The files of one pod that are counted for its disk usage; this many take some seconds.
+pub const EVICTION_FILES: usize = 1_000_000;
+/// containerd deletes the layers of removed containers in the background.
+pub const RECLAIM_SETTLE: Duration = Duration::from_secs(2);
+
+/// The client certificate is checked after the first pause, and after longer ones while its renewal fails.
+pub const ROTATION_BACKOFF: Backoff =
+    Backoff { first: Duration::from_secs(30), longest: Duration::from_secs(900) };
+/// A signing request is replaced by a new one after this time (stock).
+pub const ROTATION_APPROVAL: Duration = Duration::from_secs(900);

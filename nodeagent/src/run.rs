@@ -10,21 +10,24 @@
 //! | services: proxy, DNS, pod network | kernel state for services, which stays | the API side |
 //! | node registration, lease | the Node object | the API side |
 //! | volumes | CSI drivers' registrations, the local provisioner's folder | the API side |
+//! | evictor, certificate rotation, healthz | the pressure conditions, the client certificate, a port | first |
 //! | server | the agent's own port | first |
 
 use std::sync::Arc;
 
 use balsa_proto::client::Client;
+use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::api_link::{self, ApiLink, Change, Offline};
-use crate::cgroup::Hierarchy;
+use crate::cgroup::{Driver, Hierarchy};
 use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
 use crate::event;
+use crate::eviction::{Evictor, Pressure};
 use crate::node::capacity::Capacity;
 use crate::node::{self, ready};
 use crate::observe::relist::Relist;
@@ -32,7 +35,6 @@ use crate::pod::dispatch::{Dispatch, Sources};
 use crate::pod::dns::{self, ClusterDns};
 use crate::pod::downward::NodeFacts;
 use crate::pod::image::Images;
-use crate::pod::paths::Paths;
 use crate::pod::resources::NodeResources;
 use crate::pod::status::NodeSide;
 use crate::pod::worker::Shared;
@@ -53,6 +55,8 @@ pub async fn run(
     if !nix::unistd::geteuid().is_root() {
         return Err(Error::NotRoot);
     }
+    config.notes.iter().for_each(|note| warn!("{note}"));
+    check_cgroup_driver(&config)?;
     let (containerd, runtime) = start_runtime(&config.runtime).await?;
     let stop_containerd = CancellationToken::new();
     let supervisor = containerd.map(|containerd| tokio::spawn(containerd.run(stop_containerd.clone())));
@@ -62,6 +66,16 @@ pub async fn run(
         supervisor.await.ok();
     }
     result
+}
+
+/// The runtime could start no container in a sandbox that the other driver has made.
+fn check_cgroup_driver(config: &Config) -> Result<(), Error> {
+    let (cgroups, uids) = (Hierarchy::detect(), config.paths().pod_uids());
+    let mut others = Driver::ALL.into_iter().filter(|driver| *driver != config.cgroup_driver);
+    if others.any(|other| uids.iter().any(|uid| cgroups.processes(other, uid) > 0)) {
+        return Err(Error::CgroupDriverChanged);
+    }
+    Ok(())
 }
 
 async fn start_runtime(choice: &RuntimeChoice) -> Result<(Option<Containerd>, Arc<dyn Runtime>), Error> {
@@ -104,7 +118,7 @@ async fn run_on(
     let (network_in, network_problem) = watch::channel(ready::unknown().network_problem);
     tasks.spawn(ready::run(runtime.clone(), readiness_in, network_in, shutdown.clone()));
 
-    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events: events.clone(), statuses };
+    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses };
     let shared = Arc::new(shared(&config, parts, network_problem, &version.runtime_name));
     let (looks_in, looks) = mpsc::channel(limits::WORKER_INBOX);
     let (relist, generation) = Relist::new(runtime.clone(), looks_in);
@@ -117,6 +131,10 @@ async fn run_on(
         has_static_pods: config.static_pod_dir.is_some(),
     };
     let (dispatch, pods) = Dispatch::new(shared.clone(), sources);
+    let evictor = Evictor::new(&config, shared.clone(), dispatch.ledger(), pods.clone());
+    let pressure = evictor.pressure();
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(evictor.run()));
+    start_optional(&config, &tasks, &shutdown).await?;
     let server = Server::bind(
         config.listen,
         identity(&config)?,
@@ -145,8 +163,7 @@ async fn run_on(
     let (node_ready_in, mut node_ready) = watch::channel(false);
     if config.client.is_some() && config.register_node {
         let container_runtime = format!("{}://{}", version.runtime_name, version.runtime_version);
-        let registration =
-            registration(&config, &shared, link.clone(), events, readiness, &container_runtime);
+        let registration = registration(&config, &shared, readiness, pressure, &container_runtime);
         tasks.spawn(registration.run(node_ready_in, shutdown.clone()));
         tasks.spawn(node::heartbeat::run(link, config.node_name.clone(), shutdown.clone()));
     } else {
@@ -190,6 +207,23 @@ async fn start_link(
     Ok((Arc::new(link), changes))
 }
 
+async fn start_optional(
+    config: &Config,
+    tasks: &TaskTracker,
+    shutdown: &CancellationToken,
+) -> Result<(), Error> {
+    let address = config.healthz;
+    if address.port() != 0 {
+        let listener =
+            TcpListener::bind(address).await.map_err(|source| Error::Healthz { address, source })?;
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener)));
+    }
+    if let Some(rotation) = config.rotation() {
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(rotation.run()));
+    }
+    Ok(())
+}
+
 fn start_static_pods(
     config: &Config,
     tasks: &TaskTracker,
@@ -209,9 +243,9 @@ fn shared(
     network_problem: watch::Receiver<Option<String>>,
     runtime_name: &str,
 ) -> Shared {
-    let paths = Paths { root_dir: config.root_dir.clone(), pod_logs_dir: config.pod_logs_dir.clone() };
+    let paths = config.paths();
     let capacity = Capacity::read(&config.root_dir, config.max_pods);
-    let allocatable = capacity.allocatable(config.reserved);
+    let allocatable = capacity.allocatable_above(config.reserved, &config.thresholds);
     let host_ips: Vec<String> = config.node_ips.iter().map(ToString::to_string).collect();
     let node = NodeFacts {
         node_name: config.node_name.clone(),
@@ -223,7 +257,8 @@ fn shared(
     let cgroups = Hierarchy::detect();
     let Parts { runtime, link, events, statuses } = parts;
     Shared {
-        images: Images::new(runtime.clone(), link.clone(), events.clone()),
+        images: Images::new(runtime.clone(), link.clone(), events.clone())
+            .with_parallel_pulls(config.parallel_pulls()),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime,
         link,
@@ -243,6 +278,7 @@ fn shared(
             kills_whole_container: cgroups == Hierarchy::V2,
         },
         cgroups,
+        cgroup_driver: config.cgroup_driver,
         sysctls: config.sysctls.clone(),
         network_problem,
         sandbox_slots: Semaphore::new(limits::PARALLEL_SANDBOXES),
@@ -253,15 +289,15 @@ fn shared(
 fn registration(
     config: &Config,
     shared: &Shared,
-    link: Arc<dyn ApiLink>,
-    events: event::Recorder,
     readiness: watch::Receiver<ready::Readiness>,
+    pressure: watch::Receiver<Option<Pressure>>,
     container_runtime: &str,
 ) -> node::register::Registration {
     node::register::Registration {
-        link,
+        link: shared.link.clone(),
         runtime: shared.runtime.clone(),
-        events,
+        events: shared.events.clone(),
+        pressure,
         readiness,
         name: config.node_name.clone(),
         hostname: config.hostname.clone(),

@@ -58,6 +58,8 @@ impl Default for Args {
 pub enum Error {
     #[error("the service proxy cannot start")]
     Proxy(#[from] proxy::Error),
+    #[error("the kubeconfig of the service proxy cannot be used")]
+    Client(#[from] balsa_proto::client::Error),
     #[error("cluster DNS cannot start")]
     Dns(#[from] dns::Error),
     #[error("the pod network cannot start")]
@@ -71,7 +73,8 @@ pub async fn start(
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
-    let mut feed = Feed::new(client);
+    let own = config.proxy_client.clone().map(Client::new).transpose()?;
+    let mut feed = Feed::new(own.as_ref().unwrap_or(client));
     let proxy = match config.services.proxy_mode {
         ProxyMode::Nftables => Some(Proxy::open(node_view(config), &mut feed).await?),
         ProxyMode::None => None,

@@ -6,7 +6,6 @@ use tracing::warn;
 
 use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
-use crate::pod::paths::Paths;
 use crate::runtime::containerd::Containerd;
 use crate::runtime::cri::Cri;
 use crate::runtime::{Runtime, shims};
@@ -26,7 +25,7 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
         RuntimeChoice::Supervised(_) => 0,
         // Others may use it too: ours are the pods that have a folder here.
         RuntimeChoice::Endpoint(socket) => {
-            let paths = paths(config);
+            let paths = config.paths();
             let is_ours = |uid: &str| paths.holds(uid);
             let cri = Cri::new(socket);
             cri.version().await.map_err(|source| Error::Runtime { endpoint: socket.clone(), source })?;
@@ -43,18 +42,14 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
         warn!(%error, "a volume could not be unmounted");
     }
     let cgroups = cgroup::Hierarchy::detect();
-    join_all(paths(config).pod_uids().iter().map(|uid| cgroups.remove_pod(uid))).await;
+    join_all(config.paths().pod_uids().iter().map(|uid| cgroups.remove_pod(uid))).await;
     cgroups.remove_classes();
     Ok(removed)
 }
 
-fn paths(config: &Config) -> Paths {
-    Paths { root_dir: config.root_dir.clone(), pod_logs_dir: config.pod_logs_dir.clone() }
-}
-
 /// What the agent and its containerd mount. Anything else below the node's folder, such as a disk for it, is the operator's.
 fn unmount(config: &Config) -> std::io::Result<()> {
-    let paths = paths(config);
+    let paths = config.paths();
     for uid in paths.pod_uids() {
         volume::mounts::unmount_below(&paths.pod(&uid))?;
     }
@@ -67,7 +62,7 @@ fn unmount(config: &Config) -> std::io::Result<()> {
 
 /// The logs of this node's pods. To be called while the folders of the pods are there still, which tell whose they are.
 pub fn remove_logs(config: &Config) {
-    let paths = paths(config);
+    let paths = config.paths();
     paths.pod_uids().iter().for_each(|uid| paths.remove_logs(uid));
 }
 

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use balsa_nodeagent::cgroup::Hierarchy;
+use balsa_nodeagent::cgroup::{Driver, Hierarchy};
 use balsa_nodeagent::event;
 use balsa_nodeagent::image_archive::{self, ImageArchiveArgs};
 use balsa_nodeagent::observe::relist::Relist;
@@ -77,6 +77,7 @@ impl Agent {
                 kills_whole_container: false,
             },
             cgroups: Hierarchy::detect(),
+            cgroup_driver: Driver::Cgroupfs,
             sysctls: Allowed::default(),
             network_problem,
             sandbox_slots: Semaphore::new(4),

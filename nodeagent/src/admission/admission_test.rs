@@ -12,6 +12,7 @@ use super::Ledger;
 use super::demand::Demand;
 use super::verdict::decide;
 use crate::api_link::ApiLink;
+use crate::eviction::Pressure;
 
 fn node() -> Node {
     let yaml = "{metadata: {name: here, labels: {rack: '4'}},
@@ -129,6 +130,27 @@ async fn a_critical_pod_is_judged_by_the_live_node_and_waits_for_its_victim() {
     assert!(poll!(&mut admission).is_pending() && victim.preempted.is_cancelled());
     victim.release();
     assert_eq!(poll!(admission), Ok(()).into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn pressure_keeps_pods_out_and_spares_critical_ones() {
+    let (memory, disk) =
+        (Pressure { memory: true, ..Pressure::default() }, Pressure { disk: true, ..Pressure::default() });
+    for (pressure, fields, refusal, evictable) in [
+        (memory, asks(""), "The node had condition: [MemoryPressure]. ", 0),
+        (memory, format!("tolerations: [{{operator: Exists}}], {}", asks("")), "", 1),
+        (memory, asks("cpu: '1'"), "", 1),
+        (disk, asks("cpu: '1'"), "The node had condition: [DiskPressure]. ", 0),
+        (disk, critical(""), "", 0),
+    ] {
+        let (ledger, new) = (Ledger::default(), pod("new", &fields));
+        ledger.open();
+        ledger.set_pressure(pressure);
+        let ticket = ledger.enqueue(&new);
+        let message =
+            ticket.admit(&new, &Lagging, "here").await.err().map(|it| it.message).unwrap_or_default();
+        assert_eq!((message.as_str(), ledger.evictable("memory").len()), (refusal, evictable), "{fields}");
+    }
 }
 
 #[test]

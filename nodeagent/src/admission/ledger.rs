@@ -1,7 +1,7 @@
 //! The shares that pods hold of this node, and the queue of pods that wait for a decision.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Pod};
@@ -9,10 +9,11 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::Refusal;
 use super::demand::Demand;
 use super::verdict::{decide, out_of};
+use super::{Refusal, predicates};
 use crate::api_link::ApiLink;
+use crate::eviction::Pressure;
 use crate::limits;
 use crate::pod::facts;
 
@@ -23,6 +24,7 @@ pub struct Ledger(watch::Sender<Book>);
 struct Book {
     /// Every pod that ran before this agent started has been entered.
     is_open: bool,
+    pressure: Pressure,
     /// By pod uid.
     shares: BTreeMap<String, Share>,
     /// Creation time and uid, oldest first.
@@ -34,6 +36,7 @@ struct Share {
     /// The scheduler no longer counts the pod, but its containers may still run.
     is_leaving: bool,
     preempted: CancellationToken,
+    eviction: Arc<OnceLock<String>>,
 }
 
 /// One pod's place in the queue, and later its share. Dropping it frees both.
@@ -41,6 +44,8 @@ pub struct Ticket {
     book: watch::Sender<Book>,
     uid: String,
     pub preempted: CancellationToken,
+    /// The message of an eviction. It is set before `preempted` is cancelled.
+    pub eviction: Arc<OnceLock<String>>,
 }
 
 impl Ledger {
@@ -73,8 +78,48 @@ impl Ledger {
         });
     }
 
+    pub fn is_open(&self) -> bool {
+        self.0.borrow().is_open
+    }
+
+    pub fn set_pressure(&self, pressure: Pressure) {
+        self.0.send_if_modified(|book| std::mem::replace(&mut book.pressure, pressure) != pressure);
+    }
+
+    /// The pods that may be evicted, by uid, with their request of `resource`.
+    pub fn evictable(&self, resource: &str) -> BTreeMap<String, i64> {
+        let book = self.0.borrow();
+        let shares = book
+            .shares
+            .iter()
+            .filter(|(_, share)| !share.demand.is_critical && !share.preempted.is_cancelled());
+        shares.map(|(uid, share)| (uid.clone(), share.demand.amount(resource))).collect()
+    }
+
+    /// Returns when the pod has ended; false if it had ended before.
+    pub async fn evict(&self, uid: &str, message: String) -> bool {
+        let is_evicted = self.0.send_if_modified(|book| {
+            let Some(share) = book.shares.get_mut(uid) else { return false };
+            share.is_leaving = true;
+            share.eviction.get_or_init(|| message);
+            share.preempted.cancel();
+            true
+        });
+        self.0
+            .subscribe()
+            .wait_for(|book| !book.shares.contains_key(uid))
+            .await
+            .expect("this ledger is a sender");
+        is_evicted
+    }
+
     fn ticket(&self, pod: &Pod) -> Ticket {
-        Ticket { book: self.0.clone(), uid: facts::uid(pod).to_owned(), preempted: CancellationToken::new() }
+        Ticket {
+            book: self.0.clone(),
+            uid: facts::uid(pod).to_owned(),
+            preempted: CancellationToken::new(),
+            eviction: Arc::default(),
+        }
     }
 }
 
@@ -154,6 +199,7 @@ impl Ticket {
         node: Option<&Node>,
     ) -> Result<(), Refusal> {
         book.queue.retain(|(_, uid)| *uid != self.uid);
+        predicates::pressure(pod, demand, book.pressure)?;
         let mut staying: Vec<&mut Share> =
             book.shares.values_mut().filter(|share| !share.is_leaving).collect();
         let others: Vec<&Demand> = staying.iter().map(|share| &share.demand).collect();
@@ -166,8 +212,8 @@ impl Ticket {
     }
 
     fn grant(&self, book: &mut Book, demand: Demand) {
-        book.shares
-            .insert(self.uid.clone(), Share { demand, is_leaving: false, preempted: self.preempted.clone() });
+        let (preempted, eviction) = (self.preempted.clone(), self.eviction.clone());
+        book.shares.insert(self.uid.clone(), Share { demand, is_leaving: false, preempted, eviction });
     }
 
     fn others<'a>(&self, book: &'a Book, counts: fn(&Share) -> bool) -> Vec<&'a Demand> {

@@ -4,7 +4,8 @@ use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
 
 use super::demand::Demand;
 use super::{Refusal, node_selector};
-use crate::pod::facts;
+use crate::eviction::{EVICTED, Pressure};
+use crate::pod::facts::{self, QosClass};
 
 pub fn operating_system(pod: &Pod) -> Result<(), Refusal> {
     let label = pod.metadata.labels.as_ref().and_then(|labels| labels.get("kubernetes.io/os"));
@@ -27,6 +28,22 @@ pub fn no_device_claims(pod: &Pod) -> Result<(), Refusal> {
         let message =
             "this node agent cannot prepare resource claims: run the pod on a node with a stock kubelet";
         return Err(Refusal::new("PodFeatureUnsupported", message));
+    }
+    Ok(())
+}
+
+/// Memory pressure keeps out BestEffort pods that do not tolerate it. Other pressure keeps out all but critical pods.
+pub fn pressure(pod: &Pod, demand: &Demand, pressure: Pressure) -> Result<(), Refusal> {
+    let key = "node.kubernetes.io/memory-pressure".to_owned();
+    let taint = Taint { key, effect: "NoSchedule".to_owned(), ..Taint::default() };
+    let bears_memory_pressure = demand.class != QosClass::BestEffort
+        || facts::spec(pod).tolerations.iter().flatten().any(|it| tolerates(it, &taint));
+    let is_kept_out = pressure.disk || pressure.pids || (pressure.memory && !bears_memory_pressure);
+    if is_kept_out && !demand.is_critical {
+        return Err(Refusal::new(
+            EVICTED,
+            format!("The node had condition: [{}]. ", pressure.conditions().join(" ")),
+        ));
     }
     Ok(())
 }

@@ -8,10 +8,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use nix::sys::statvfs::statvfs;
 use procfs::{CpuInfo, Current, Meminfo};
 
-/// The default hard eviction threshold of memory, kept out of what pods may use, as in stock.
-const EVICTION_MEMORY_BYTES: i64 = 100 << 20;
-/// Likewise of the node's file system.
-const EVICTION_STORAGE_PERCENT: i64 = 10;
+use super::thresholds::{Threshold, Thresholds};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
@@ -44,15 +41,25 @@ impl Capacity {
         }
     }
 
+    /// With the default eviction thresholds.
     pub fn allocatable(self, reserved: Reserved) -> Self {
-        let storage = self.ephemeral_storage_bytes;
+        self.allocatable_above(reserved, &Thresholds::default())
+    }
+
+    /// Pods may request neither the reserved amounts nor the eviction thresholds.
+    pub fn allocatable_above(self, reserved: Reserved, thresholds: &Thresholds) -> Self {
+        let left = |total: i64, reserved: i64, threshold: Option<Threshold>| {
+            let kept = threshold.map_or(0, |threshold| threshold.of(total.cast_unsigned()));
+            (total - reserved).saturating_sub_unsigned(kept).max(0)
+        };
         Self {
-            cpu_millis: (self.cpu_millis - reserved.cpu_millis).max(0),
-            memory_bytes: (self.memory_bytes - reserved.memory_bytes - EVICTION_MEMORY_BYTES).max(0),
-            ephemeral_storage_bytes: (storage
-                - reserved.ephemeral_storage_bytes
-                - storage / 100 * EVICTION_STORAGE_PERCENT)
-                .max(0),
+            cpu_millis: left(self.cpu_millis, reserved.cpu_millis, None),
+            memory_bytes: left(self.memory_bytes, reserved.memory_bytes, thresholds.memory_available),
+            ephemeral_storage_bytes: left(
+                self.ephemeral_storage_bytes,
+                reserved.ephemeral_storage_bytes,
+                thresholds.storage_available,
+            ),
             pods: self.pods,
         }
     }

@@ -5,16 +5,25 @@ use std::path::Path;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::NodeCondition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use nix::sys::statvfs::statvfs;
-use procfs::{Current, Meminfo};
 
 use super::ready::Readiness;
 use super::thresholds::Thresholds;
+use crate::eviction::{Pressure, signals};
 
-/// `previous` keeps the times of what did not change.
+/// Measures the pressure now. `previous` keeps the times of what did not change.
 pub fn compute(
     readiness: &Readiness,
     (root_dir, thresholds): (&Path, &Thresholds),
+    previous: &[NodeCondition],
+    now: Timestamp,
+) -> Vec<NodeCondition> {
+    let short = signals::shortages(thresholds, root_dir, None).into_iter().map(|shortage| shortage.signal);
+    under(Pressure::of(short), readiness, previous, now)
+}
+
+pub(super) fn under(
+    low: Pressure,
+    readiness: &Readiness,
     previous: &[NodeCondition],
     now: Timestamp,
 ) -> Vec<NodeCondition> {
@@ -34,19 +43,19 @@ pub fn compute(
     vec![
         pressure(
             "MemoryPressure",
-            memory_is_low(thresholds),
+            low.memory,
             ("KubeletHasInsufficientMemory", "kubelet has insufficient memory available"),
             ("KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
         ),
         pressure(
             "DiskPressure",
-            disk_is_low(root_dir, thresholds),
+            low.disk,
             ("KubeletHasDiskPressure", "kubelet has disk pressure"),
             ("KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
         ),
         pressure(
             "PIDPressure",
-            pids_are_low(thresholds),
+            low.pids,
             ("KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
             ("KubeletHasSufficientPID", "kubelet has sufficient PID available"),
         ),
@@ -71,38 +80,5 @@ fn condition(
         message: Some(message.to_owned()),
         last_heartbeat_time: Some(Time(now)),
         last_transition_time: old.and_then(|c| c.last_transition_time.clone()).or(Some(Time(now))),
-    }
-}
-
-fn memory_is_low(thresholds: &Thresholds) -> bool {
-    let (Some(threshold), Ok(info)) = (thresholds.memory_available, Meminfo::current()) else { return false };
-    info.mem_available.is_some_and(|bytes| threshold.is_above(bytes, info.mem_total))
-}
-
-fn disk_is_low(root_dir: &Path, thresholds: &Thresholds) -> bool {
-    let (storage, inodes) = (thresholds.storage_available, thresholds.storage_inodes_free);
-    statvfs(root_dir).is_ok_and(|fs| {
-        let block_bytes = fs.fragment_size();
-        let (free, total) = (fs.blocks_available() * block_bytes, fs.blocks() * block_bytes);
-        storage.is_some_and(|threshold| threshold.is_above(free, total))
-            || inodes.is_some_and(|threshold| threshold.is_above(fs.files_available(), fs.files()))
-    })
-}
-
-/// Of the process ids of the kernel.
-fn pids_are_low(thresholds: &Thresholds) -> bool {
-    let Some(threshold) = thresholds.pids_available else { return false };
-    let number =
-        |path: &str| std::fs::read_to_string(path).ok().and_then(|text| text.trim().parse::<u64>().ok());
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    // "0.00 0.00 0.00 running/total last"
-    let tasks = load
-        .split_whitespace()
-        .nth(3)
-        .and_then(|word| word.split('/').nth(1))
-        .and_then(|t| t.parse::<u64>().ok());
-    match (tasks, number("/proc/sys/kernel/pid_max")) {
-        (Some(tasks), Some(most)) => threshold.is_above(most.saturating_sub(tasks), most),
-        (_, _) => false,
     }
 }

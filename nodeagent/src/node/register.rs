@@ -24,6 +24,7 @@ use super::thresholds::Thresholds;
 use super::{conditions, info as facts};
 use crate::api_link::ApiLink;
 use crate::event::{Level, Recorder};
+use crate::eviction::Pressure;
 use crate::limits;
 use crate::pod::paths::Paths;
 use crate::runtime::Runtime;
@@ -34,6 +35,7 @@ pub struct Registration {
     pub runtime: Arc<dyn Runtime>,
     pub events: Recorder,
     pub readiness: watch::Receiver<Readiness>,
+    pub pressure: watch::Receiver<Option<Pressure>>,
     pub name: String,
     pub hostname: String,
     pub addresses: Vec<IpAddr>,
@@ -60,6 +62,7 @@ impl Registration {
             tokio::select! {
                 _ = tick.tick() => {}
                 Ok(()) = self.readiness.changed() => {}
+                Ok(()) = self.pressure.changed() => {}
                 () = shutdown.cancelled() => return,
             }
             // What the server holds is what counts: a control plane that lost sight of this node has written over it.
@@ -112,7 +115,7 @@ impl Registration {
                 warn!(
                     condition = condition.type_,
                     root_dir = %self.paths.root_dir.display(),
-                    "this machine is short of disk space, memory or process ids, so new pods wait; free some, or lower \
+                    "this machine is short of disk space, memory or process ids, so pods are evicted; free some, or lower \
                      --eviction-hard"
                 );
             }
@@ -182,21 +185,20 @@ impl Registration {
         let now = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
         let old = previous.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
         let readiness = self.readiness.borrow().clone();
+        let conditions = match *self.pressure.borrow() {
+            Some(pressure) => conditions::under(pressure, &readiness, old, now),
+            None => conditions::compute(&readiness, (&self.paths.root_dir, &self.thresholds), old, now),
+        };
         // With an external provider, the agent's own addresses serve only until the Node has some.
         let has_addresses = previous.is_some_and(|status| status.addresses.iter().flatten().next().is_some());
         let owns_addresses = !self.cloud.is_external() || !has_addresses;
-        let mut allocatable = capacity.allocatable(self.reserved).to_list();
+        let mut allocatable = capacity.allocatable_above(self.reserved, &self.thresholds).to_list();
         allocatable.extend(previous.map(extended_resources).unwrap_or_default());
         NodeStatus {
             addresses: owns_addresses.then(|| facts::addresses(&self.addresses, &self.hostname)),
             capacity: Some(capacity.to_list()),
             allocatable: Some(allocatable),
-            conditions: Some(conditions::compute(
-                &readiness,
-                (&self.paths.root_dir, &self.thresholds),
-                old,
-                now,
-            )),
+            conditions: Some(conditions),
             daemon_endpoints: Some(NodeDaemonEndpoints {
                 kubelet_endpoint: Some(DaemonEndpoint { port: i32::from(self.port) }),
             }),

@@ -20,6 +20,8 @@ pub struct Thresholds {
     pub memory_available: Option<Threshold>,
     pub storage_available: Option<Threshold>,
     pub storage_inodes_free: Option<Threshold>,
+    pub images_available: Option<Threshold>,
+    pub images_inodes_free: Option<Threshold>,
     pub pids_available: Option<Threshold>,
 }
 
@@ -29,6 +31,8 @@ impl Default for Thresholds {
             memory_available: Some(Threshold::Amount(100 << 20)),
             storage_available: Some(Threshold::Percent(10)),
             storage_inodes_free: Some(Threshold::Percent(5)),
+            images_available: None,
+            images_inodes_free: None,
             pids_available: Some(Threshold::Percent(5)),
         }
     }
@@ -50,6 +54,8 @@ impl Thresholds {
             memory_available: None,
             storage_available: None,
             storage_inodes_free: None,
+            images_available: None,
+            images_inodes_free: None,
             pids_available: None,
         };
         for (signal, amount) in signals {
@@ -57,10 +63,15 @@ impl Thresholds {
                 "memory.available" => &mut thresholds.memory_available,
                 "nodefs.available" => &mut thresholds.storage_available,
                 "nodefs.inodesFree" => &mut thresholds.storage_inodes_free,
+                "imagefs.available" => &mut thresholds.images_available,
+                "imagefs.inodesFree" => &mut thresholds.images_inodes_free,
                 "pid.available" => &mut thresholds.pids_available,
                 other => return Err(format!("the signal {other} is not watched by this node agent")),
             };
-            *place = Some(Threshold::parse(amount).ok_or_else(|| format!("{signal}<{amount}: no amount"))?);
+            let threshold = Threshold::parse(amount)
+                .ok_or_else(|| format!("{signal}<{amount}: give a quantity or a whole percentage"))?;
+            // In stock, 100% switches a signal off, as 0% does.
+            *place = Some(threshold).filter(|threshold| *threshold != Threshold::Percent(100));
         }
         Ok(thresholds)
     }
@@ -71,6 +82,14 @@ impl Threshold {
         match text.strip_suffix('%') {
             Some(percent) => percent.parse().ok().filter(|percent| *percent <= 100).map(Self::Percent),
             None => u64::try_from(Quantity::parse(text).ok()?.value()).ok().map(Self::Amount),
+        }
+    }
+
+    /// The threshold as an amount.
+    pub fn of(self, total: u64) -> u64 {
+        match self {
+            Self::Amount(amount) => amount,
+            Self::Percent(percent) => total / 100 * percent,
         }
     }
 
@@ -92,7 +111,8 @@ mod tests {
         assert_eq!(thresholds.memory_available, Some(Threshold::Amount(64 << 20)));
         assert_eq!(thresholds.storage_available, Some(Threshold::Percent(1)));
         assert_eq!(thresholds.storage_inodes_free, None);
-        assert!(Thresholds::parse("imagefs.available<1%").unwrap_err().contains("not watched"));
+        assert_eq!(Thresholds::parse("imagefs.available<100%").unwrap().images_available, None);
+        assert!(Thresholds::parse("swap.available<1%").unwrap_err().contains("not watched"));
         assert!(Thresholds::parse("nodefs.available<x%").is_err() && Thresholds::parse("memory").is_err());
     }
 

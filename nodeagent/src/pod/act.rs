@@ -7,7 +7,7 @@ use std::path::Path;
 
 use balsa_proto::cri as api;
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::Container as Spec;
+use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{info, warn};
 
@@ -165,9 +165,17 @@ impl Worker {
 
     fn cgroup_parent(&self) -> String {
         match self.shared.cgroups.is_writable() {
-            true => resources::cgroup_parent(&self.pod),
+            true => self.shared.cgroup_driver.path(&resources::cgroup_parent(&self.pod)),
             false => String::new(),
         }
+    }
+
+    /// Gives the pod's group the limits of `sized`.
+    pub(super) async fn ensure_cgroup(&self, sized: &Pod) -> Result<(), String> {
+        let (group, limits) =
+            (resources::cgroup_parent(&self.pod), resources::pod_limits(sized, self.shared.resources));
+        let made = self.shared.cgroup_driver.ensure_pod(self.shared.cgroups, &group, &limits).await;
+        made.map_err(|error| format!("cgroup {group}: {error}"))
     }
 
     pub(super) fn sandbox_config(&self, attempt: u32) -> api::PodSandboxConfig {
@@ -203,12 +211,7 @@ impl Worker {
         }
         let logs = self.shared.paths.logs(&self.pod);
         std::fs::create_dir_all(&logs).map_err(|error| format!("create {}: {error}", logs.display()))?;
-        let parent = self.cgroup_parent();
-        if !parent.is_empty() {
-            let limits = resources::pod_limits(&self.pod, self.shared.resources);
-            let made = self.shared.cgroups.ensure_pod(&parent, &limits);
-            made.map_err(|error| format!("cgroup {parent}: {error}"))?;
-        }
+        self.ensure_cgroup(&self.pod).await?;
         let handler = match &facts::spec(&self.pod).runtime_class_name {
             Some(name) => {
                 let class = self.shared.link.runtime_class(name).await;

@@ -95,6 +95,10 @@ impl Dispatch {
         (dispatch, pods)
     }
 
+    pub(crate) fn ledger(&self) -> Ledger {
+        self.ledger.clone()
+    }
+
     /// Runs until shutdown, which leaves every container as it is.
     pub async fn run(mut self, shutdown: CancellationToken) {
         loop {

@@ -54,6 +54,10 @@ impl Images {
         }
     }
 
+    pub fn with_parallel_pulls(self, count: usize) -> Self {
+        Self { slots: Semaphore::new(count), ..self }
+    }
+
     /// The image as the runtime knows it.
     pub async fn ensure(
         &self,

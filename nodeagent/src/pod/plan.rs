@@ -19,6 +19,7 @@ use super::facts;
 use super::observed::{Container, Observed, State};
 use super::resize::Resize;
 use crate::admission::REJECTED;
+use crate::eviction::EVICTED;
 use crate::limits;
 
 /// Everything a plan looks at.
@@ -40,8 +41,10 @@ pub struct Memory {
     /// Why this node does not run the pod, as a sentence and as the reason of its status.
     pub refusal: Option<String>,
     pub refusal_reason: String,
-    /// The pod must make room for a critical one.
+    /// The pod must make room for a critical one, or is evicted.
     pub is_preempted: bool,
+    /// The message of its eviction.
+    pub eviction: Option<String>,
     pub started_at: Timestamp,
     pub crash_loop: BackoffTable,
     pub resize: Resize,
@@ -76,6 +79,7 @@ impl Memory {
             refusal: None,
             refusal_reason: String::new(),
             is_preempted: false,
+            eviction: None,
             started_at,
             crash_loop: BackoffTable::new(limits::CRASH_LOOP),
             resize: Resize::default(),
@@ -207,6 +211,11 @@ fn deadline(world: &World<'_>) -> Option<Timestamp> {
     world.memory.started_at.checked_add(SignedDuration::from_secs(seconds)).ok()
 }
 
+/// The reason and message of a pod that is preempted or evicted.
+pub(super) fn displacement(memory: &Memory) -> (&'static str, &str) {
+    memory.eviction.as_deref().map_or((PREEMPTING, PREEMPTED), |message| (EVICTED, message))
+}
+
 /// A pod that has ended stays as it ended.
 fn failure(world: &World<'_>) -> Option<(String, String)> {
     if facts::is_terminal(world.pod) {
@@ -216,7 +225,8 @@ fn failure(world: &World<'_>) -> Option<(String, String)> {
         return Some((world.memory.refusal_reason.clone(), format!("{REJECTED}{sentence}")));
     }
     if world.memory.is_preempted {
-        return Some((PREEMPTING.to_owned(), PREEMPTED.to_owned()));
+        let (reason, message) = displacement(world.memory);
+        return Some((reason.to_owned(), message.to_owned()));
     }
     let is_late = deadline(world).is_some_and(|deadline| world.now >= deadline);
     is_late.then(|| {

@@ -49,7 +49,7 @@ impl Worker {
     }
 
     async fn try_resize(&mut self, observed: &Observed) -> Result<(), String> {
-        self.fit_cgroup(observed)?;
+        self.fit_cgroup(observed).await?;
         let pod = self.pod.clone();
         for spec in facts::all_containers(&pod) {
             let Some(id) = observed.container(&spec.name).map(|container| &container.id) else { continue };
@@ -61,7 +61,7 @@ impl Worker {
                 self.memory.resize.in_force.insert(id.clone(), spec.resources.clone().unwrap_or_default());
             }
         }
-        self.fit_cgroup(observed)
+        self.fit_cgroup(observed).await
     }
 
     async fn update(&self, spec: &Spec, id: &str) -> Result<(), String> {
@@ -78,10 +78,8 @@ impl Worker {
         self.shared.runtime.update_container(id, wanted).await.map_err(|error| error.to_string())
     }
 
-    fn fit_cgroup(&self, observed: &Observed) -> Result<(), String> {
+    async fn fit_cgroup(&self, observed: &Observed) -> Result<(), String> {
         let widest = resize::widest(&self.pod, observed, &self.memory.resize);
-        let (parent, limits) =
-            (resources::cgroup_parent(&self.pod), resources::pod_limits(&widest, self.shared.resources));
-        self.shared.cgroups.ensure_pod(&parent, &limits).map_err(|error| format!("cgroup {parent}: {error}"))
+        self.ensure_cgroup(&widest).await
     }
 }

@@ -54,6 +54,7 @@ pub async fn run(
 }
 
 fn watch(folder: &Path) -> std::io::Result<inotify::EventStream<Vec<u8>>> {
+    std::fs::create_dir_all(folder)?;
     let inotify = Inotify::init()?;
     let mask = WatchMask::CLOSE_WRITE | WatchMask::MOVED_TO | WatchMask::MOVED_FROM | WatchMask::DELETE;
     inotify.watches().add(folder, mask)?;

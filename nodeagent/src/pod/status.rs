@@ -306,10 +306,11 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
     }
     conditions.extend(old.iter().filter(|c| !is_own_condition(&c.type_)).cloned());
     if world.memory.is_preempted {
+        let preempted = "Pod was preempted by Kubelet to accommodate a critical pod.";
         conditions.retain(|condition| condition.type_ != "DisruptionTarget");
         conditions.push(PodCondition {
             reason: Some(TERMINATION_BY_KUBELET.to_owned()),
-            message: Some("Pod was preempted by Kubelet to accommodate a critical pod.".to_owned()),
+            message: Some(world.memory.eviction.as_deref().unwrap_or(preempted).to_owned()),
             ..condition("DisruptionTarget", Ok(()), old, world)
         });
     }

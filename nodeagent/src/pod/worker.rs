@@ -32,7 +32,7 @@ use super::status_writer::{StatusWriter, Target};
 use super::{downward, facts, resize, sysctls};
 use crate::admission::{Ledger, REJECTED, Refusal, Ticket};
 use crate::api_link::ApiLink;
-use crate::cgroup::Hierarchy;
+use crate::cgroup::{Driver, Hierarchy};
 use crate::event::{Level, Recorder};
 use crate::limits;
 use crate::observe::probe::{Kind, Prober};
@@ -53,6 +53,7 @@ pub struct Shared {
     pub node_side: NodeSide,
     pub resources: NodeResources,
     pub cgroups: Hierarchy,
+    pub cgroup_driver: Driver,
     pub sysctls: sysctls::Allowed,
     /// Why pods with their own network cannot start; `None`: they can.
     pub network_problem: watch::Receiver<Option<String>>,
@@ -214,7 +215,7 @@ impl Worker {
         }
     }
 
-    /// Completes when the pod is deleted or preempted.
+    /// Completes when the pod is deleted, preempted or evicted.
     pub(super) fn told_to_end(&self) -> impl Future<Output = ()> + use<> {
         let (mut desired, preempted) = (self.desired.clone(), self.ticket.preempted.clone());
         let is_end =
@@ -242,7 +243,10 @@ impl Worker {
         }
         self.memory.is_removed |= desired.is_removed;
         if self.ticket.preempted.is_cancelled() && !std::mem::replace(&mut self.memory.is_preempted, true) {
-            self.event(Level::Warning, plan::PREEMPTING, plan::PREEMPTED.to_owned());
+            self.memory.eviction = self.ticket.eviction.get().cloned();
+            let (reason, message) = plan::displacement(&self.memory);
+            warn!(reason, why = message, "the node ends the pod");
+            self.event(Level::Warning, reason, message.to_owned());
         }
     }
 

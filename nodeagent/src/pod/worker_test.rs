@@ -22,7 +22,7 @@ use super::status_writer::status_writer;
 use super::sysctls::Allowed;
 use super::worker::{Desired, Handle, Shared, Worker};
 use crate::api_link::{ApiLink, Offline};
-use crate::cgroup::Hierarchy;
+use crate::cgroup::{Driver, Hierarchy};
 use crate::event;
 use crate::runtime::fake::Fake;
 use crate::volume::Volumes;
@@ -63,6 +63,7 @@ fn start() -> Running {
         node_side: NodeSide::default(),
         resources: NodeResources { memory_bytes: 1, enforces_cpu_quota: true, kills_whole_container: false },
         cgroups: Hierarchy::Absent,
+        cgroup_driver: Driver::Cgroupfs,
         sysctls: Allowed::default(),
         network_problem: watch::channel(None).1,
         sandbox_slots: Semaphore::new(1),

@@ -64,6 +64,7 @@ pub struct Config {
     pub cni_conf_dir: PathBuf,
     /// `*.tar` here are imported at start.
     pub images_dir: PathBuf,
+    pub cgroup_driver: cgroup::Driver,
 }
 
 impl Config {
@@ -72,6 +73,7 @@ impl Config {
             folder: data_dir.join("containerd"),
             cni_conf_dir: data_dir.join("cni"),
             images_dir: data_dir.join("images"),
+            cgroup_driver: cgroup::Driver::default(),
         }
     }
 
@@ -118,8 +120,15 @@ impl Containerd {
         if config.socket().as_os_str().len() > limits::SOCKET_PATH_BYTES {
             return Err(Error::SocketPathTooLong { path: config.socket() });
         }
+        let old = std::fs::read(config.config_file()).ok();
         let snapshotter = prepare(&config)?;
+        let is_changed = old != std::fs::read(config.config_file()).ok();
         let process = match adopt(&config).await {
+            // containerd reads its configuration only when it starts.
+            Some(pid) if is_changed => {
+                Self { config: config.clone(), process: Process::Adopted(pid), snapshotter }.stop().await;
+                Process::Child(spawn(&config).await?)
+            }
             Some(pid) => {
                 info!(pid = pid.as_raw(), "containerd of an earlier start adopted");
                 Process::Adopted(pid)
@@ -291,11 +300,12 @@ disabled_plugins = [{disabled}]
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
       [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
-        SystemdCgroup = false
+        SystemdCgroup = {systemd}
 "#,
         root = quoted(&config.folder.join("root")),
         state = quoted(&config.folder.join("state")),
         socket = quoted(&config.socket()),
+        systemd = config.cgroup_driver == cgroup::Driver::Systemd,
         cni_bin = cni_bin_dir(),
         cni_conf = quoted(&config.cni_conf_dir),
     )
@@ -333,6 +343,8 @@ async fn spawn(config: &Config) -> Result<Child, Error> {
     let errors = log.try_clone().map_err(|source| Error::Prepare { path: config.log_file(), source })?;
     let mut command = Command::new(PROGRAM);
     command.arg("--config").arg(config.config_file());
+    // containerd and runc would report to systemd in the name of our unit.
+    command.env_remove("NOTIFY_SOCKET");
     command.stdin(Stdio::null()).stdout(Stdio::from(log)).stderr(Stdio::from(errors));
     let mut child = command.process_group(0).spawn().map_err(|source| match source.kind() {
         io::ErrorKind::NotFound => Error::NotInstalled { program: PROGRAM.to_owned() },

@@ -321,6 +321,10 @@ impl Runtime for Cri {
         ImageMounts::new(&self.socket, &self.image_filesystems().await?)?.unmount(target).await
     }
 
+    async fn image_fs_path(&self) -> Option<PathBuf> {
+        Some(self.image_filesystems().await.ok()?.into_iter().next()?.fs_id?.mountpoint.into())
+    }
+
     async fn image_fs_used_bytes(&self) -> Result<u64> {
         let systems = self.image_filesystems().await?;
         Ok(systems.iter().filter_map(|fs| fs.used_bytes.as_ref()).map(|used| used.value).sum())

@@ -21,7 +21,7 @@ mod image_mount;
 mod network_namespace;
 pub mod shims;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -120,6 +120,10 @@ pub trait Runtime: Send + Sync + 'static {
     ) -> Result<String>;
     async fn remove_image(&self, image: &str) -> Result<()>;
     async fn image_fs_used_bytes(&self) -> Result<u64>;
+    /// A folder on the file system that holds the images, if the runtime names one.
+    async fn image_fs_path(&self) -> Option<PathBuf> {
+        None
+    }
     /// Mounts the files of an image read-only on a folder of the host.
     async fn mount_image(&self, _image_id: &str, _target: &Path) -> Result<()> {
         Err(image_mount::unsupported())

@@ -13,6 +13,7 @@
 //! | [`rotate`] | log rotation |
 
 pub mod auth;
+pub(crate) mod healthz;
 pub mod log_file;
 pub mod log_line;
 pub mod logs;

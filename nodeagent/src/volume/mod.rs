@@ -19,7 +19,7 @@ pub mod atomic;
 mod bind;
 mod claim;
 mod csi;
-mod empty_dir;
+pub(crate) mod empty_dir;
 mod files;
 pub mod host_path;
 pub(crate) mod image;

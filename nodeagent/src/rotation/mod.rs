@@ -1,0 +1,78 @@
+//! `rotateCertificates`: renews the agent's client certificate at two thirds of its life, by a CertificateSigningRequest.
+//!
+//! The new key is made here and is saved only together with its certificate. The client re-reads the files by itself.
+
+mod request;
+mod save;
+
+use std::path::PathBuf;
+
+use balsa_proto::client::{Client, ClientConfig, Credential};
+use jiff::Timestamp;
+use tracing::{info, warn};
+
+use crate::args::USER_AGENT;
+use crate::limits;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Kubeconfig(#[from] balsa_proto::client::ConfigError),
+    #[error("the kubeconfig has no client certificate: give it one, or switch rotateCertificates off")]
+    NoCertificate,
+    #[error("send the signing request")]
+    Api(#[from] balsa_proto::client::Error),
+    #[error("make a key and a signing request")]
+    Key(#[from] rcgen::Error),
+    #[error("signing request {name} {outcome}")]
+    NotSigned { name: String, outcome: &'static str },
+    #[error("save the new certificate")]
+    Save(#[from] std::io::Error),
+}
+
+#[derive(Debug, Clone)]
+pub struct Rotation {
+    pub kubeconfig: PathBuf,
+    /// Receives the new certificate, unless the kubeconfig already keeps certificate and key in one file.
+    pub cert_dir: PathBuf,
+    pub node_name: String,
+}
+
+impl Rotation {
+    /// Runs until it is dropped.
+    pub async fn run(self) {
+        let mut pause = limits::ROTATION_BACKOFF.first;
+        loop {
+            pause = match self.renew_if_due(Timestamp::now()).await {
+                Ok(()) => limits::ROTATION_BACKOFF.first,
+                Err(error) => {
+                    warn!(error = &error as &dyn std::error::Error, "the client certificate was not renewed");
+                    (pause * 2).min(limits::ROTATION_BACKOFF.longest)
+                }
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    pub async fn renew_if_due(&self, now: Timestamp) -> Result<(), Error> {
+        let config = ClientConfig::from_kubeconfig(&self.kubeconfig, USER_AGENT)?;
+        let Credential::ClientCert { cert_pem, .. } = &config.credential else {
+            return Err(Error::NoCertificate);
+        };
+        if now.as_second() < due_second(cert_pem).ok_or(Error::NoCertificate)? {
+            return Ok(());
+        }
+        let pem = request::signed(Client::new(config)?, &self.node_name).await?;
+        save::credential(self, &pem)?;
+        info!("the client certificate was renewed");
+        Ok(())
+    }
+}
+
+fn due_second(pem: &[u8]) -> Option<i64> {
+    let mut blocks = x509_parser::pem::Pem::iter_from_buffer(pem).map_while(Result::ok);
+    let block = blocks.find(|block| block.label == "CERTIFICATE")?;
+    let validity = block.parse_x509().ok()?.validity().clone();
+    let (start, end) = (validity.not_before.timestamp(), validity.not_after.timestamp());
+    Some(start + (end - start) * 2 / 3)
+}

@@ -1,0 +1,51 @@
+//! Saves a renewed credential. Certificate and key share one file, so that no crash can leave a pair that does not match.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::Rotation;
+
+/// The stock kubelet's name for the file.
+const CURRENT: &str = "kubelet-client-current.pem";
+
+pub fn credential(rotation: &Rotation, pem: &[u8]) -> io::Result<()> {
+    let path = std::path::absolute(&rotation.kubeconfig)?;
+    let mut kubeconfig: Value = serde_saphyr::from_slice(&fs::read(&path)?).map_err(io::Error::other)?;
+    let user = current_user(&mut kubeconfig)
+        .ok_or_else(|| io::Error::other("the kubeconfig has no current user"))?;
+    if let Some(file) = user["client-key"].as_str().filter(|file| *user == user_of(file)) {
+        return replace(&path.with_file_name(file), pem);
+    }
+    fs::create_dir_all(&rotation.cert_dir)?;
+    let file = std::path::absolute(rotation.cert_dir.join(CURRENT))?;
+    replace(&file, pem)?;
+    *user = user_of(&file.to_string_lossy());
+    replace(&path, format!("{kubeconfig:#}\n").as_bytes())
+}
+
+fn user_of(file: &str) -> Value {
+    json!({ "client-certificate": file, "client-key": file })
+}
+
+fn current_user(kubeconfig: &mut Value) -> Option<&mut Value> {
+    let context =
+        kubeconfig["contexts"].as_array()?.iter().find(|it| it["name"] == kubeconfig["current-context"])?;
+    let name = context["context"]["user"].clone();
+    kubeconfig["users"].as_array_mut()?.iter_mut().find(|it| it["name"] == name)?.get_mut("user")
+}
+
+fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    let partial = path.with_added_extension("partial");
+    let write = || {
+        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial)?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        fs::rename(&partial, path)?;
+        File::open(path.with_file_name("."))?.sync_all()
+    };
+    write().map_err(|error| io::Error::new(error.kind(), format!("write {}: {error}", path.display())))
+}
