@@ -191,7 +191,7 @@ impl Args {
         let address = self.address.unwrap_or(config.listen.ip());
         config.listen = SocketAddr::new(address, self.port.unwrap_or(config.listen.port()));
         if let (Some(cert), Some(key)) = (&self.tls_cert_file, &self.tls_private_key_file) {
-            config.serving_pem = Some((read(cert)?, read(key)?));
+            config.serving_files = Some((cert.clone(), key.clone()));
         }
         Ok(())
     }

@@ -1,11 +1,9 @@
-//! Connections to the other members, one per lane, and the stamp that says who calls and who is meant.
+//! Connections to the other members, one per lane, and the stamp that names each call's sender and target.
 //!
-//! Lanes keep traffic apart that would stall one another on a shared connection: a snapshot must not delay
-//! heartbeats, nor a burst of forwarded writes the replication. Connections are made when first used, mend
-//! themselves, and die when the other side stops answering pings.
+//! Lanes separate kinds of traffic: a snapshot must not delay heartbeats, and forwarded writes must not delay replication. A
+//! connection opens on first use, closes when pings go unanswered, and reconnects by itself.
 //!
-//! A member is called where the table of members says that it is; raft's own note of its address serves only while the
-//! table does not know it. The stamp makes a wrong address harmless: who is not meant refuses.
+//! [`Addresses`] says where a member is called. The stamp makes a wrong address harmless: any other member refuses the call.
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -23,6 +21,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
+use super::addresses::Addresses;
 use super::peer_traffic::Outbound;
 use super::{ConsensusHandle, MemberNode};
 use crate::config::parse_urls;
@@ -42,8 +41,10 @@ pub use super::peer_channel::{Dialer, PeerChannel};
 pub const CLUSTER_ID_KEY: &str = "balsa-cluster-id";
 pub const TARGET_KEY: &str = "balsa-target";
 pub const FROM_KEY: &str = "balsa-from";
+/// The first of the caller's `--advertise-peer-urls`, if it has any.
+const FROM_URL_KEY: &str = "balsa-from-url";
 
-/// What a removed member is told; etcd's text.
+/// The error that a removed member gets; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";
 
 pub type Client = PeerClient<InterceptedService<Outbound<PeerChannel>, Stamp>>;
@@ -53,7 +54,7 @@ pub enum Lane {
     /// Votes, entries, heartbeats.
     Raft,
     Snapshot,
-    /// What clients of this member want from the leader.
+    /// Client requests that this member forwards to the leader.
     Forward,
 }
 
@@ -61,12 +62,14 @@ pub enum Lane {
 #[derive(Clone)]
 pub struct Peers {
     inner: Arc<Inner>,
+    own_url: Option<MetadataValue<Ascii>>,
 }
 
 struct Inner {
     cluster_id: u64,
     own_id: u64,
     table: watch::Receiver<Arc<MemberTable>>,
+    addresses: Addresses,
     dialer: Dialer,
     /// A silent connection is given up after twice this, unless it sends a snapshot.
     ping_interval: Duration,
@@ -90,20 +93,31 @@ impl Peers {
         metrics: PeerMetrics,
     ) -> Self {
         let channels = Mutex::default();
-        let inner = Inner { cluster_id, own_id, table, dialer, ping_interval, channels, metrics };
-        Peers { inner: Arc::new(inner) }
+        let addresses = Addresses::new(table.clone());
+        let inner = Inner { cluster_id, own_id, table, addresses, dialer, ping_interval, channels, metrics };
+        Peers { inner: Arc::new(inner), own_url: None }
     }
 
-    /// What this member has to do with another one, counted.
+    /// Names `own_url` in every call, so that the others find this member after a move.
+    pub fn announcing(self, own_url: Option<&str>) -> Self {
+        Peers { own_url: own_url.and_then(|url| url.parse().ok()), ..self }
+    }
+
+    /// The traffic counters for member `id`.
     pub fn counts(&self, id: u64) -> Arc<PeerCounts> {
         self.inner.metrics.of(id)
     }
 
     pub fn client(&self, lane: Lane, target: u64, node: &MemberNode) -> Result<Client, BadUrl> {
-        let inner = self.channel(lane, self.url(target, node))?;
+        let inner = self.channel(lane, self.inner.addresses.url(target, node))?;
         let channel = Outbound { inner, peer: self.counts(target) };
         let Inner { cluster_id, own_id, .. } = *self.inner;
-        let stamp = Stamp { cluster_id: cluster_id.into(), target: target.into(), from: own_id.into() };
+        let stamp = Stamp {
+            cluster_id: cluster_id.into(),
+            target: target.into(),
+            from: own_id.into(),
+            from_url: self.own_url.clone(),
+        };
         let max_answer_bytes = match lane {
             Lane::Forward => MAX_FORWARDED_REPLY_BYTES,
             Lane::Raft | Lane::Snapshot => MAX_PEER_MESSAGE_BYTES,
@@ -113,15 +127,13 @@ impl Peers {
             .max_encoding_message_size(MAX_PEER_MESSAGE_BYTES))
     }
 
-    /// What a member must understand to take part.
+    /// The cluster's level in force.
     pub fn level(&self) -> u32 {
         self.inner.table.borrow().level()
     }
 
-    fn url(&self, target: u64, node: &MemberNode) -> String {
-        let table = self.inner.table.borrow();
-        let urls = table.get(target).map_or(&node.peer_urls, |member| &member.peer_urls);
-        urls.first().cloned().unwrap_or_default()
+    pub fn addresses(&self) -> Addresses {
+        self.inner.addresses.clone()
     }
 
     fn channel(&self, lane: Lane, url: String) -> Result<PeerChannel, BadUrl> {
@@ -144,7 +156,7 @@ impl Peers {
             Lane::Snapshot => SNAPSHOT_PING_TIMEOUT,
         };
         let target = parse_urls("peer-urls", url).map_err(|error| bad(error.to_string()))?.remove(0);
-        // Sockets and TLS are the connector's matter, which reads certificates anew; to the HTTP layer every URL is plain.
+        // The connector handles sockets and TLS, and reloads certificates. The HTTP layer therefore sees a plain URL.
         let endpoint = Endpoint::from_shared(format!("http://{}", target.authority()))
             .map_err(|error| bad(error.to_string()))?
             .connect_timeout(PEER_CONNECT_TIMEOUT)
@@ -162,12 +174,13 @@ impl Peers {
     }
 }
 
-/// Puts the cluster and the member that are meant, and who calls, on every call.
+/// Adds the ids of the cluster, the target and the caller to every call.
 #[derive(Debug, Clone)]
 pub struct Stamp {
     cluster_id: MetadataValue<Ascii>,
     target: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
+    from_url: Option<MetadataValue<Ascii>>,
 }
 
 impl Interceptor for Stamp {
@@ -175,6 +188,9 @@ impl Interceptor for Stamp {
         request.metadata_mut().insert(CLUSTER_ID_KEY, self.cluster_id.clone());
         request.metadata_mut().insert(TARGET_KEY, self.target.clone());
         request.metadata_mut().insert(FROM_KEY, self.from.clone());
+        if let Some(url) = &self.from_url {
+            request.metadata_mut().insert(FROM_URL_KEY, url.clone());
+        }
         Ok(request)
     }
 }
@@ -186,6 +202,8 @@ pub struct StampCheck {
     pub member_id: u64,
     pub table: watch::Receiver<Arc<MemberTable>>,
     pub consensus: ConsensusHandle,
+    /// Learns the URLs that callers announce.
+    pub addresses: Addresses,
 }
 
 impl StampCheck {
@@ -198,15 +216,20 @@ impl StampCheck {
 
 impl Interceptor for StampCheck {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let number = |key: &str| request.metadata().get(key)?.to_str().ok()?.parse::<u64>().ok();
+        let text = |key: &str| request.metadata().get(key)?.to_str().ok();
+        let number = |key: &str| text(key)?.parse::<u64>().ok();
         if number(CLUSTER_ID_KEY) != Some(self.cluster_id) {
             return Err(Error::ClusterIdMismatch.into());
         }
         if number(TARGET_KEY) != Some(self.member_id) {
             return Err(Error::MemberNotFound.into());
         }
-        if number(FROM_KEY).is_some_and(|from| self.is_removed(from)) {
+        let from = number(FROM_KEY);
+        if from.is_some_and(|from| self.is_removed(from)) {
             return Err(Status::permission_denied(REMOVED));
+        }
+        if let Some(caller) = self.consensus.members().iter().find(|member| Some(member.id) == from) {
+            self.addresses.announce(caller.id, &caller.node, text(FROM_URL_KEY));
         }
         Ok(request)
     }
