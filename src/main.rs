@@ -5,11 +5,14 @@ mod join;
 mod log_file;
 mod logging;
 mod machine;
+mod manual;
 mod shutdown;
+mod systemd;
 mod token;
 mod up;
 
 use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -19,6 +22,8 @@ use balsa_proto::flags::spelling::with_dashes;
 use balsa_store::flags::{environment, spelling};
 use clap::{CommandFactory, Parser, Subcommand};
 use tokio_util::sync::CancellationToken;
+
+use systemd::when_ready;
 
 /// One allocator for Rust and for RocksDB's C++.
 #[global_allocator]
@@ -57,12 +62,21 @@ enum Verb {
     /// Make an image archive from one static binary.
     #[command(hide = true)]
     ImageTar(ImageArchiveArgs),
+    /// Print a script that completes verbs and flags in a shell.
+    Completion { shell: clap_complete::Shell },
+    /// Write the man pages of balsa and balsactl.
+    #[command(hide = true)]
+    ManPages { folder: PathBuf },
 }
 
 fn main() -> ExitCode {
     // Both TLS and tests may have chosen the provider already; the first choice stands.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let cli = parse();
+    let cli = match parse() {
+        Ok(cli) => cli,
+        Err(error) => return fail(&error),
+    };
+    up::preflight::raise_open_files();
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&anyhow::Error::new(error).context("start the async runtime")),
@@ -73,14 +87,19 @@ fn main() -> ExitCode {
     }
 }
 
-/// Exits with a message that has all that is wrong with the command line.
-fn parse() -> Cli {
+fn command() -> clap::Command {
+    // As in Go, the last value of a flag counts.
+    up::config::declare(Cli::command().args_override_self(true))
+}
+
+/// Exits with a message that has all that is wrong with the command line. An error is one of the configuration file.
+fn parse() -> Result<Cli> {
     let words = spelling::with_two_dashes(std::env::args_os());
     let words = if takes_underscores(&words) { with_dashes(words.into_iter()) } else { words };
     let without_overruled = |store| environment::without_overruled(store, words.iter().cloned());
-    // As in Go, the last value of a flag counts.
-    let command = Cli::command().args_override_self(true).mut_subcommand("store", without_overruled);
-    complaints::parse(command, words).unwrap_or_else(|error| error.exit())
+    let command = command().mut_subcommand("store", without_overruled);
+    let words = up::config::expand(&command, words, Path::new(up::config::DEFAULT_FILE))?;
+    Ok(complaints::parse(command, words).unwrap_or_else(|error| error.exit()))
 }
 
 /// As the stock components of Kubernetes do.
@@ -113,6 +132,8 @@ async fn run(verb: Verb) -> Result<()> {
         }
         Verb::Down(args) => down::run(&args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
+        Verb::Completion { shell } => manual::print_completion(command(), shell),
+        Verb::ManPages { folder } => manual::write_man_pages(command(), &folder),
         Verb::Store(args) => {
             if args.version {
                 println!("etcd Version: {}", balsa_store::status::SERVER_VERSION);
@@ -130,43 +151,38 @@ async fn run(verb: Verb) -> Result<()> {
                 None => environment::warn_about_unrecognized(),
             }
             shutdown::on_signal(&shutdown)?;
-            balsa_store::run(args.into_config()?, unobserved(), shutdown).await.map_err(Into::into)
+            balsa_store::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
         }
         Verb::Apiserver(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_apiserver::run(args.into_config()?, unobserved(), shutdown).await.map_err(Into::into)
+            balsa_apiserver::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
         }
         Verb::Controllers(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_controllers::run_controllers(args.into_config()?, unobserved(), shutdown)
+            balsa_controllers::run_controllers(args.into_config()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
         }
         Verb::CloudControllers(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_controllers::run_controllers(args.into_config()?, unobserved(), shutdown)
+            balsa_controllers::run_controllers(args.into_config()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
         }
         Verb::Scheduler(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_controllers::run_scheduler(args.into_config()?, unobserved(), shutdown)
+            balsa_controllers::run_scheduler(args.into_config()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
         }
         Verb::Nodeagent(args) => {
             logging::init_json("info");
             shutdown::on_signal(&shutdown)?;
-            balsa_nodeagent::run(args.into_config()?, unobserved(), shutdown).await.map_err(Into::into)
+            balsa_nodeagent::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
         }
     }
-}
-
-/// Readiness of a part that runs alone is told by its log and its health endpoints.
-fn unobserved() -> tokio::sync::oneshot::Sender<()> {
-    tokio::sync::oneshot::channel().0
 }

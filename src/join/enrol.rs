@@ -7,6 +7,7 @@
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::write_private;
+use jiff::Timestamp;
 
 use super::Args;
 use super::session::Session;
@@ -19,14 +20,18 @@ use crate::token::text::Token;
 use crate::up::layout::Layout;
 use crate::up::lock::{self, DataDirLock};
 use crate::up::settings::{self, Settings};
-use crate::up::{address, flags, preflight};
+use crate::up::{address, preflight};
 
 /// `former` is the state that the directory holds.
 pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<State>) -> Result<()> {
     let session = Session::open(&args.server, token).await?;
+    let clock_ahead = Timestamp::now().duration_since(session.discovered.now);
     let mut applicant = applicant(args, layout, &session, former.as_ref())?;
-    let invitation: Invitation =
-        session.call("invitation", &applicant).await.map_err(|error| session.explain(&error))?;
+    let invitation: Invitation = session.call("invitation", &applicant).await.or_else(|error| {
+        // With a clock that is far off, the server's certificate is not valid.
+        preflight::check_clock(&args.up, clock_ahead)?;
+        Err(session.explain(&error))
+    })?;
     if invitation.was_removed {
         applicant.secret = random_word(SECRET_LETTERS);
     }
@@ -37,6 +42,7 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     }
     let settings = Settings::new(args.up.clone(), layout.clone(), state)?;
     check(&settings)?;
+    preflight::check_joining(&settings, clock_ahead)?;
 
     let is_unused = !layout.pki_dir().exists() && !layout.joining_file().exists();
     let _lock = DataDirLock::acquire(layout, &[])?;
@@ -118,8 +124,7 @@ fn check(settings: &Settings) -> Result<()> {
         !inherits_store || !state.cluster.etcd_servers.iter().any(is_local),
         "the control plane reaches its etcd over loopback: give --etcd-servers with URLs that work from this machine"
     );
-    flags::check(settings)?;
-    preflight::check(settings)
+    Ok(())
 }
 
 fn finish(layout: &Layout, mut state: State, response: Response) -> Result<()> {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::cluster_flags::ClusterFlags;
 use super::part::Part;
+use super::preflight::Check;
 
 const REMEMBERED: &str = "This machine (remembered for later starts)";
 const PARTS: &str = "Single parts";
@@ -26,6 +27,10 @@ pub struct Args {
     /// What is logged: error, warn, info, debug, or a filter such as info,balsa_store=debug.
     #[arg(long, default_value = "warn")]
     pub log_level: String,
+
+    /// Start although these checks of the machine find an error.
+    #[arg(long, value_name = "CHECKS", value_delimiter = ',')]
+    pub ignore_preflight_errors: Vec<Check>,
 
     /// Only prepare the data directory. A later balsa up starts the machine, and needs the flags that are not remembered.
     #[arg(long)]

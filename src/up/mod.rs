@@ -7,6 +7,7 @@ pub mod address;
 mod args;
 mod cluster_dns;
 mod cluster_flags;
+pub mod config;
 pub mod flags;
 mod foreign_store;
 pub mod layout;
@@ -44,10 +45,7 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     }
     preflight::check_root()?;
     let settings = Settings::resolve(args)?;
-    flags::check(&settings)?;
-    // Before the ports: a second start on the same data finds them taken, which is not what is wrong.
-    let _lock = DataDirLock::acquire(&settings.layout, &settings.args.only)?;
-    preflight::check(&settings)?;
+    let _lock = check_and_lock(&settings)?;
     let Some(prepared) = shutdown.run_until_cancelled(prepare(settings)).await else { return Ok(()) };
     let mut settings = prepared?;
     introduce(&settings);
@@ -65,6 +63,14 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     let Some(program) = start::run(Arc::new(settings), started, shutdown).await? else { return Ok(()) };
     let error = std::process::Command::new(&program).args(std::env::args_os().skip(1)).exec();
     Err(error).with_context(|| format!("restart as {}", program.display()))
+}
+
+/// A refused start creates no lock file. But one that exists is taken first, or a second start would blame the ports.
+fn check_and_lock(settings: &Settings) -> Result<DataDirLock> {
+    let acquire = || DataDirLock::acquire(&settings.layout, &settings.args.only);
+    let lock = settings.layout.lock_file().exists().then(acquire).transpose()?;
+    preflight::check(settings)?;
+    lock.map_or_else(acquire, Ok)
 }
 
 fn print_flags(settings: &Settings, part: Part) -> Result<()> {

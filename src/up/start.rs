@@ -122,6 +122,7 @@ async fn run_apiserver(
 }
 
 fn announce(settings: &Settings, started: Instant) {
+    crate::systemd::ready();
     let (seconds, identity) = (started.elapsed().as_secs_f64(), &settings.state.identity);
     if !settings.args.only.is_empty() {
         println!("this process is up after {seconds:.2} s");

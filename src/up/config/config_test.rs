@@ -1,0 +1,153 @@
+//! Files and command lines, and the flags that result. Each result must pass the program's real parser.
+
+use expect_test::{Expect, expect};
+
+/// The file is the default one, and `FILE` stands for its path.
+fn check(line: &str, text: &str, expected: Expect) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let path = file.path().to_str().unwrap();
+    let words = format!("balsa {line}").split(' ').map(|word| word.replace("FILE", path).into()).collect();
+    let result = match super::expand(&crate::command(), words, file.path()) {
+        Ok(words) => {
+            crate::command().try_get_matches_from(&words).unwrap();
+            let words: Vec<_> = words[1..].iter().map(|word| word.to_str().unwrap()).collect();
+            words.join(if words.len() > 5 { "\n" } else { " " })
+        }
+        Err(error) => format!("{error:#}"),
+    };
+    expected.assert_eq(&result.replace(path, "FILE"));
+}
+
+#[test]
+fn the_command_line_wins() {
+    let text = "{node-name: file, secure-port: 7443, local-storage: false, tls-san: [a, b], node-ip: null, \
+                etcd-servers: ['http://a:1', 'http://b:1'], apiserver-arg: {v: 2, event-ttl: 2h}}";
+    check(
+        "up --node-name=line --tls-san=c --apiserver-arg=v=4",
+        text,
+        expect![[r#"
+        up
+        --apiserver-arg=event-ttl=2h
+        --etcd-servers=http://a:1,http://b:1
+        --local-storage=false
+        --secure-port=7443
+        --node-name=line
+        --tls-san=c
+        --apiserver-arg=v=4"#]],
+    );
+}
+
+#[test]
+fn each_verb_takes_its_share() {
+    let text = "{data-dir: /srv/b, node-name: m1, server: m0, token: t, witness: true, no-start: false}";
+    check(
+        "join",
+        text,
+        expect![[r#"
+        join
+        --data-dir=/srv/b
+        --node-name=m1
+        m0
+        --token=t
+        --witness"#]],
+    );
+    check(
+        "join m9 --token=u",
+        text,
+        expect![[r#"
+        join
+        --data-dir=/srv/b
+        --node-name=m1
+        --witness
+        m9
+        --token=u"#]],
+    );
+    check("up", text, expect!["up --data-dir=/srv/b --node-name=m1"]);
+    check("down", text, expect!["down --data-dir=/srv/b"]);
+    check("token create", text, expect!["token --data-dir=/srv/b create"]);
+    check("token create --data-dir=/other", "broken: [", expect!["token create --data-dir=/other"]);
+    check("up --data-dir=/srv/b/", text, expect!["up --node-name=m1 --data-dir=/srv/b/"]);
+    check("up --data-dir=/other", text, expect!["up --data-dir=/other"]);
+    check(
+        "up --data-dir=/other --config=FILE",
+        text,
+        expect!["up --node-name=m1 --data-dir=/other --config=FILE"],
+    );
+    check("store", text, expect!["store"]);
+}
+
+#[test]
+fn all_mistakes_are_listed() {
+    let text = "{nodeName: x, secure-port: many, node-name: no, tls-san: [[a]]}\n---\nkind: Pod\n---\n\
+                {kind: KubeletConfiguration, podsPerCore: 1, evictionHard: {memory.available: lots}}\n---\n\
+                {kind: ClusterConfiguration, etcd: {local: {dataDir: /e}}, networking: {podSubnets: x}}\n---\nnode-name: b";
+    check(
+        "up",
+        text,
+        expect![[r#"
+        FILE:
+          kind Pod is none of ClusterConfiguration, InitConfiguration, JoinConfiguration, KubeletConfiguration, KubeProxyConfiguration
+          KubeletConfiguration: field evictionHard: memory.available<lots: give a quantity or a whole percentage
+          KubeletConfiguration: field podsPerCore is not supported by this node agent; remove it or set it to its zero value
+          ClusterConfiguration: field etcd.local.dataDir: the store is kept in store/ below data-dir; set that key
+          ClusterConfiguration: field networking.podSubnets: it is not supported; remove it
+          document 5 is of the same kind as an earlier one: merge them
+          node-name: YAML reads this value as true or false: put it in quotes
+          nodeName: unknown key; the keys are the flags of balsa up --help, without --
+          secure-port: invalid value 'many': invalid digit found in string
+          tls-san: ["a"] is no single value: give text, a number, true or false"#]],
+    );
+}
+
+#[test]
+fn the_defaults_of_kubeadm_pass() {
+    check(
+        "up",
+        include_str!("kubeadm-defaults.yaml"),
+        expect![[r#"
+        up
+        --secure-port=6443
+        --node-name=node
+        --cluster-domain=cluster.local
+        --service-cidr=10.96.0.0/12
+        --nodeagent-arg=config=FILE
+        --nodeagent-arg=healthz-port=10248
+        --nodeagent-arg=pod-manifest-path=/etc/kubernetes/manifests
+        --nodeagent-arg=rotate-certificates=false"#]],
+    );
+}
+
+#[test]
+fn kubeadm_fields_become_flags() {
+    let text = "
+kind: ClusterConfiguration
+controlPlaneEndpoint: api.test:443
+networking: {podSubnet: 10.32.0.0/16, dnsDomain: weaker.test}
+etcd: {external: {endpoints: ['https://e:2379'], caFile: /ca, certFile: /crt, keyFile: /key}}
+apiServer: {certSANs: [api.test], extraArgs: [{name: api-audiences, value: 'a,b'}]}
+scheduler: {extraArgs: {secure-port: '0'}}
+proxy: {disabled: true}
+---
+{kind: InitConfiguration, nodeRegistration: {taints: [{key: k, effect: NoSchedule}]}}
+---
+cluster-domain: stronger.test";
+    check(
+        "up",
+        text,
+        expect![[r#"
+        up
+        --cluster-domain=stronger.test
+        --tls-san=api.test
+        --apiserver-arg=api-audiences=a,b
+        --control-plane-endpoint=api.test:443
+        --etcd-cafile=/ca
+        --etcd-certfile=/crt
+        --etcd-servers=https://e:2379
+        --etcd-keyfile=/key
+        --cluster-cidr=10.32.0.0/16
+        --nodeagent-arg=proxy-mode=none
+        --scheduler-arg=secure-port=0
+        --nodeagent-arg=register-with-taints=k:NoSchedule"#]],
+    );
+}

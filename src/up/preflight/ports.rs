@@ -1,0 +1,68 @@
+//! Tries the ports that the parts will listen on. They are taken from the parts' own command lines.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+
+use balsa_controllers::args::{CONTROLLERS_PORT, SCHEDULER_PORT};
+use balsa_controllers::cloud;
+
+use super::{Check, Findings, Part, Settings, flags};
+use crate::up::settings::KUBELET_PORT;
+
+/// An address, its purpose, and the flag that changes it.
+type Listener = (SocketAddr, &'static str, &'static str);
+
+pub fn check(settings: &Settings, findings: &mut Findings) {
+    let parts = Part::ALL.into_iter().filter(|part| settings.runs(*part));
+    let wanted = parts.flat_map(|part| listeners(part, &flags::words(settings, part)));
+    // The sockets stay open, so that two parts with one port are found too.
+    let mut open = Vec::new();
+    for (address, purpose, flag) in wanted.filter(|(address, ..)| address.port() != 0) {
+        match TcpListener::bind(address) {
+            Ok(socket) => open.push(socket),
+            Err(error) => {
+                let (port, ip) = (address.port(), address.ip());
+                let remedy = format!("choose another with {flag}, or see who has it with ss -ltnp");
+                findings.error(
+                    Check::Ports,
+                    format!("port {port} for {purpose} cannot be used on {ip} ({error}): {remedy}"),
+                );
+            }
+        }
+    }
+}
+
+fn listeners(part: Part, words: &[String]) -> Vec<Listener> {
+    let value = |name: &str| words.iter().rev().find_map(|word| word.strip_prefix(&format!("--{name}=")));
+    let port = |name, default: u16| value(name).and_then(|port| port.parse().ok()).unwrap_or(default);
+    let ip = |name| value(name).and_then(|ip| ip.parse().ok()).unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+    let secure = |default| SocketAddr::new(ip("bind-address"), port("secure-port", default));
+    let urls = |name, purpose, flag| {
+        let urls = value(name).unwrap_or_default().split(',');
+        urls.filter_map(move |url| Some((url.split_once("://")?.1.parse().ok()?, purpose, flag)))
+    };
+    match part {
+        Part::Store => urls("listen-client-urls", "the store", "--store-client-port")
+            .chain(urls("listen-peer-urls", "the store's peers", "--store-peer-port"))
+            .chain(urls("listen-metrics-urls", "the store's metrics", "--store-arg listen-metrics-urls=URL"))
+            .collect(),
+        Part::Apiserver => vec![(secure(0), "the API server", "--secure-port")],
+        Part::Controllers => {
+            vec![(secure(CONTROLLERS_PORT), "the controllers", "--controllers-arg secure-port=PORT")]
+        }
+        Part::Scheduler => {
+            vec![(secure(SCHEDULER_PORT), "the scheduler", "--scheduler-arg secure-port=PORT")]
+        }
+        Part::Cloud => {
+            vec![(secure(cloud::PORT), "the cloud controllers", "--cloud-controllers-arg secure-port=PORT")]
+        }
+        Part::NodeAgent => vec![
+            (
+                (ip("address"), port("port", KUBELET_PORT)).into(),
+                "the node agent",
+                "--nodeagent-arg port=PORT",
+            ),
+            ((Ipv4Addr::LOCALHOST, port("healthz-port", 0)).into(), "the node's health", "healthzPort"),
+        ],
+        Part::Keeper => Vec::new(),
+    }
+}
