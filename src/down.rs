@@ -87,10 +87,12 @@ fn wipe(layout: &Layout) -> Result<()> {
     for folder in [layout.node_dir(), layout.store_dir(), layout.pki_dir(), layout.manifests_dir()] {
         remove_tree(&folder).with_context(|| format!("remove {}", folder.display()))?;
     }
+    crate::upgrade::Programs::of(layout).wipe().context("remove the kept programs")?;
     // The pid file last: it says that the directory is ours, should this be broken off.
     let files = [
         layout.kubeconfig(),
         layout.machine_file(),
+        layout.report_file(),
         layout.joining_file(),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),

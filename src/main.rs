@@ -5,9 +5,12 @@ mod join;
 mod log_file;
 mod logging;
 mod machine;
+mod node;
 mod shutdown;
+mod status;
 mod token;
 mod up;
+mod upgrade;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -38,6 +41,13 @@ enum Verb {
     Up(Box<up::Args>),
     /// Add this machine to a cluster and start it, with the line that `balsa token create` prints.
     Join(Box<join::Args>),
+    /// Show members, machines, certificates and backups, with each fault and its remedy. Exits with 1 on an error.
+    Status(status::Args),
+    /// List, drain and remove machines.
+    #[command(subcommand)]
+    Node(node::Verb),
+    /// Move this machine, or all in turn, to the program that runs this command. Containers go on.
+    Upgrade(upgrade::Args),
     /// Make, list and delete the tokens with which machines join.
     Token(token::Args),
     /// Stop what `up` left running on this machine: the process, its containers and their network.
@@ -96,6 +106,11 @@ fn fail(error: &anyhow::Error) -> ExitCode {
 
 async fn run(verb: Verb) -> Result<()> {
     let shutdown = CancellationToken::new();
+    match &verb {
+        Verb::Up(args) => upgrade::launch::selected_program(args)?,
+        Verb::Join(args) => upgrade::launch::selected_program(&args.up)?,
+        _ => {}
+    }
     match verb {
         Verb::Up(args) => {
             logging::init_for_people(&args.log_level);
@@ -107,6 +122,9 @@ async fn run(verb: Verb) -> Result<()> {
             shutdown::on_signal(&shutdown)?;
             join::run(*args, shutdown).await
         }
+        Verb::Status(args) => status::run(&args).await,
+        Verb::Node(verb) => node::run(verb).await,
+        Verb::Upgrade(args) => upgrade::run(args).await,
         Verb::Token(args) => {
             logging::init_for_people("warn");
             token::run(args).await

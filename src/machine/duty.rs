@@ -50,6 +50,8 @@ impl DutyContext {
 
 pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
+    duties.spawn(crate::upgrade::duty::run(context.clone()));
+    duties.spawn(crate::status::local_report::duty(context.clone()));
     duties.spawn(keeper::stay_in_sync(context.clone(), view));
     duties
 }

@@ -43,6 +43,7 @@ impl Record {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
+    pub upgrade: crate::upgrade::Progress,
     /// Empty until the machine has started once.
     pub version: String,
     /// One sentence with cause and remedy, by the name of the duty that found it.
@@ -55,6 +56,7 @@ pub struct Report {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Orders {
+    pub upgrade: Option<crate::upgrade::Order>,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }

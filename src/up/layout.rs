@@ -12,6 +12,7 @@ use super::part::Part;
 /// pki/                certificates and keys; the store's own below etcd/
 /// store/              the store's member
 /// node/               pods and volumes; node/runtime is containerd's, node/runtime/images/*.tar is imported at start
+/// programs/           the program that balsa upgrade selected, and the previous one
 /// manifests/          static pods: what lies here runs on this node
 /// set-aside-TIME/     store and certificates of an earlier membership
 /// balsa.pid, lock, PART.lock, node-name, runtime-endpoint (of a runtime that is not ours)
@@ -87,6 +88,15 @@ impl Layout {
 
     pub fn runtime_dir(&self) -> PathBuf {
         self.node_dir().join("runtime")
+    }
+
+    pub fn programs_dir(&self) -> PathBuf {
+        self.data_dir.join("programs")
+    }
+
+    /// The machine's last report, for `balsa status`.
+    pub fn report_file(&self) -> PathBuf {
+        self.data_dir.join("report.json")
     }
 
     pub fn manifests_dir(&self) -> PathBuf {

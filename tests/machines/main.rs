@@ -4,3 +4,6 @@
 //! durations, which needs a quiet machine. `BALSA_KEEP=1` keeps the machines' logs and data.
 
 pub mod harness;
+mod node_verbs;
+mod upgrade;
+mod upgrade_older;

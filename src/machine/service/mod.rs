@@ -76,6 +76,7 @@ impl Service {
         match call.route.as_str() {
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
+            "program" => crate::upgrade::transfer::answer(self, user, parse(&call)?).await,
             "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),
             "sync" => reply(&sync::answer(self, user, parse(&call)?).await?),
             _ => Err(ApiError::unknown_resource()),

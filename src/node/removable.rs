@@ -1,0 +1,56 @@
+//! Decides whether the cluster can do without a machine.
+
+use anyhow::{Result, bail, ensure};
+
+use crate::status::facts::{Facts, Health, Kind, Machine};
+
+pub fn check(facts: &Facts, name: &str) -> Result<()> {
+    ensure!(
+        !facts.lacks_majority(),
+        "the store has no majority, so it cannot remove anything: start the members that balsa status shows as down, or use balsa restore"
+    );
+    if let Some(error) = &facts.api_error {
+        bail!("the API does not list the machines ({error}): see balsa status");
+    }
+    let (machine, member) = (facts.machine(name), facts.member(name));
+    ensure!(machine.is_some() || member.is_some(), "the cluster has no machine {name}: see balsa node list");
+    ensure!(
+        !machine.is_some_and(Machine::is_control_plane)
+            || facts.machines.iter().any(|other| other.name != name && other.serves_api),
+        "{name} is the last control plane that serves: start another, or add one with balsa token create --control-plane"
+    );
+    if member.is_some_and(|member| member.votes()) {
+        check_remaining_voters(facts, name)?;
+    }
+    ensure!(
+        name != facts.seen_from,
+        "{name} is this machine, which would stop halfway: run the command on another control plane"
+    );
+    Ok(())
+}
+
+fn check_remaining_voters(facts: &Facts, name: &str) -> Result<()> {
+    let remaining = facts.own_members().iter().filter(|member| member.votes() && member.name != name);
+    let (up, down): (Vec<_>, Vec<_>) = remaining.partition(|member| member.health == Health::Up);
+    let down: Vec<_> = down.iter().map(|member| member.name.as_str()).collect();
+    ensure!(
+        down.is_empty() || up.len() > down.len(),
+        "without {name} the store would lose its majority: first start or remove {}",
+        down.join(", ")
+    );
+    ensure!(
+        up.iter().any(|member| member.kind != Kind::Witness),
+        "{name} is the last member that serves the store: first add one with balsa token create --store-only"
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn removals() {
+        crate::status::fixture::check("src/node/removable.txt", |facts, name| {
+            super::check(facts, name).map_or_else(|error| error.to_string(), |()| "allowed".to_owned())
+        });
+    }
+}

@@ -1,0 +1,25 @@
+//! Keeps a copy of the machine's report in its data directory, for workers and for times without an API.
+
+use anyhow::Result;
+use balsa_apiserver::pki::write_private;
+
+use crate::machine::{DutyContext, Report};
+use crate::up::layout::Layout;
+
+/// Returns the last report. The process that wrote it may have ended.
+pub fn read(layout: &Layout) -> Report {
+    let text = std::fs::read(layout.report_file()).unwrap_or_default();
+    serde_json::from_slice(&text).unwrap_or_default()
+}
+
+pub async fn duty(context: DutyContext) -> Result<()> {
+    let mut reports = context.report.subscribe();
+    loop {
+        let text = serde_json::to_string(&*reports.borrow_and_update())?;
+        let path = context.settings.layout.report_file();
+        if let Err(error) = tokio::task::spawn_blocking(move || write_private(&path, &text)).await? {
+            tracing::warn!(%error, "balsa status on this machine shows an old report");
+        }
+        reports.changed().await?;
+    }
+}

@@ -1,0 +1,82 @@
+//! `balsa status`: one screen about the cluster, with its faults and their remedies.
+//!
+//! [`survey`] collects [`facts`] within a deadline, [`diagnosis`] judges them without I/O, and [`screen`] prints both.
+//! `balsa node` and `balsa upgrade` decide on the same facts.
+
+mod diagnosis;
+pub mod facts;
+#[cfg(test)]
+pub mod fixture;
+pub mod local_report;
+mod members;
+pub mod screen;
+pub mod survey;
+mod table;
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde::Serialize;
+
+use crate::up::layout::Layout;
+use diagnosis::{Finding, Severity};
+
+#[derive(Debug, clap::Args)]
+#[group(id = "status")]
+pub struct Args {
+    /// The directory that `balsa up` or `balsa join` was given.
+    #[arg(long, default_value = "/var/lib/balsa")]
+    pub data_dir: PathBuf,
+
+    /// The format of the output.
+    #[arg(short, long, default_value = "text")]
+    pub output: Output,
+
+    /// A server that is silent for this long counts as down.
+    #[arg(long, default_value = "2s", value_parser = parse_timeout)]
+    pub timeout: Duration,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub enum Output {
+    Text,
+    Json,
+}
+
+#[derive(Serialize)]
+struct Status<'a> {
+    is_healthy: bool,
+    findings: &'a [Finding],
+    #[serde(flatten)]
+    facts: &'a facts::Facts,
+}
+
+/// Fails if a finding is an error. Warnings do not change the exit code.
+pub async fn run(args: &Args) -> Result<()> {
+    let facts = &survey::collect(&Layout::under(&args.data_dir)?, args.timeout).await?;
+    let findings = &diagnosis::diagnose(facts);
+    let is_healthy = findings.iter().all(|finding| finding.severity != Severity::Error);
+    args.output.print(&screen::render(facts, findings), &Status { is_healthy, findings, facts })?;
+    ensure!(is_healthy, "the cluster needs attention");
+    Ok(())
+}
+
+impl Output {
+    pub fn print(self, text: &str, data: &impl Serialize) -> Result<()> {
+        let mut out = std::io::stdout();
+        Ok(match self {
+            Output::Text => write!(out, "{text}"),
+            Output::Json => writeln!(out, "{}", serde_json::to_string_pretty(data)?),
+        }?)
+    }
+}
+
+pub fn parse_timeout(text: &str) -> Result<Duration, String> {
+    let parsed = text.parse::<jiff::SignedDuration>().ok();
+    let bounded = parsed.filter(|time| time.is_positive() && time.as_hours() <= 24);
+    bounded
+        .map(|time| time.unsigned_abs())
+        .ok_or_else(|| "give a time such as 30s or 5m, at most 24h".to_owned())
+}

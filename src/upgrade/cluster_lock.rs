@@ -1,0 +1,133 @@
+//! Lets one command at a time restart or remove machines: a key in the store, on a lease.
+//!
+//! It is not an API object, because store machines and witnesses take it too.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use balsa_proto::etcd::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
+use balsa_proto::etcd::etcdserverpb::request_op::Request;
+use balsa_proto::etcd::etcdserverpb::{
+    Compare, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
+    RequestOp, TxnRequest,
+};
+use balsa_proto::etcd::mvccpb::KeyValue;
+use futures::{StreamExt, stream};
+
+use super::retry::retry;
+use crate::machine::StoreClient;
+use crate::machine::store_client::plain;
+use crate::status::survey::within;
+
+const KEY: &str = "/balsa/lock";
+/// The lock of a command that was killed ends after this long.
+pub const LIFE: Duration = Duration::from_secs(90);
+const RENEW_EVERY: Duration = Duration::from_secs(10);
+/// Outlasts an election.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct ClusterLock<'a> {
+    store: &'a StoreClient,
+    lease: i64,
+}
+
+impl ClusterLock<'_> {
+    /// Runs `work` under the lock, or fails with the name of the command that has it.
+    pub async fn hold(
+        store: &StoreClient,
+        command: &str,
+        work: impl AsyncFnOnce(&ClusterLock) -> Result<()>,
+    ) -> Result<()> {
+        let lease = call(async || grant(store).await)
+            .await
+            .context("nothing was done, since the store takes no writes (balsa status says what to do)")?;
+        let lock = ClusterLock { store, lease };
+        let holder = format!(
+            "{command} (process {} on {})",
+            std::process::id(),
+            nix::unistd::gethostname()?.display()
+        );
+        let locked = async {
+            let entry = call(async || lock.claim(&holder).await).await?;
+            if entry.lease != lease {
+                let other = String::from_utf8_lossy(&entry.value);
+                bail!("{other} is changing the cluster: wait for its end, or for {LIFE:?} if it was killed");
+            }
+            work(&lock).await
+        };
+        let outcome = tokio::select! {
+            outcome = locked => outcome,
+            never = lock.keep_alive() => match never {},
+        };
+        if let Err(error) = call(async || lock.revoke().await).await {
+            eprintln!("the lock could not be released, and ends within {LIFE:?}: {error:#}");
+        }
+        outcome
+    }
+
+    /// Proves that the lock lasts for another [`LIFE`]. Call it before each change.
+    pub async fn confirm(&self) -> Result<()> {
+        let is_alive = call(async || self.renew().await).await?;
+        ensure!(is_alive, "this command has lost its lock, and another may have begun: run it again");
+        Ok(())
+    }
+
+    /// Creates the key if it is missing, and returns it.
+    async fn claim(&self, holder: &str) -> Result<KeyValue> {
+        let mut client = KvClient::new(self.store.connect().await?.0);
+        let is_missing = Compare {
+            key: KEY.into(),
+            target: CompareTarget::Create.into(),
+            target_union: Some(TargetUnion::CreateRevision(0)),
+            ..Compare::default()
+        };
+        let put = PutRequest {
+            key: KEY.into(),
+            value: holder.to_owned().into(),
+            lease: self.lease,
+            ..PutRequest::default()
+        };
+        let success = vec![RequestOp { request: Some(Request::RequestPut(put)) }];
+        client
+            .txn(TxnRequest { compare: vec![is_missing], success, failure: Vec::new() })
+            .await
+            .map_err(plain)?;
+        let found =
+            client.range(RangeRequest { key: KEY.into(), ..RangeRequest::default() }).await.map_err(plain)?;
+        found.into_inner().kvs.pop().context("the lock has just been released")
+    }
+
+    async fn keep_alive(&self) -> std::convert::Infallible {
+        loop {
+            tokio::time::sleep(RENEW_EVERY).await;
+            // A renewal may fail while a member restarts. `confirm` notices a lost lease.
+            drop(within(CALL_TIMEOUT, self.renew()).await);
+        }
+    }
+
+    async fn renew(&self) -> Result<bool> {
+        let mut client = LeaseClient::new(self.store.connect().await?.0);
+        let requests = stream::iter([LeaseKeepAliveRequest { id: self.lease }]).chain(stream::pending());
+        let mut answers = client.lease_keep_alive(requests).await.map_err(plain)?.into_inner();
+        Ok(answers.message().await.map_err(plain)?.context("the store did not renew the lock")?.ttl > 0)
+    }
+
+    async fn revoke(&self) -> Result<()> {
+        let mut client = LeaseClient::new(self.store.connect().await?.0);
+        match client.lease_revoke(LeaseRevokeRequest { id: self.lease }).await {
+            Err(status) if status.code() != tonic::Code::NotFound => Err(plain(status)),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+}
+
+async fn grant(store: &StoreClient) -> Result<i64> {
+    let request = LeaseGrantRequest { ttl: LIFE.as_secs().cast_signed(), id: 0 };
+    Ok(LeaseClient::new(store.connect().await?.0).lease_grant(request).await.map_err(plain)?.into_inner().id)
+}
+
+async fn call<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
+    retry(2 * CALL_TIMEOUT, async || within(CALL_TIMEOUT, attempt()).await).await
+}

@@ -1,0 +1,131 @@
+//! `balsa upgrade`: moves machines to the program that runs the command, and back (`docs/adr/0036-upgrades.md`).
+//!
+//! ```text
+//!  one ──────────────────────────┐                                  ┌─► duty: restarts the process
+//!  all ──signed order──► duty ───┴─► steps ──► programs (selection) ┴─► launch: each start runs the selected program
+//! ```
+//! [`plan`] decides which machine may restart, and [`cluster_lock`] keeps two commands apart.
+
+mod all;
+pub mod cluster_lock;
+mod digest;
+pub mod duty;
+mod earlier;
+pub mod launch;
+mod one;
+mod order;
+mod plan;
+pub mod process;
+mod programs;
+pub mod retry;
+mod steps;
+pub mod transfer;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+pub use order::{Order, Progress};
+pub use programs::Programs;
+
+use crate::machine::{Admin, State};
+use crate::status::facts::Facts;
+use crate::status::{parse_timeout, survey};
+use crate::up::layout::Layout;
+use plan::Goal;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// This path still opens the running program after a package has replaced its file.
+const OWN_PROGRAM: &str = "/proc/self/exe";
+/// A fault that passes within this time, such as an election, does not stop an upgrade.
+const GRACE: Duration = Duration::from_secs(30);
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// The directory that `balsa up` or `balsa join` was given.
+    #[arg(long, default_value = "/var/lib/balsa")]
+    data_dir: PathBuf,
+
+    /// Act on all machines in turn, from this control plane. They fetch the program from here.
+    #[arg(long)]
+    all: bool,
+
+    /// Go back to the program from before the unfinished upgrade.
+    #[arg(long, conflicts_with = "finish")]
+    back: bool,
+
+    /// Give up the way back: delete the previous program, and let the store use new formats.
+    #[arg(long)]
+    finish: bool,
+
+    /// How long one machine may take to fetch the program, or to restart and catch up.
+    #[arg(long, default_value = "5m", value_parser = parse_timeout)]
+    timeout: Duration,
+}
+
+/// One run of the command.
+struct Upgrade {
+    layout: Layout,
+    state: State,
+    programs: Programs,
+    goal: Goal,
+    timeout: Duration,
+}
+
+pub async fn run(args: Args) -> Result<()> {
+    let goal = match args {
+        Args { back: true, .. } => Goal::Back,
+        Args { finish: true, .. } => Goal::Finish,
+        Args { .. } => Goal::Forward,
+    };
+    let layout = Layout::under(&args.data_dir)?;
+    let upgrade = &Upgrade {
+        state: State::load(&layout)?,
+        programs: Programs::of(&layout),
+        layout,
+        goal,
+        timeout: args.timeout,
+    };
+    let process = process::Process::find(&upgrade.layout)?;
+    match process {
+        Some(process) if earlier::is_run_by(&process).await? => earlier::leave(upgrade, &process).await?,
+        _ if goal == Goal::Back && upgrade.programs.selection()?.has_earlier_previous() => {
+            earlier::go_back(upgrade, process.as_ref()).await?;
+        }
+        _ if args.all => all::run(upgrade, &Admin::open(&args.data_dir)?).await?,
+        _ => one::run(upgrade, process.as_ref()).await?,
+    }
+    if goal == Goal::Forward && upgrade.programs.selection()?.previous.is_some() {
+        let command = if args.all { "balsa upgrade --all" } else { "balsa upgrade" };
+        println!("to go back: {command} --back; once all is well: {command} --finish");
+    }
+    Ok(())
+}
+
+impl Upgrade {
+    /// Returns facts that pass `check`.
+    async fn require(&self, check: impl Fn(&Facts) -> Result<()>) -> Result<Facts> {
+        self.survey_until(GRACE.min(self.timeout), check)
+            .await
+            .context("the upgrade stops here (see balsa status)")
+    }
+
+    /// Waits until a machine that was in the state `before` runs `program`, serves, and has caught up.
+    async fn await_restart(&self, name: &str, before: &Progress, program: &digest::Digest) -> Result<()> {
+        let is_back = |facts: &Facts| plan::check_restarted(facts, name, before, program);
+        self.survey_until(self.timeout, is_back).await.with_context(|| {
+            format!("the upgrade stops at {name} (read its log; balsa upgrade --back works there even if balsa does not run)")
+        })?;
+        println!("{name} runs {program:.8} and has caught up");
+        Ok(())
+    }
+
+    async fn survey_until(&self, timeout: Duration, check: impl Fn(&Facts) -> Result<()>) -> Result<Facts> {
+        retry::retry(timeout, async || {
+            let facts = survey::collect(&self.layout, survey::PATIENCE).await?;
+            check(&facts).map(|()| facts)
+        })
+        .await
+    }
+}

@@ -1,0 +1,73 @@
+//! `balsa upgrade` for this machine alone. It changes the selection, and the running process follows.
+
+use anyhow::{Context, Result, ensure};
+
+use super::cluster_lock::ClusterLock;
+use super::plan::{self, Goal};
+use super::process::Process;
+use super::steps::{self, Switch};
+use super::{OWN_PROGRAM, Upgrade};
+use crate::machine::StoreClient;
+use crate::status::survey;
+
+pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
+    let Upgrade { layout, state, programs, goal, .. } = upgrade;
+    if *goal == Goal::Back {
+        ensure!(
+            programs.selection()?.previous.is_some(),
+            "this machine has no unfinished upgrade to go back from"
+        );
+        // No lock can be had without a majority, and no majority can be lost.
+        if process.is_none() || survey::collect(layout, survey::PATIENCE).await?.lacks_majority() {
+            let _files = programs.lock()?;
+            let program = steps::go_back(layout, process).await?;
+            let next = if process.is_some() { "it restarts now; see balsa status" } else { "start it" };
+            println!("{} goes back to {program:.8}: {next}", state.identity.name);
+            return Ok(());
+        }
+    }
+    let process = process.context("balsa does not run here, so its health is unknown: start it first")?;
+    if state.identity.role.is_privileged() {
+        let store = StoreClient::new(layout, state);
+        ClusterLock::hold(&store, "balsa upgrade", async |lock| change(upgrade, process, Some(lock)).await)
+            .await
+    } else {
+        change(upgrade, process, None).await
+    }
+}
+
+async fn change(upgrade: &Upgrade, process: &Process, lock: Option<&ClusterLock<'_>>) -> Result<()> {
+    let Upgrade { layout, state, programs, goal, .. } = upgrade;
+    let name = &state.identity.name;
+    let _files = programs.lock()?;
+    let clearance = async || {
+        let facts = upgrade.require(|facts| plan::check_turn(facts, *goal, name)).await?;
+        if let Some(lock) = lock {
+            lock.confirm().await?;
+        }
+        anyhow::Ok(facts)
+    };
+    let facts = clearance().await?;
+    let program = match goal {
+        Goal::Forward => {
+            plan::THIS.check_fits(&facts)?;
+            let (from, to) =
+                (programs.keep(&process.file("exe")).await?, programs.keep(OWN_PROGRAM.as_ref()).await?);
+            if from == to {
+                println!(
+                    "{name} runs this program already; to upgrade, run the command with the new program"
+                );
+                return Ok(());
+            }
+            steps::try_out(programs, &to, process).await?;
+            // The copies may have taken a while.
+            clearance().await?;
+            steps::switch(layout, Switch { from, to: to.clone() })?;
+            to
+        }
+        Goal::Back => steps::go_back(layout, Some(process)).await?,
+        Goal::Finish => return steps::finish(layout).map(|()| println!("{name} has finished its upgrade")),
+    };
+    println!("{}", plan::announcement(&facts, name));
+    upgrade.await_restart(name, &plan::machine(&facts, name)?.upgrade, &program).await
+}
