@@ -48,6 +48,7 @@ pub struct Report {
     pub version: String,
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
+    pub certificates: crate::certs::Inventory,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }
@@ -57,6 +58,7 @@ pub struct Report {
 #[serde(default)]
 pub struct Orders {
     pub upgrade: Option<crate::upgrade::Order>,
+    pub certificates: Option<crate::certs::Order>,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }

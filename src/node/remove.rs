@@ -132,9 +132,7 @@ fn advise(facts: &Facts, name: &str) {
         None => println!("{name} is removed; it had no record, so its credentials are unchanged"),
     }
     if role.is_some_and(Role::is_privileged) {
-        println!(
-            "its disk holds keys to the whole cluster: unless it is wiped, replace the CAs (balsa certs --help)"
-        );
+        println!("its disk holds keys to the whole cluster: unless it is wiped, run balsa certs replace-ca");
     }
     let voters = facts.own_members().iter().filter(|member| member.votes() && member.name != name);
     if voters.count() == 2 {

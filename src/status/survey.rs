@@ -133,6 +133,7 @@ fn machines(
         } else {
             place.apiserver_url()
         };
+        let first = report.certificates.leaves.iter().min_by_key(|leaf| leaf.not_after);
         let machine = Machine {
             name: identity.name.clone(),
             role: Some(identity.role),
@@ -140,7 +141,7 @@ fn machines(
             version: report.version.clone(),
             serves_api: apiservers.iter().any(|server| server.url == url && server.error.is_none()),
             node: None,
-            certificate: None,
+            certificate: first.map(|leaf| Certificate { name: leaf.name.clone(), not_after: leaf.not_after }),
             last_backup: None,
             upgrade: report.upgrade.clone(),
             problems: report.problems.values().cloned().collect(),
