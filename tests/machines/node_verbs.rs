@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::harness::{self, Machine, until};
 
 #[test]
-fn machines_are_shown_drained_and_removed() -> Result<()> {
+fn a_worker_is_drained_and_removed() -> Result<()> {
     harness::run(|site| {
         let m1 = site.up("m1", "")?;
         let w1 = site.join("w1", &m1, "")?;
@@ -15,7 +15,15 @@ fn machines_are_shown_drained_and_removed() -> Result<()> {
         says(w1.balsa_fails("node list")?, "on a control plane")?;
         says(until("the worker is well", || w1.balsa("status"))?, "1 of 1 apiservers ready")?;
         a_budget_holds_up_the_removal(&m1, &w1)?;
+        ensure!(!m1.balsa("node list --timeout=1m")?.contains("w1"), "w1 is still listed");
+        Ok(())
+    })
+}
 
+#[test]
+fn members_are_removed_unless_the_majority_needs_them() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "")?;
         let (s1, s2) = (site.join("s1", &m1, "--store-only")?, site.join("s2", &m1, "--store-only")?);
         let status: Value = serde_json::from_str(&until("all is well", || m1.balsa("status -o json"))?)?;
         ensure!(
@@ -32,7 +40,7 @@ fn machines_are_shown_drained_and_removed() -> Result<()> {
         m1.balsa("node remove s1")?;
         s1.wait_for_log("removed")?;
         let status = until("m1 is well alone", || m1.balsa("status"))?;
-        ensure!(["s1", "s2", "w1"].iter().all(|name| !status.contains(name)), "{status}");
+        ensure!(["s1", "s2"].iter().all(|name| !status.contains(name)), "{status}");
         Ok(())
     })
 }
