@@ -5,4 +5,7 @@
 
 mod certs;
 mod harness;
+mod node_verbs;
 mod roles;
+mod upgrade;
+mod upgrade_older;

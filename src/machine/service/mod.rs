@@ -77,6 +77,7 @@ impl Service {
             "authorities" => reply(&crate::certs::authorities::answer(self, user).await?),
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
+            "program" => crate::upgrade::transfer::answer(self, user, parse(&call)?).await,
             "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),
             "sync" => reply(&sync::answer(self, user, parse(&call)?).await?),
             _ => Err(ApiError::unknown_resource()),
