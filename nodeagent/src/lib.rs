@@ -28,6 +28,7 @@ pub mod cgroup;
 mod command;
 pub mod event;
 pub mod image_archive;
+mod metrics;
 pub mod node;
 pub mod observe;
 pub mod pod;

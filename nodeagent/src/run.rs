@@ -211,6 +211,7 @@ fn shared(
 ) -> Shared {
     let paths = Paths { root_dir: config.root_dir.clone(), pod_logs_dir: config.pod_logs_dir.clone() };
     let capacity = Capacity::read(&config.root_dir, config.max_pods);
+    crate::metrics::describe_node(&config.node_name, capacity);
     let allocatable = capacity.allocatable(config.reserved);
     let host_ips: Vec<String> = config.node_ips.iter().map(ToString::to_string).collect();
     let node = NodeFacts {

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use tokio::sync::{mpsc, watch};
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use crate::limits;
 use crate::runtime::{Result, Runtime, label};
+use crate::{limits, metrics};
 
 /// One look.
 #[derive(Debug, Clone, Default)]
@@ -88,8 +88,10 @@ impl Relist {
 
 async fn list(runtime: &dyn Runtime) -> Result<BTreeMap<String, BTreeSet<(String, i32)>>> {
     let mut pods: BTreeMap<String, BTreeSet<(String, i32)>> = BTreeMap::new();
+    let began = Instant::now();
     let (sandboxes, containers) =
         tokio::try_join!(runtime.list_sandboxes(None), runtime.list_containers(None))?;
+    metrics::relisted(&sandboxes, &containers, began.elapsed());
     let sandboxes = sandboxes.into_iter().map(|s| (s.labels, s.id, s.state));
     let containers = containers.into_iter().map(|c| (c.labels, c.id, c.state));
     for (mut labels, id, state) in sandboxes.chain(containers) {

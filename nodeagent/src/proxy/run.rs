@@ -81,7 +81,9 @@ impl Proxy {
         let mut retry = FIRST_RETRY;
         loop {
             if self.services.is_synced() && self.slices.is_synced() {
+                let began = Instant::now();
                 let result = self.sync().await;
+                crate::metrics::proxy_synced(began.elapsed(), result.is_err());
                 self.balanced.are_rules_applied = result.is_ok();
                 if *self.published.borrow() != self.balanced {
                     self.published.send_replace(self.balanced.clone());

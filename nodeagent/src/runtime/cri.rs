@@ -19,6 +19,7 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
 use super::image_mount::ImageMounts;
+use super::metered::Metered;
 use super::{Error, Result, Runtime, Streams, label, network_namespace};
 use crate::limits;
 
@@ -26,14 +27,14 @@ use crate::limits;
 #[derive(Clone)]
 pub struct Cri {
     socket: PathBuf,
-    runtime: RuntimeServiceClient<Channel>,
-    images: ImageServiceClient<Channel>,
+    runtime: RuntimeServiceClient<Metered>,
+    images: ImageServiceClient<Metered>,
 }
 
 impl Cri {
     /// `socket` is a path, with or without `unix://`. Does not connect yet.
     pub fn new(socket: &Path) -> Self {
-        let channel = channel(strip_scheme(socket));
+        let channel = Metered(channel(strip_scheme(socket)));
         let max = limits::CRI_MESSAGE_BYTES;
         Self {
             socket: strip_scheme(socket),

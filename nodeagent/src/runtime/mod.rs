@@ -18,6 +18,7 @@ pub mod containerd;
 pub mod cri;
 pub mod fake;
 mod image_mount;
+mod metered;
 mod network_namespace;
 pub mod shims;
 

@@ -192,12 +192,10 @@ async fn summary(context: &Context) -> Answer {
 }
 
 fn metrics(context: &Context) -> Response<Body> {
-    let running = context.pods.borrow().len();
-    let text = format!(
-        "# HELP kubelet_active_pods The number of pods the kubelet considers active.\n\
-         # TYPE kubelet_active_pods gauge\nkubelet_active_pods{{static=\"\"}} {running}\n"
-    );
-    Response::new(full(text))
+    let mut response = Response::new(full(crate::metrics::text(&context.pods.borrow())));
+    let kind = http::HeaderValue::from_static(crate::metrics::CONTENT_TYPE);
+    response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
+    response
 }
 
 /// For metrics-server, from which `kubectl top` and autoscalers read.

@@ -1,0 +1,136 @@
+//! The page `/metrics`, with the names of the kubelet, kube-proxy and cAdvisor. The registry belongs to the process.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use balsa_proto::cri::{Container, ContainerState, PodSandbox, PodSandboxState};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::{Metric, Registry};
+
+use crate::node::capacity::Capacity;
+use crate::pod::dispatch::Pods;
+use crate::pod::facts;
+
+pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+const RELIST_BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+const CONTAINER_STATES: [(ContainerState, &str); 4] = [
+    (ContainerState::ContainerCreated, "created"),
+    (ContainerState::ContainerRunning, "running"),
+    (ContainerState::ContainerExited, "exited"),
+    (ContainerState::ContainerUnknown, "unknown"),
+];
+
+static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::new);
+
+type Labelled<M> = Family<[(&'static str, &'static str); 1], M>;
+
+struct Metrics {
+    node_name: Family<[(&'static str, String); 1], Gauge>,
+    cores: Gauge,
+    memory: Gauge,
+    active_pods: Labelled<Gauge>,
+    running_pods: Gauge,
+    containers: Labelled<Gauge>,
+    relist_seconds: Histogram,
+    relisted_at: Gauge,
+    operations: Labelled<Counter>,
+    operation_errors: Labelled<Counter>,
+    operation_seconds: Labelled<Histogram>,
+    proxy_seconds: Histogram,
+    proxy_failures: Counter,
+    registry: Registry,
+}
+
+impl Metrics {
+    fn new() -> Self {
+        fn add<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
+            registry.register(name, help, metric.clone());
+            metric
+        }
+        let mut registry = Registry::default();
+        let to = &mut registry;
+        Self {
+            node_name: add(to, "kubelet_node_name", "The name of this node", Family::default()),
+            cores: add(to, "machine_cpu_cores", "Logical processors", Gauge::default()),
+            memory: add(to, "machine_memory_bytes", "Installed memory", Gauge::default()),
+            active_pods: add(to, "kubelet_active_pods", "Pods of this node", Family::default()),
+            running_pods: add(to, "kubelet_running_pods", "Pods with a ready sandbox", Gauge::default()),
+            containers: add(to, "kubelet_running_containers", "Containers by state", Family::default()),
+            relist_seconds: add(
+                to,
+                "kubelet_pleg_relist_duration_seconds",
+                "Time to list the runtime's pods",
+                Histogram::new(RELIST_BUCKETS),
+            ),
+            relisted_at: add(to, "kubelet_pleg_last_seen_seconds", "Last good relist", Gauge::default()),
+            operations: add(to, "kubelet_runtime_operations", "Calls of the runtime", Family::default()),
+            operation_errors: add(to, "kubelet_runtime_operations_errors", "Failed calls", Family::default()),
+            operation_seconds: add(
+                to,
+                "kubelet_runtime_operations_duration_seconds",
+                "Time of a call of the runtime",
+                Labelled::<Histogram>::new_with_constructor(|| {
+                    Histogram::new(exponential_buckets(0.005, 2.5, 14))
+                }),
+            ),
+            proxy_seconds: add(
+                to,
+                "kubeproxy_sync_proxy_rules_duration_seconds",
+                "Time to update the service rules",
+                Histogram::new(exponential_buckets(0.001, 2.0, 15)),
+            ),
+            proxy_failures: add(
+                to,
+                "kubeproxy_sync_proxy_rules_nftables_sync_failures",
+                "Failed updates of the service rules",
+                Counter::default(),
+            ),
+            registry,
+        }
+    }
+}
+
+pub fn describe_node(name: &str, capacity: Capacity) {
+    METRICS.node_name.get_or_create(&[("node", name.to_owned())]).set(1);
+    METRICS.cores.set(capacity.cpu_millis / 1000);
+    METRICS.memory.set(capacity.memory_bytes);
+}
+
+pub fn relisted(sandboxes: &[PodSandbox], containers: &[Container], took: Duration) {
+    let ready = sandboxes.iter().filter(|sandbox| sandbox.state() == PodSandboxState::SandboxReady);
+    METRICS.running_pods.set(ready.count() as i64);
+    for (state, name) in CONTAINER_STATES {
+        let count = containers.iter().filter(|container| container.state() == state).count();
+        METRICS.containers.get_or_create(&[("container_state", name)]).set(count as i64);
+    }
+    METRICS.relist_seconds.observe(took.as_secs_f64());
+    METRICS.relisted_at.set(jiff::Timestamp::now().as_second());
+}
+
+pub fn runtime_called(operation: &'static str, took: Duration, has_failed: bool) {
+    let labels = [("operation_type", operation)];
+    METRICS.operations.get_or_create(&labels).inc();
+    // The series starts at zero, so that a rate sees the first error.
+    METRICS.operation_errors.get_or_create(&labels).inc_by(has_failed.into());
+    METRICS.operation_seconds.get_or_create(&labels).observe(took.as_secs_f64());
+}
+
+pub fn proxy_synced(took: Duration, has_failed: bool) {
+    METRICS.proxy_seconds.observe(took.as_secs_f64());
+    METRICS.proxy_failures.inc_by(has_failed.into());
+}
+
+pub fn text(pods: &Pods) -> String {
+    let static_pods = pods.values().filter(|pod| facts::is_static(pod)).count();
+    for (label, count) in [("true", static_pods), ("", pods.len() - static_pods)] {
+        METRICS.active_pods.get_or_create(&[("static", label)]).set(count as i64);
+    }
+    let mut text = String::new();
+    prometheus_client::encoding::text::encode(&mut text, &METRICS.registry)
+        .expect("writing to a string cannot fail");
+    text
+}
