@@ -151,7 +151,9 @@ impl Front {
         };
         tracing::Span::current().record("user", user.name.as_str());
         if let Some(tracer) = &self.api.tracer {
-            serving::begin_span(tracer.begin(&request, &user, SystemTime::now()));
+            let span = tracer.begin(&request, &user, SystemTime::now());
+            Span::current().record("trace_id", format_args!("{:032x}", span.context.trace_id));
+            serving::begin_span(span);
         }
         if is_grpc(&request) {
             // Its clients find errors in other places than those of REST.
@@ -352,7 +354,8 @@ fn described(path: &str) -> &str {
 /// What every line that is logged on behalf of the request says, down to the calls of the store. gRPC learns from each
 /// message what it is about.
 fn request_span(info: &RequestInfo, audit_id: &HeaderValue) -> Span {
-    let span = tracing::info_span!(
+    // At a lower level, the span would be missing from the lines of a server that logs only warnings.
+    let span = tracing::error_span!(
         "request",
         audit_id = audit_id.to_str().unwrap_or_default(),
         verb = Empty,
@@ -362,6 +365,7 @@ fn request_span(info: &RequestInfo, audit_id: &HeaderValue) -> Span {
         namespace = Empty,
         name = Empty,
         user = Empty,
+        trace_id = Empty,
     );
     describe(&span, info);
     span
@@ -369,7 +373,7 @@ fn request_span(info: &RequestInfo, audit_id: &HeaderValue) -> Span {
 
 /// Of one watch of many on a stream, within the span of the stream's request.
 pub(crate) fn watch_span() -> Span {
-    tracing::info_span!(
+    tracing::error_span!(
         "watch",
         verb = Empty,
         resource = Empty,

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use http::{HeaderMap, Request, Response};
+use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use tonic::body::Body;
 use tonic::{Code, Status};
@@ -63,9 +63,10 @@ where
         self.stats.versions.count(method.kind, client_version::of(request.headers()));
         let (method, bytes) = (method.clone(), self.stats.bytes.clone());
         let count = Count { method: method.clone(), bytes: bytes.clone(), frames: Frames::default() };
+        let traceparent = request.headers().get("traceparent").cloned();
         let request = request.map(|inner| Body::new(Incoming { inner, count }));
         let count = Count { method, bytes, frames: Frames::default() };
-        let call = Call { count, slow: self.stats.slow, began: Instant::now(), code: None };
+        let call = Call { count, slow: self.stats.slow, began: Instant::now(), code: None, traceparent };
         let answer = self.inner.call(request);
         answer.map(|answer| answer.map(|response| call.watch(response))).boxed()
     }
@@ -84,6 +85,7 @@ struct Call {
     slow: Duration,
     began: Instant,
     code: Option<Code>,
+    traceparent: Option<HeaderValue>,
 }
 
 impl Call {
@@ -96,8 +98,17 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.count.method.finished(self.code.unwrap_or(Code::Cancelled), self.began.elapsed(), self.slow);
+        let took = self.began.elapsed();
+        // Only a slow call is logged, so no other pays for a span.
+        let traced = self.traceparent.as_ref().filter(|_| took > self.slow).and_then(trace_id);
+        let _span = traced.map(|trace_id| tracing::error_span!("call", trace_id).entered());
+        self.count.method.finished(self.code.unwrap_or(Code::Cancelled), took, self.slow);
     }
+}
+
+/// The header is `version-trace-span-flags` (W3C Trace Context).
+fn trace_id(traceparent: &HeaderValue) -> Option<&str> {
+    traceparent.to_str().ok()?.split('-').nth(1).filter(|id| id.len() == 32)
 }
 
 fn code(headers: &HeaderMap) -> Option<Code> {
