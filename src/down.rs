@@ -92,6 +92,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.kubeconfig(),
         layout.machine_file(),
         layout.joining_file(),
+        crate::restore::marker(layout),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),
         layout.lock_file(),

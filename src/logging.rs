@@ -1,9 +1,10 @@
-//! Where log lines go: JSON on stderr for parts that run alone, plain text for people at `balsa up`.
+//! Where log lines go: JSON on stderr, or plain text for people. Only a terminal gets colours.
 //!
 //! The JSON has etcd's field names (`level`, `ts`, `msg`), since tools wait for lines of it. A line also has the fields of the
 //! spans that it was logged in: the request's audit id, the controller's key, the pod.
 
 use std::fmt::{self, Write as _};
+use std::io::IsTerminal;
 use std::sync::{Arc, Mutex};
 
 use anyhow::Context;
@@ -21,6 +22,22 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFi
 use tracing_subscriber::registry::LookupSpan;
 
 use crate::log_file::{self, RotatingFile};
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum Format {
+    /// Text on a terminal, and JSON anywhere else.
+    Auto,
+    Json,
+    Text,
+}
+
+/// Sets up the one log of all parts under `balsa up` and `balsa join`.
+pub fn init_machine(level: &str, format: Format) {
+    match (format, std::io::stderr().is_terminal()) {
+        (Format::Text, _) | (Format::Auto, true) => init_for_people(level),
+        (Format::Json, _) | (Format::Auto, false) => init_json(level),
+    }
+}
 
 /// As etcd's flags say. `RUST_LOG` wins over `level`.
 pub fn init(level: &str, settings: &LogSettings) -> anyhow::Result<()> {
@@ -66,9 +83,10 @@ pub fn init_json(level: &str) {
 
 /// Plain lines. `RUST_LOG` wins over `level`.
 pub fn init_for_people(level: &str) {
-    let subscriber =
-        tracing_subscriber::fmt().with_env_filter(filter(level)).with_writer(std::io::stderr).finish();
-    install(subscriber);
+    let subscriber = tracing_subscriber::fmt().with_env_filter(filter(level)).with_writer(std::io::stderr);
+    // On a terminal the library's default applies, which respects NO_COLOR.
+    let subscriber = if std::io::stderr().is_terminal() { subscriber } else { subscriber.with_ansi(false) };
+    install(subscriber.finish());
 }
 
 /// As the flags of a component of Kubernetes say.

@@ -1,10 +1,13 @@
 //! The one binary of Balsa: each verb reads its flags and calls `run(config)` of a crate.
 
+mod backup;
 mod down;
 mod join;
 mod log_file;
 mod logging;
 mod machine;
+mod monitoring;
+mod restore;
 mod shutdown;
 mod token;
 mod up;
@@ -42,6 +45,10 @@ enum Verb {
     Token(token::Args),
     /// Stop what `up` left running on this machine: the process, its containers and their network.
     Down(down::Args),
+    /// Take a backup of the cluster now, or list and check backups.
+    Backup(backup::Args),
+    /// Start this machine as the only control plane of the cluster in a backup; containers go on running.
+    Restore(Box<restore::Args>),
     /// Serve one member of the store, with etcd's flags.
     Store(Box<balsa_store::Args>),
     /// Serve the Kubernetes API over an etcd, with kube-apiserver's flags.
@@ -98,12 +105,12 @@ async fn run(verb: Verb) -> Result<()> {
     let shutdown = CancellationToken::new();
     match verb {
         Verb::Up(args) => {
-            logging::init_for_people(&args.log_level);
+            logging::init_machine(&args.log_level, args.log_format);
             shutdown::on_signal(&shutdown)?;
             up::run(*args, shutdown).await
         }
         Verb::Join(args) => {
-            logging::init_for_people(&args.up.log_level);
+            logging::init_machine(&args.up.log_level, args.up.log_format);
             shutdown::on_signal(&shutdown)?;
             join::run(*args, shutdown).await
         }
@@ -113,6 +120,14 @@ async fn run(verb: Verb) -> Result<()> {
         }
         Verb::Down(args) => down::run(&args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
+        Verb::Backup(args) => {
+            logging::init_for_people("warn");
+            backup::run(args).await
+        }
+        Verb::Restore(args) => {
+            logging::init_machine(&args.up.log_level, args.up.log_format);
+            restore::run(*args).await
+        }
         Verb::Store(args) => {
             if args.version {
                 println!("etcd Version: {}", balsa_store::status::SERVER_VERSION);

@@ -35,6 +35,7 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     if let Some(kept) = kept {
         (state.is_voter, state.etcd_files) = (kept.is_voter, kept.etcd_files.clone());
     }
+    state.backup = former.as_ref().map(|former| former.backup.clone()).unwrap_or_default();
     let settings = Settings::new(args.up.clone(), layout.clone(), state)?;
     check(&settings)?;
 
@@ -101,6 +102,8 @@ fn enrolled_state(applicant: &Applicant, invitation: Invitation, token: &Token) 
         is_voter: false,
         is_removed: false,
         etcd_files: Default::default(),
+        backup: Default::default(),
+        restore: None,
     }
 }
 

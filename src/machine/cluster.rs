@@ -30,6 +30,7 @@ pub struct ClusterSettings {
     /// Stays set once a range was given: Services with their finalizer need the cloud controllers to be deleted.
     pub has_cloud: bool,
     pub local_storage: bool,
+    pub exposes_metrics: bool,
 }
 
 impl Default for ClusterSettings {
@@ -49,6 +50,7 @@ impl Default for ClusterSettings {
             load_balancer_ranges: Vec::new(),
             has_cloud: false,
             local_storage: true,
+            exposes_metrics: false,
         }
     }
 }

@@ -50,6 +50,9 @@ impl DutyContext {
 
 pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
+    duties.spawn(crate::backup::schedule::run(context.clone()));
+    duties.spawn(crate::restore::fence::run(context.clone()));
+    duties.spawn(crate::restore::others::print_lines(context.clone()));
     duties.spawn(keeper::stay_in_sync(context.clone(), view));
     duties
 }

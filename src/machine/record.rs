@@ -45,6 +45,9 @@ impl Record {
 pub struct Report {
     /// Empty until the machine has started once.
     pub version: String,
+    pub last_backup: Option<crate::backup::LastBackup>,
+    /// `None` on a machine without a backup schedule.
+    pub backup_period_seconds: Option<u64>,
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
     #[serde(flatten)]

@@ -53,6 +53,18 @@ impl Records {
         }
     }
 
+    /// Forgets a machine without marking it as removed, so that it can join again.
+    pub async fn delete(&self, name: &str) -> Result<()> {
+        match self
+            .api
+            .delete::<ConfigMap>(NAMESPACE, &format!("{NAME_PREFIX}{name}"), &Default::default())
+            .await
+        {
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
     /// Applies `change` to the current record, and writes it if it differs.
     pub async fn update(&self, name: &str, change: impl Fn(&mut Record)) -> Result<Record> {
         for _ in 0..UPDATE_TRIES {

@@ -37,6 +37,9 @@ pub struct State {
     pub is_voter: bool,
     pub is_removed: bool,
     pub etcd_files: EtcdFiles,
+    #[serde(default)]
+    pub backup: crate::backup::Policy,
+    pub restore: Option<crate::restore::Stage>,
 }
 
 /// The credentials for a foreign store.
@@ -62,6 +65,8 @@ impl State {
             is_voter: true,
             is_removed: false,
             etcd_files: EtcdFiles::default(),
+            backup: Default::default(),
+            restore: None,
         }
     }
 

@@ -27,6 +27,10 @@ pub struct Args {
     #[arg(long, default_value = "warn")]
     pub log_level: String,
 
+    /// The form of the log on stderr.
+    #[arg(long, value_name = "FORMAT", default_value = "auto")]
+    pub log_format: crate::logging::Format,
+
     /// Only prepare the data directory. A later balsa up starts the machine, and needs the flags that are not remembered.
     #[arg(long)]
     pub no_start: bool,
@@ -93,6 +97,9 @@ pub struct Args {
 
     #[command(flatten)]
     pub cluster: ClusterFlags,
+
+    #[command(flatten, next_help_heading = "Backups of a control plane (remembered for later starts)")]
+    pub backup: crate::backup::Policy,
 }
 
 impl Args {

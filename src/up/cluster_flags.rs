@@ -57,6 +57,10 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     local_storage: Option<bool>,
 
+    /// Serve the metrics of controllers and scheduler to the network, and those of the store on port 2381 without authentication.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    expose_metrics: Option<bool>,
+
     /// An etcd to use in place of the store inside: http:// or https:// URLs with commas between. Empty: the store inside.
     #[arg(long, value_name = "URLS")]
     pub etcd_servers: Option<String>,
@@ -99,6 +103,7 @@ impl ClusterFlags {
         }
         cluster.certificate_lifetime = self.certificate_lifetime.unwrap_or(cluster.certificate_lifetime);
         cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
+        cluster.exposes_metrics = self.expose_metrics.unwrap_or(cluster.exposes_metrics);
         self.apply_etcd_servers(state)?;
         self.apply_etcd_files(state)
     }

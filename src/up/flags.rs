@@ -1,7 +1,7 @@
 //! The command line of each part, as it would be on a machine of its own, read by that part's own parser.
 
 use std::fmt::Display;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::{Context, Result, anyhow};
 use balsa_apiserver::pki;
@@ -14,6 +14,7 @@ use super::part::Part;
 use super::settings::Settings;
 use crate::machine::leaves::CLOUD_COMPONENT;
 use crate::machine::{Role, StoreClient};
+use crate::monitoring::STORE_METRICS_PORT;
 
 /// This many machines can join at once, and a join that was given up does not block the next.
 const MAX_LEARNERS: u8 = 8;
@@ -132,6 +133,11 @@ impl<'a> Line<'a> {
         self.flag("initial-cluster", format!("{}={}", state.identity.name, place.peer_url()));
         self.optional("initial-cluster-state", state.token_id.as_ref().map(|_| "existing"));
         self.optional("witness", (state.identity.role == Role::Witness).then_some(true));
+        let metrics = SocketAddr::new(state.place.address, STORE_METRICS_PORT);
+        self.optional(
+            "listen-metrics-urls",
+            state.cluster.exposes_metrics.then(|| format!("http://{metrics}")),
+        );
         self.files(pki::Part::Store);
         self.flag("client-cert-auth", true);
         self.flag("peer-client-cert-auth", true);
@@ -188,7 +194,14 @@ impl<'a> Line<'a> {
         for name in ["kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig"] {
             self.flag(name, layout.component_kubeconfig(component).display());
         }
-        self.flag("bind-address", Ipv4Addr::LOCALHOST);
+        if state.cluster.exposes_metrics {
+            self.flag("bind-address", if state.place.address.is_ipv6() { "::" } else { "0.0.0.0" });
+            // The node's certificate names this machine's address.
+            self.flag("tls-cert-file", layout.certificate("kubelet").display());
+            self.flag("tls-private-key-file", layout.key("kubelet").display());
+        } else {
+            self.flag("bind-address", Ipv4Addr::LOCALHOST);
+        }
         self.flag("leader-elect", true);
         self.optional("feature-gates", state.cluster.feature_gates.as_ref());
     }

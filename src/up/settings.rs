@@ -34,6 +34,7 @@ impl Settings {
             args.cluster.found(&mut state.cluster);
             state
         });
+        crate::restore::check_may_start(&layout, &state)?;
         if state.is_removed {
             return Err(state.removal());
         }
@@ -48,6 +49,7 @@ impl Settings {
     /// Applies the cluster's flags to `state`, and checks the other flags against its role.
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
         args.cluster.apply(&mut state)?;
+        args.backup.apply(&layout, &mut state)?;
         let role = state.identity.role;
         ensure!(
             !args.external_store || role.is_control_plane(),

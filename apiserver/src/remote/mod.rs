@@ -9,7 +9,7 @@ mod logins;
 mod webhook;
 
 pub use answers::Answers;
-pub use https::{HttpsClient, TlsError, roots};
+pub use https::{HttpsClient, Schemes, TlsError, roots};
 pub use kubeconfig::KubeconfigError;
 pub use logins::{Login, Logins};
 pub use webhook::{CallError, RemoteWebhook};

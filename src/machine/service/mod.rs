@@ -74,6 +74,11 @@ impl Service {
     async fn route(&self, call: Call) -> Result<Answer, ApiError> {
         let user = &call.user;
         match call.route.as_str() {
+            "cluster" => reply(&crate::restore::fence::lineage(&self.settings.state)),
+            "metrics" => Ok(crate::monitoring::metrics(&self.machines().await)),
+            "targets" => {
+                reply(&crate::monitoring::targets(&self.machines().await, &self.settings.state.cluster))
+            }
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
             "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),
@@ -97,6 +102,11 @@ impl Service {
                 identity.role.token_command()
             ))),
         }
+    }
+
+    async fn machines(&self) -> Vec<Record> {
+        self.until_ready().await;
+        self.roster.borrow().machines()
     }
 
     /// Waits until this control plane has registered itself and has read the records.

@@ -59,6 +59,10 @@ impl Roster {
         self.records.get(name).is_some_and(|record| record.is_removed)
     }
 
+    pub fn machines(&self) -> Vec<Record> {
+        self.records.values().filter(|record| !record.is_removed).cloned().collect()
+    }
+
     pub fn apiservers(&self) -> Vec<String> {
         self.apiservers.values().cloned().collect()
     }

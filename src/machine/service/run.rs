@@ -41,6 +41,10 @@ impl Service {
     async fn announce(&self) {
         let (api, state) = (&self.records.api, &self.settings.state);
         until_done("the rights of machines", || discovery::grant_access(api)).await;
+        until_done("the restore", || {
+            crate::restore::others::clear_records(&self.settings.layout, &self.records)
+        })
+        .await;
         let revision = until_done("this machine's record", || self.register()).await;
         self.roster.send_modify(|roster| roster.registered_at = Some(revision));
         self.until_ready().await;

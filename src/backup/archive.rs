@@ -1,0 +1,148 @@
+//! The backup file: a gzipped tar with `manifest.json`, files of the data directory, and `snapshot.db`.
+//!
+//! `snapshot.db` is a plain etcd snapshot. Reading checks gzip's CRC, the snapshot's SHA-256 and all of its records.
+//! It never creates a file under a name from the archive. All functions block.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+use balsa_store::snapshot_file::status::{self, Status};
+use balsa_store::snapshot_file::{BoltFile, FileError, seal};
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::KEY_FILES;
+use super::limits::{SMALL_FILE_BYTES, SMALL_FILES, SNAPSHOT_BYTES};
+use super::spool::Spool;
+use crate::machine::ClusterSettings;
+
+pub const FORMAT: u32 = 1;
+const MANIFEST: &str = "manifest.json";
+const SNAPSHOT: &str = "snapshot.db";
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Manifest {
+    pub format: u32,
+    /// The version of the program that wrote the backup.
+    pub version: String,
+    pub cluster: ClusterSettings,
+    pub machine: String,
+    pub time: Timestamp,
+}
+
+/// Contents by path below the data directory.
+pub type Files = BTreeMap<String, Vec<u8>>;
+
+/// A backup that has passed all checks.
+pub struct Checked {
+    /// A plain etcd snapshot has no manifest and no files.
+    pub manifest: Option<Manifest>,
+    pub files: Files,
+    pub snapshot: Spool,
+    pub status: Status,
+    /// The size of the backup file.
+    pub bytes: u64,
+}
+
+impl fmt::Display for Checked {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} keys at revision {}, ", self.status.total_keys, self.status.revision)?;
+        match &self.manifest {
+            Some(Manifest { machine, time, .. }) => write!(out, "taken on {machine} at {time:.0}"),
+            None => write!(out, "a plain etcd snapshot without the cluster's CAs"),
+        }
+    }
+}
+
+pub fn write(manifest: &Manifest, files: &Files, snapshot: &Spool, scratch: &Path) -> Result<Spool> {
+    let archive = Spool::new(scratch)?;
+    let mut tar = tar::Builder::new(GzEncoder::new(File::create(archive.path())?, Compression::fast()));
+    let mut append = |name: &str, bytes: u64, data: &mut dyn Read| {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(bytes);
+        header.set_mode(0o600);
+        header.set_mtime(manifest.time.as_second().unsigned_abs());
+        tar.append_data(&mut header, name, data)
+    };
+    let json = serde_json::to_vec_pretty(manifest)?;
+    append(MANIFEST, json.len() as u64, &mut &json[..])?;
+    for (name, content) in files {
+        append(name, content.len() as u64, &mut &content[..])?;
+    }
+    let mut snapshot = File::open(snapshot.path())?;
+    append(SNAPSHOT, snapshot.metadata()?.len(), &mut snapshot)?;
+    tar.into_inner()?.finish()?;
+    Ok(archive)
+}
+
+/// Reads a backup or a plain etcd snapshot. The snapshot is unpacked in `scratch`.
+pub fn read(path: &Path, scratch: &Path) -> Result<Checked> {
+    let metadata = path.metadata()?;
+    ensure!(metadata.is_file(), "it is not a file; `balsa backup list` shows the backups in a folder");
+    let mut file = BufReader::new(File::open(path)?);
+    let snapshot = Spool::new(scratch)?;
+    let (manifest, files) = if file.fill_buf()?.starts_with(&GZIP_MAGIC) {
+        let mut files = unpack(file, &snapshot)?;
+        (Some(take_manifest(&mut files)?), files)
+    } else {
+        BoltFile::open(path).context("it is neither a backup nor a whole etcd snapshot")?;
+        ensure!(
+            seal::is_sealed(metadata.len()),
+            "the snapshot has no checksum; use a file from `snapshot save`"
+        );
+        io::copy(&mut file.take(SNAPSHOT_BYTES), &mut File::create(snapshot.path())?)?;
+        (None, Files::new())
+    };
+    match seal::check(&mut File::open(snapshot.path())?, false) {
+        Err(FileError::Hash { .. } | FileError::NoHash) => {
+            bail!("its snapshot is damaged: the SHA-256 does not match")
+        }
+        other => other?,
+    }
+    let status = status::of(&snapshot.path())?;
+    Ok(Checked { manifest, files, snapshot, status, bytes: metadata.len() })
+}
+
+fn unpack(file: impl Read, snapshot: &Spool) -> Result<Files> {
+    let mut tar = tar::Archive::new(GzDecoder::new(file));
+    let mut files = Files::new();
+    // In raw mode, the library does not read extension headers of unbounded size into memory.
+    for (index, entry) in tar.entries()?.raw(true).enumerate() {
+        let mut entry = entry?;
+        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let most = if name == SNAPSHOT { SNAPSHOT_BYTES } else { SMALL_FILE_BYTES };
+        ensure!(index < SMALL_FILES && entry.size() <= most, "it holds more than a backup can, at {name:?}");
+        if name == SNAPSHOT {
+            io::copy(&mut entry, &mut File::create(snapshot.path())?)?;
+        } else {
+            entry.read_to_end(files.entry(name).or_default())?;
+        }
+    }
+    // The decoder compares the CRC only at the end of the stream.
+    let rest = io::copy(&mut tar.into_inner().take(SMALL_FILE_BYTES), &mut io::sink())?;
+    ensure!(rest < SMALL_FILE_BYTES, "it has data after the end of the archive");
+    Ok(files)
+}
+
+fn take_manifest(files: &mut Files) -> Result<Manifest> {
+    let json = files.remove(MANIFEST).with_context(|| format!("the archive has no {MANIFEST}"))?;
+    let manifest: Manifest = serde_json::from_slice(&json).context(MANIFEST)?;
+    ensure!(
+        manifest.format == FORMAT,
+        "it has format {}; read it with balsa {}, which wrote it",
+        manifest.format,
+        manifest.version
+    );
+    for name in KEY_FILES {
+        ensure!(files.contains_key(name), "the archive lacks {name}");
+    }
+    Ok(manifest)
+}

@@ -1,0 +1,100 @@
+//! The place where backups are kept: a folder, or a prefix in a bucket.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use tokio::task::spawn_blocking;
+
+use super::archive::{self, Checked};
+use super::folder;
+use super::name::Name;
+use super::s3::{self, S3};
+use super::spool::Spool;
+
+pub enum Destination {
+    Folder(PathBuf),
+    S3(Box<S3>),
+}
+
+pub struct Entry {
+    pub name: String,
+    pub bytes: u64,
+}
+
+impl Destination {
+    pub fn new(place: &str, endpoint: Option<&str>) -> Result<Self> {
+        if let Some(place) = place.strip_prefix(s3::SCHEME) {
+            let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+            return Ok(Self::S3(Box::new(S3::new(place, endpoint, variable)?)));
+        }
+        ensure!(!place.contains("://"), "backups cannot be in {place}; name a folder or s3://BUCKET/PREFIX");
+        Ok(Self::Folder(place.into()))
+    }
+
+    /// Splits the location of one file into its destination and its name.
+    pub fn of_file<'a>(file: &'a str, endpoint: Option<&str>) -> Result<(Self, &'a str)> {
+        let (place, name) = file.split_at(file.rfind('/').map_or(0, |slash| slash + 1));
+        Ok((Self::new(place, endpoint)?, name))
+    }
+
+    pub async fn list(&self) -> Result<Vec<Entry>> {
+        let listed = match self {
+            Self::Folder(dir) => folder::list(dir).await.map_err(Into::into),
+            Self::S3(s3) => s3.list().await,
+        };
+        listed.with_context(|| format!("list {self}"))
+    }
+
+    /// The backups of all clusters with their sizes, oldest first.
+    pub async fn backups(&self) -> Result<Vec<(Name, u64)>> {
+        let entries = self.list().await?.into_iter();
+        let mut backups: Vec<_> =
+            entries.filter_map(|entry| Some((Name::parse(&entry.name)?, entry.bytes))).collect();
+        backups.sort();
+        Ok(backups)
+    }
+
+    pub async fn put(&self, name: &str, file: Spool) -> Result<()> {
+        let written = match self {
+            Self::Folder(dir) => folder::put(dir, name, &file.path()).await.map_err(Into::into),
+            Self::S3(s3) => s3.put(name, &file.path()).await,
+        };
+        written.with_context(|| format!("write to {self}"))
+    }
+
+    /// Reads and checks a whole backup, with temporary files in `scratch`.
+    pub async fn read(&self, name: &str, scratch: &Path) -> Result<Checked> {
+        let scratch = scratch.to_owned();
+        let checked = match self {
+            Self::Folder(dir) => {
+                let path = dir.join(name);
+                spawn_blocking(move || archive::read(&path, &scratch))
+            }
+            Self::S3(s3) => {
+                let copy = Spool::new(&scratch)?;
+                s3.get(name, &copy.path()).await.with_context(|| format!("download {self}{name}"))?;
+                spawn_blocking(move || archive::read(&copy.path(), &scratch))
+            }
+        };
+        checked.await?.with_context(|| format!("{self}{name} is not a usable backup"))
+    }
+
+    pub async fn delete(&self, name: &str) -> Result<()> {
+        let deleted = match self {
+            Self::Folder(dir) => folder::delete(dir, name).await.map_err(Into::into),
+            Self::S3(s3) => s3.delete(name).await,
+        };
+        deleted.with_context(|| format!("delete {self}{name}"))
+    }
+}
+
+/// Appending a file's name gives its location.
+impl fmt::Display for Destination {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Folder(dir) => dir.join("").display().fmt(out),
+            Self::S3(s3) => s3.fmt(out),
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! Backups: one file from which [`crate::restore`] rebuilds a cluster on any machine.
+//!
+//! Promised: a backup is reported only after it was read back from its destination, and older ones are deleted only
+//! then. Not promised: secrecy. The file holds every Secret and the keys of the CAs, and is not encrypted.
+
+pub mod archive;
+#[cfg(test)]
+mod backup_test;
+mod destination;
+mod folder;
+mod limits;
+mod name;
+mod policy;
+mod retention;
+mod s3;
+#[cfg(test)]
+mod s3_mock;
+pub mod schedule;
+mod spool;
+mod take;
+mod verbs;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+pub use destination::Destination;
+pub use policy::Policy;
+pub use take::read_keys;
+pub use verbs::{Args, run};
+
+/// The files of the data directory that a backup holds. The store's CA is not among them: a restore makes a new one.
+pub const KEY_FILES: [&str; 5] =
+    ["pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key", "pki/sa.key"];
+
+/// The newest backup that a machine has read back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastBackup {
+    pub time: Timestamp,
+    /// The argument for `balsa restore`.
+    pub location: String,
+    pub revision: i64,
+    pub bytes: u64,
+}

@@ -1,0 +1,155 @@
+//! When and where a machine takes backups. The machine remembers each flag until it is given again.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use jiff::{Span, SpanRelativeTo};
+use serde::{Deserialize, Serialize};
+
+use super::destination::Destination;
+use super::limits::{LONGEST_DURATION, SHORTEST_PERIOD};
+use super::retention::Retention;
+use crate::machine::State;
+use crate::up::layout::Layout;
+
+const DEFAULT_COUNT: usize = 28;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(default)]
+pub struct Policy {
+    /// Take a backup this often, such as 6h or 1d; 0 ends the schedule.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    backup_every: Option<Duration>,
+
+    /// How many backups the schedule keeps; 28 if not given.
+    #[arg(long, value_name = "COUNT")]
+    backup_keep: Option<NonZeroUsize>,
+
+    /// The schedule also deletes backups older than this, such as 30d; 0 sets no limit.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    backup_keep_for: Option<Duration>,
+
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub location: Location,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(default)]
+pub struct Location {
+    /// A folder for backups, or s3://BUCKET/PREFIX with the AWS_* variables; at first backups/ in the data directory.
+    #[arg(long, global = true, value_name = "PLACE", value_parser = place)]
+    backup_dir: Option<String>,
+
+    /// URL of an S3-compatible server; AWS_ENDPOINT_URL or Amazon's if not given.
+    #[arg(long, global = true, value_name = "URL")]
+    pub backup_s3_endpoint: Option<String>,
+}
+
+impl Policy {
+    /// Lays these flags over the ones that the machine remembers. Only new flags are checked, so that missing
+    /// credentials do not keep a machine from starting again.
+    pub fn apply(&self, layout: &Layout, state: &mut State) -> Result<()> {
+        let saved = &state.backup;
+        let new = Self {
+            backup_every: self.backup_every.or(saved.backup_every),
+            backup_keep: self.backup_keep.or(saved.backup_keep),
+            backup_keep_for: self.backup_keep_for.or(saved.backup_keep_for),
+            location: self.location.or(&saved.location),
+        };
+        // Machines of all roles may share one configuration file. The schedule warns on the others.
+        if new != *saved && state.identity.role.is_control_plane() {
+            ensure!(
+                new.backup_every.is_some() || (new.backup_keep.is_none() && new.backup_keep_for.is_none()),
+                "only the schedule deletes old backups: give --backup-every too"
+            );
+            if new.location != saved.location {
+                new.location.destination(layout)?;
+            }
+            state.backup = new;
+        }
+        Ok(())
+    }
+
+    pub fn period(&self) -> Option<Duration> {
+        self.backup_every.filter(|period| !period.is_zero())
+    }
+
+    pub(super) fn retention(&self) -> Retention {
+        let count = self.backup_keep.map_or(DEFAULT_COUNT, NonZeroUsize::get);
+        Retention { count, age: self.backup_keep_for.filter(|age| !age.is_zero()) }
+    }
+}
+
+impl Location {
+    pub fn or(&self, saved: &Self) -> Self {
+        Self {
+            backup_dir: self.backup_dir.clone().or_else(|| saved.backup_dir.clone()),
+            backup_s3_endpoint: self.backup_s3_endpoint.clone().or_else(|| saved.backup_s3_endpoint.clone()),
+        }
+    }
+
+    pub(super) fn destination(&self, layout: &Layout) -> Result<Destination> {
+        match &self.backup_dir {
+            Some(place) => Destination::new(place, self.backup_s3_endpoint.as_deref()),
+            None => Ok(Destination::Folder(layout.data_dir.join("backups"))),
+        }
+    }
+}
+
+/// A folder becomes absolute, because a later start may have another working directory.
+fn place(text: &str) -> Result<String> {
+    Ok(if text.contains("://") { text.to_owned() } else { std::path::absolute(text)?.display().to_string() })
+}
+
+fn duration(text: &str) -> Result<Duration> {
+    if text == "0" {
+        return Ok(Duration::ZERO);
+    }
+    let signed = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+    let parsed = signed.and_then(Duration::try_from).ok();
+    parsed
+        .filter(|time| time.is_zero() || (SHORTEST_PERIOD..=LONGEST_DURATION).contains(time))
+        .context("give 0, or a time from 1s to 3650d, such as 30m, 6h or 7d")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn flags_are_checked_and_remembered() {
+        let (layout, mut state) = (Layout { data_dir: "/data".into() }, State::first("m1"));
+        let mut start = |line: &str| -> Result<String> {
+            let command = Policy::augment_args(clap::Command::new("up").no_binary_name(true));
+            Policy::from_arg_matches(&command.try_get_matches_from(line.split_whitespace())?)?
+                .apply(&layout, &mut state)?;
+            let policy = &state.backup;
+            Ok(format!(
+                "{:?} {} {}",
+                policy.period(),
+                policy.retention().count,
+                policy.location.destination(&layout)?
+            ))
+        };
+        for (line, outcome) in [
+            ("", "None 28 /data/backups/"),
+            ("--backup-keep=3", "give --backup-every too"),
+            ("--backup-every=1d --backup-dir=/b", "Some(86400s) 28 /b/"),
+            ("--backup-keep=3", "Some(86400s) 3 /b/"),
+            ("--backup-keep=0", "invalid value"),
+            ("--backup-every=6", "such as 30m"),
+            ("--backup-every=-1h", "such as 30m"),
+            ("--backup-every=1ms", "such as 30m"),
+            ("--backup-dir=gs://b", "name a folder or s3://"),
+            ("--backup-dir=s3://", "names no bucket"),
+            ("--backup-every=0", "None 3 /b/"),
+        ] {
+            let said = start(line).unwrap_or_else(|error| error.to_string());
+            assert!(said.contains(outcome), "{line}: {said}");
+        }
+    }
+}

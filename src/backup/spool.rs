@@ -1,0 +1,22 @@
+//! A temporary file without a name. It keeps a snapshot out of memory, and a crash leaves nothing behind.
+
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+
+#[derive(Debug)]
+pub struct Spool(File);
+
+impl Spool {
+    pub fn new(dir: &Path) -> Result<Self> {
+        let file = tempfile::tempfile_in(dir);
+        file.map(Self).with_context(|| format!("create a temporary file in {}", dir.display()))
+    }
+
+    /// The path is valid while the spool lives. Every open of it has a position of its own.
+    pub fn path(&self) -> PathBuf {
+        format!("/proc/self/fd/{}", self.0.as_raw_fd()).into()
+    }
+}

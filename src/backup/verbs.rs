@@ -1,0 +1,125 @@
+//! `balsa backup`, `balsa backup list` and `balsa backup check`. The last two need no cluster.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
+use balsa_proto::etcd::etcdserverpb::StatusRequest;
+use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use tonic::transport::Channel;
+
+use super::destination::Destination;
+use super::limits::STORE_STATUS;
+use super::policy::Location;
+use super::take::take;
+use crate::machine::{Admin, State, StoreClient};
+use crate::up::layout::Layout;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// The data directory of balsa up or balsa join.
+    #[arg(long, global = true, default_value = "/var/lib/balsa")]
+    data_dir: PathBuf,
+
+    #[command(flatten)]
+    location: Location,
+
+    #[command(subcommand)]
+    verb: Option<Verb>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Verb {
+    /// List the backups, oldest first.
+    List,
+    /// Read a whole backup and verify it.
+    Check {
+        /// A path or s3://BUCKET/KEY; this cluster's newest backup if not given.
+        file: Option<String>,
+    },
+}
+
+pub async fn run(args: Args) -> Result<()> {
+    let layout = Layout::under(&args.data_dir)?;
+    // Backups must stay reachable from a machine whose own files are damaged.
+    let state = State::find(&layout).inspect_err(|error| eprintln!("warning: {error:#}")).ok().flatten();
+    let location =
+        args.location.or(&state.as_ref().map(|state| state.backup.location.clone()).unwrap_or_default());
+    match args.verb {
+        None => take_now(&layout, &location.destination(&layout)?).await,
+        Some(Verb::List) => list(&location.destination(&layout)?).await,
+        Some(Verb::Check { file: Some(file) }) => {
+            let (destination, name) = Destination::of_file(&file, location.backup_s3_endpoint.as_deref())?;
+            check(&destination, name).await
+        }
+        Some(Verb::Check { file: None }) => {
+            let destination = location.destination(&layout)?;
+            let mut names = destination.backups().await?.into_iter().map(|(name, _)| name);
+            let newest =
+                names.rfind(|name| state.as_ref().is_none_or(|state| state.cluster.id == name.cluster));
+            let newest = newest.with_context(|| {
+                format!("{destination} has no backup of this cluster: take one with balsa backup")
+            })?;
+            check(&destination, &newest.to_string()).await
+        }
+    }
+}
+
+async fn take_now(layout: &Layout, destination: &Destination) -> Result<()> {
+    let store = Admin::open(&layout.data_dir)?.store;
+    ensure!(
+        layout.machine_file().exists(),
+        "this cluster has no id yet: start balsa up of this release once"
+    );
+    let member = match store.connect().await {
+        Ok((member, _)) => member,
+        Err(_) => {
+            let member = most_advanced(&store).await.with_context(|| {
+                format!(
+                    "no member of the store answers at {}: start one with balsa up",
+                    store.endpoints.join(", ")
+                )
+            })?;
+            eprintln!("warning: the store has no majority, so this backup may lack the latest writes");
+            member
+        }
+    };
+    let (_, backup) = take(layout, member, destination).await?;
+    println!("saved and checked {} (revision {}, {})", backup.location, backup.revision, size(backup.bytes));
+    Ok(())
+}
+
+async fn most_advanced(store: &StoreClient) -> Option<Channel> {
+    let asked = store.endpoints.iter().map(|url| async {
+        let channel = store.channel(url).ok()?;
+        let mut client = MaintenanceClient::new(channel.clone());
+        let status = tokio::time::timeout(STORE_STATUS, client.status(StatusRequest {})).await.ok()?.ok()?;
+        Some((status.into_inner().header?.revision, channel))
+    });
+    let answers = futures::future::join_all(asked).await.into_iter().flatten();
+    answers.max_by_key(|(revision, _)| *revision).map(|(_, channel)| channel)
+}
+
+async fn list(destination: &Destination) -> Result<()> {
+    let backups = destination.backups().await?;
+    if backups.is_empty() {
+        eprintln!("{destination} has no backups");
+    }
+    for (name, bytes) in backups {
+        writeln!(std::io::stdout(), "{:.0}  {:>10}  {destination}{name}", name.time, size(bytes))?;
+    }
+    Ok(())
+}
+
+async fn check(destination: &Destination, name: &str) -> Result<()> {
+    let checked = destination.read(name, &std::env::temp_dir()).await?;
+    println!("{destination}{name} is good: {checked}");
+    Ok(())
+}
+
+fn size(bytes: u64) -> String {
+    match bytes.div_ceil(1024) {
+        kibibytes @ ..10_000 => format!("{kibibytes} KiB"),
+        kibibytes => format!("{} MiB", kibibytes / 1024),
+    }
+}

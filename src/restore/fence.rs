@@ -1,0 +1,81 @@
+//! The duty that takes a machine out of the old cluster when it was restored elsewhere.
+//!
+//! The old members may still have a majority, so a machine asks every apiserver that it knows for its epoch, and not
+//! only the one that it uses. On a higher epoch, a worker turns to that server and restarts, which empties its caches.
+//! Every other role stops until it joins again. Not promised: finding a restored machine at an unknown address.
+
+use std::time::Duration;
+
+use anyhow::{Result, anyhow};
+use balsa_proto::client::{Client, ClientConfig};
+
+use super::Stage;
+use crate::machine::leaves::MACHINE;
+use crate::machine::service::join::Lineage;
+use crate::machine::{DutyContext, State, View, keeper, service};
+use crate::up::layout::Layout;
+use crate::up::settings::Settings;
+
+/// A round costs each apiserver one TLS handshake and no read of the store.
+const INTERVAL: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub async fn run(context: DutyContext) -> Result<()> {
+    let server = find_restored(&context).await;
+    let Settings { layout, state, .. } = &*context.settings;
+    if state.identity.role.is_privileged() {
+        State::change(layout, |state| state.restore = Some(Stage::Superseded { by: server.url.clone() }))?;
+        return Err(superseded(state, &server.url));
+    }
+    keeper::adopt(layout, &View { epoch: server.epoch, apiservers: vec![server.url], ..View::default() })?;
+    tracing::warn!("the cluster was restored from a backup: this machine restarts, and its containers go on");
+    // A package upgrade may have replaced the program's file.
+    let program =
+        std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    // The receiver is gone only during shutdown.
+    let _ = context.restart.send(program).await;
+    Ok(())
+}
+
+pub fn superseded(state: &State, by: &str) -> anyhow::Error {
+    anyhow!(
+        "the cluster at {by} was restored from a backup: join again with the line that balsa restore or {} prints there; containers go on running",
+        state.identity.role.token_command()
+    )
+}
+
+/// The answer of the route `cluster`.
+pub fn lineage(state: &State) -> Lineage {
+    Lineage { id: state.cluster.id.clone(), epoch: state.cluster.epoch }
+}
+
+struct Restored {
+    url: String,
+    epoch: u64,
+}
+
+async fn find_restored(context: &DutyContext) -> Restored {
+    let Settings { layout, state, .. } = &*context.settings;
+    loop {
+        let mut urls = context.view.borrow().apiservers.clone();
+        urls.retain(|url| *url != state.place.apiserver_url());
+        urls.extend(state.cluster.endpoint_url());
+        let asked = urls.into_iter().map(|url| async {
+            let Lineage { id, epoch } = ask(layout, &url).await.ok()?;
+            (id == state.cluster.id && epoch > state.cluster.epoch).then_some(Restored { url, epoch })
+        });
+        let answers = futures::future::join_all(asked).await.into_iter().flatten();
+        if let Some(newest) = answers.max_by_key(|server| server.epoch) {
+            return newest;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+async fn ask(layout: &Layout, url: &str) -> Result<Lineage> {
+    let mut config = ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?;
+    url.clone_into(&mut config.server);
+    // Only apiservers have this name. The address may have passed to a worker.
+    config.tls_server_name = Some("kubernetes".into());
+    Ok(tokio::time::timeout(ANSWER_TIMEOUT, service::call(&Client::new(config)?, "cluster", &())).await??)
+}

@@ -1,0 +1,95 @@
+//! Writes a restored data directory. The node's files and containers are not touched.
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use balsa_apiserver::pki::{write_private, write_public};
+use balsa_store::config::parse_urls;
+use balsa_store::snapshot_file::restore::{Options, restore_without};
+
+use super::plan::Plan;
+use crate::backup::KEY_FILES;
+use crate::machine::set_aside;
+use crate::up::layout::Layout;
+use crate::up::settings::Settings;
+
+/// Exists while the directory is incomplete. Without it, `balsa up` could make an empty cluster and end all containers.
+pub fn marker(layout: &Layout) -> PathBuf {
+    layout.data_dir.join("restoring")
+}
+
+/// Returns the revision of the new store.
+pub fn write(plan: &Plan) -> Result<i64> {
+    let Settings { layout, state, .. } = &plan.settings;
+    write_public(&marker(layout), "balsa restore has not finished\n")?;
+    set_aside::all(layout)?;
+    for name in KEY_FILES {
+        let write = if name.ends_with(".key") { write_private } else { write_public };
+        write(&layout.data_dir.join(name), str::from_utf8(&plan.keys[name])?)?;
+    }
+    state.save(layout)?;
+    let revision =
+        write_store(plan).with_context(|| format!("write the store in {}", layout.store_dir().display()))?;
+    fs::remove_file(marker(layout))?;
+    File::open(&layout.data_dir)?.sync_all()?;
+    Ok(revision)
+}
+
+fn write_store(Plan { backup, settings, .. }: &Plan) -> Result<i64> {
+    let Settings { layout, state, .. } = settings;
+    fs::create_dir_all(layout.store_dir())?;
+    // The store's folder may be a mount point that holds a store that was set aside.
+    let staging = tempfile::TempDir::with_prefix_in("restoring-", layout.store_dir())?;
+    let peer_urls = parse_urls("initial-advertise-peer-urls", &settings.store_place().peer_url())?;
+    let options = Options {
+        snapshot: backup.snapshot.path(),
+        data_dir: staging.path().to_owned(),
+        name: state.identity.name.clone(),
+        initial_cluster: [(state.identity.name.clone(), peer_urls.clone())].into(),
+        // The token decides the ids of member and cluster.
+        initial_cluster_token: format!("{}-{}", state.cluster.id, state.cluster.epoch),
+        initial_advertise_peer_urls: peer_urls,
+        skip_hash_check: false,
+        bump_revision: state.cluster.epoch - u64::try_from(backup.status.revision)?,
+    };
+    let restored = restore_without(&options, &|key| is_left_out(&String::from_utf8_lossy(key)))?;
+    fs::rename(staging.path().join("member"), layout.member_dir())?;
+    File::open(layout.store_dir())?.sync_all()?;
+    Ok(restored.revision)
+}
+
+/// A token may have been used or deleted since the backup. The former apiservers must leave the Service `kubernetes`
+/// at once, and the leases of former leaders would only delay the new ones.
+fn is_left_out(key: &str) -> bool {
+    // The key is read from its end, because --etcd-prefix decides how it begins.
+    match key.rsplit('/').collect::<Vec<_>>()[..] {
+        [name, "kube-system", "secrets", ..] => name.starts_with("bootstrap-token-"),
+        [
+            "kube-controller-manager" | "kube-scheduler" | "cloud-controller-manager",
+            "kube-system",
+            "leases",
+            ..,
+        ]
+        | [_, "masterleases", _, ""] => true,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_tokens_and_claims_of_former_control_planes_are_left_out() {
+        for (key, is_left_out) in [
+            ("/registry/secrets/kube-system/bootstrap-token-abcdef", true),
+            ("/a/b/secrets/kube-system/bootstrap-token-abcdef", true),
+            ("/registry/secrets/default/bootstrap-token-abcdef", false),
+            ("/registry/masterleases/10.0.0.1", true),
+            ("/registry/pods/masterleases/a", false),
+            ("/registry/leases/kube-system/kube-scheduler", true),
+            ("/registry/leases/kube-system/an-operator", false),
+        ] {
+            assert_eq!(super::is_left_out(key), is_left_out, "{key}");
+        }
+    }
+}

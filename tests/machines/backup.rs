@@ -1,0 +1,199 @@
+//! Backups on a schedule, and restores that leave every container running.
+
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+
+use crate::harness::{self, Machine, until};
+
+const COMPLETE: &str = "the restore is complete";
+
+#[test]
+fn a_lost_store_is_restored_while_its_other_members_live() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "")?;
+        let m2 = site.join("m2", &m1, "--control-plane")?;
+        let w1 = site.join("w1", &m1, "")?;
+        let machines = [&m1, &m2, &w1];
+        run_pods(&m1, "before", &machines)?;
+        let containers = || machines.iter().map(|machine| machine.containers()).collect::<Result<Vec<_>>>();
+        let before = containers()?;
+        let used_line = m1.join_line("--store-only")?;
+        let file = back_up(&m1, "")?;
+        // With this member, the old store keeps its majority when m1 is gone.
+        let s1 = site.machine("s1")?;
+        s1.start(&used_line)?;
+        assert!(m1.balsa_fails(&format!("restore {file}"))?.contains("stop it first"));
+
+        m1.kill()?;
+        fs::remove_dir_all(m1.data_dir().join("store/member"))?;
+        let old_revision = write(&m2, "lost")?;
+        restore(&m1, &file)?;
+        assert!(write(&m1, "new")? > old_revision);
+        for survivor in [&m2, &s1] {
+            survivor.wait_for_log("was restored from a backup: join again with the line")?;
+            until("the survivor stops", || (!survivor.is_running()).then_some(()).context("it runs"))?;
+            assert!(survivor.balsa_fails("up")?.contains("was restored from a backup"));
+        }
+        assert!(site.machine("s2")?.balsa_fails(&used_line)?.contains("token"));
+        w1.wait_for_log("this machine restarts")?;
+        m2.start(&printed_line(&m1, "m2")?)?;
+        assert_eq!(stores_set_aside(&m2)?, 1);
+        assert!(!m2.kubectl("get configmaps")?.contains("lost"));
+
+        run_pods(&m2, "after", &machines)?;
+        for (before, after) in before.iter().zip(containers()?) {
+            assert!(!before.is_empty() && before.is_subset(&after), "{before:?} became {after:?}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn one_file_restores_a_cluster_on_a_fresh_machine() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--service-cidr=10.100.0.0/16")?;
+        let w1 = site.join("w1", &m1, "")?;
+        run_pods(&m1, "before", &[&w1])?;
+        let before = w1.containers()?;
+        let folder = site.scratch().display();
+        let file = back_up(&m1, &format!("--backup-dir={folder}"))?;
+        ensure!(
+            m1.command("tar")?
+                .args(["-xf", &file, &format!("-C{folder}"), "snapshot.db"])
+                .status()?
+                .success()
+        );
+        let snapshot = format!("{folder}/snapshot.db");
+        m1.power_off()?;
+
+        let stranger = site.machine("stranger")?;
+        stranger.balsa("up --no-start")?;
+        let m2 = site.machine("m2")?;
+        fs::write(format!("{folder}/cut"), &fs::read(&file)?[..5000])?;
+        for (machine, file, refusal) in [
+            (&stranger, &file, "this machine belongs to"),
+            (&stranger, &snapshot, "does not know the node stranger"),
+            (&m2, &snapshot, "lacks the cluster's keys"),
+            (&m2, &format!("{folder}/cut"), "is not a usable backup"),
+        ] {
+            let state = || fs::read(machine.data_dir().join("machine.json")).ok();
+            let (former, said) = (state(), machine.balsa_fails(&format!("restore {file}"))?);
+            assert!(said.contains(refusal) && state() == former, "{said}");
+        }
+
+        restore(&m2, &file)?;
+        let revision = write(&m2, "first")?;
+        m2.stop()?;
+        restore(&m2, &file)?;
+        assert!(write(&m2, "second")? > revision);
+        assert_eq!(stores_set_aside(&m2)?, 1);
+        assert!(m2.balsa("up --print-flags apiserver")?.contains("10.100.0.0/16"));
+        for key in ["pki/ca.key", "pki/front-proxy-ca.key", "pki/sa.key"] {
+            assert!(fs::read(m1.data_dir().join(key))? == fs::read(m2.data_dir().join(key))?, "{key}");
+        }
+        w1.stop()?;
+        w1.start(&printed_line(&m2, "w1")?)?;
+        run_pods(&m2, "after", &[&w1])?;
+        assert!(before.is_subset(&w1.containers()?));
+
+        m2.power_off()?;
+        m1.power_on()?;
+        m1.balsa(&format!("restore --no-start {snapshot}"))?;
+        m1.start("up")?;
+        m1.wait_for_log("w1: the line that balsa token create prints")?;
+        assert!(write(&m1, "third")? > revision);
+        Ok(())
+    })
+}
+
+#[test]
+fn the_schedule_keeps_its_count_and_survives_restarts() -> Result<()> {
+    harness::run(|site| {
+        let folder = site.scratch().join("backups");
+        fs::write(&folder, "a file in the way")?;
+        let m1 =
+            site.up("m1", &format!("--backup-every=2s --backup-keep=1 --backup-dir={}", folder.display()))?;
+        let reported = |pointer: &str| -> Result<String> {
+            let record =
+                m1.kubectl("-n kube-system get configmap balsa-machine-m1 -o jsonpath={.data.record}")?;
+            let record: Value = serde_json::from_str(&record)?;
+            Ok(record["report"]
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .context("not in the report")?
+                .to_owned())
+        };
+        let until_reported = |is_wanted: &dyn Fn(&String) -> bool| {
+            until("the backup is reported", || {
+                Some(reported("/last_backup/location")?).filter(is_wanted).context("another is")
+            })
+        };
+        until("the failure is reported", || reported("/problems/backup"))?;
+        fs::remove_file(&folder)?;
+        let first = until_reported(&|_| true)?;
+        until("the first backup is deleted", || fs::metadata(&first).err().context("it exists"))?;
+        until("the problem is cleared", || reported("/problems/backup").err().context("it stays"))?;
+
+        m1.stop()?;
+        m1.start("up --backup-every=1d")?;
+        let last = back_up(&m1, "")?;
+        m1.stop()?;
+        m1.start("up")?;
+        until_reported(&|file| *file == last)?;
+        assert!(m1.balsa("backup list")?.trim().ends_with(&last), "the restart took a backup");
+
+        m1.stop()?;
+        fs::write(&last, "rotten")?;
+        assert!(m1.balsa_fails("backup check")?.contains("is not a usable backup"));
+        m1.start("up")?;
+        until_reported(&|file| *file > last)?;
+        assert!(m1.balsa("backup check")?.contains("is good"));
+        Ok(())
+    })
+}
+
+/// Returns the path of the new file.
+fn back_up(machine: &Machine, flags: &str) -> Result<String> {
+    let said = until("a backup is taken", || machine.balsa(&format!("backup {flags}")))?;
+    Ok(said.split(' ').find(|word| word.ends_with(".tar.gz")).context("no file is named")?.to_owned())
+}
+
+fn restore(machine: &Machine, file: &str) -> Result<()> {
+    machine.start(&format!("restore {file}"))?;
+    machine.wait_for_log(COMPLETE)
+}
+
+fn printed_line(restored: &Machine, name: &str) -> Result<String> {
+    until("the line is printed", || {
+        harness::join_line_in(restored.log().split_once(&format!("  {name}: ")).context("not in the log")?.1)
+    })
+}
+
+/// Creates a ConfigMap and returns its revision.
+fn write(machine: &Machine, name: &str) -> Result<u64> {
+    machine.apply(&format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}"))?;
+    let line = format!("get configmap {name} -o jsonpath={{.metadata.resourceVersion}}");
+    Ok(until("the ConfigMap is read", || machine.kubectl(&line))?.parse()?)
+}
+
+/// Runs one pod on each node, through the scheduler.
+fn run_pods(through: &Machine, prefix: &str, nodes: &[&Machine]) -> Result<()> {
+    for node in nodes.iter().map(|node| node.name()) {
+        let container = "{name: main, image: 'balsa.local/busybox:1', command: [sleep, '9999']}";
+        let spec = format!("{{nodeSelector: {{kubernetes.io/hostname: {node}}}, containers: [{container}]}}");
+        through.apply(&format!(
+            "apiVersion: v1\nkind: Pod\nmetadata: {{name: {prefix}-{node}}}\nspec: {spec}"
+        ))?;
+    }
+    until("all pods are ready", || through.kubectl("wait --for=condition=Ready --timeout=10s pod --all"))
+        .map(drop)
+}
+
+fn stores_set_aside(machine: &Machine) -> Result<usize> {
+    Ok(fs::read_dir(machine.data_dir())?
+        .flatten()
+        .filter(|entry| entry.path().join("store/member/wal").exists())
+        .count())
+}

@@ -1,0 +1,129 @@
+//! A real Prometheus runs `examples/monitoring/` against a cluster, and the log is JSON with trace ids.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use balsa_chaos_tests::lab::cluster::expect_success;
+use regex::Regex;
+use serde_json::Value;
+
+use crate::harness::{self, Machine, until};
+
+const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring");
+/// Seven of the control plane, two of the worker, and one of the witness.
+const TARGETS: usize = 10;
+/// No request is sampled, so no collector is needed.
+const TRACING: &str =
+    "apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nsamplingRatePerMillion: 0";
+
+#[test]
+fn prometheus_runs_the_example() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--expose-metrics --backup-every=1h")?;
+        let w1 = site.join("w1", &m1, "")?;
+        site.join("x1", &m1, "--witness")?;
+        m1.run_hello()?;
+        let monitor = site.machine("monitor")?;
+        start_prometheus(&monitor, &m1, site.scratch())?;
+        until("all targets are up", || {
+            let up = query(&monitor, "up")?;
+            ensure!(up.len() == TARGETS && up.iter().all(|target| target["value"][1] == "1"), "{up:?}");
+            Ok(())
+        })?;
+        let has_data = |expression: &str| {
+            until(expression, || query(&monitor, expression)?.pop().map(drop).context("it has no data"))
+        };
+        panels()?.iter().try_for_each(|expression| has_data(expression))?;
+        metrics_of_rules()?.iter().try_for_each(|name| has_data(name))?;
+
+        w1.stop()?;
+        has_data(r#"ALERTS{alertname="TargetDown", alertstate="firing", node="w1"}"#)?;
+        let rules = get(&monitor, "rules", "type=alert")?.to_string();
+        assert!(!rules.contains(r#""health":"err""#), "{rules}");
+        Ok(())
+    })
+}
+
+#[test]
+fn the_log_is_json_with_trace_ids_and_never_has_colours() -> Result<()> {
+    harness::run(|site| {
+        let tracing = site.scratch().join("tracing.yaml");
+        fs::write(&tracing, TRACING)?;
+        // The store logs every call as slow.
+        let flags = "--only=store,apiserver --store-arg=warning-unary-request-duration=1us";
+        let m1 =
+            site.up("m1", &format!("{flags} --apiserver-arg=tracing-config-file={}", tracing.display()))?;
+        m1.kubectl("create service clusterip empty --tcp=80")?;
+        assert!(m1.kubectl("get --raw /api/v1/namespaces/default/services/empty:80/proxy/").is_err());
+        m1.stop()?;
+        let lines: Vec<Value> = m1.log().lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+        for message in ["a request took too long", "a request failed"] {
+            let is_traced = |line: &Value| {
+                line["msg"] == message && line["trace_id"].as_str().is_some_and(|id| id.len() == 32)
+            };
+            assert!(lines.iter().any(is_traced), "{message}");
+        }
+        m1.start(&format!("up {flags} --log-format=text"))?;
+        assert!(m1.log().contains(" WARN ") && !m1.log().contains('\u{1b}'));
+        Ok(())
+    })
+}
+
+/// Follows docs/monitoring.md, with shorter times.
+fn start_prometheus(monitor: &Machine, control_plane: &Machine, dir: &Path) -> Result<()> {
+    control_plane.apply(&example("rbac.yaml")?)?;
+    for file in ["token", "ca.crt"] {
+        let template = dir.join("template");
+        fs::write(&template, format!(r#"{{{{index .data "{file}" | base64decode}}}}"#))?;
+        let line = format!("-n monitoring get secret prometheus -o go-template-file={}", template.display());
+        fs::write(dir.join(file), until("the Secret is filled", || control_plane.kubectl(&line))?)?;
+    }
+    let config = example("prometheus.yml")?.replace("CONTROL_PLANE", &control_plane.address().to_string());
+    fs::write(dir.join("prometheus.yml"), config.replace("15s", "5s"))?;
+    fs::write(dir.join("alerts.yml"), example("alerts.yml")?.replace("for: 5m", "for: 0s"))?;
+    let flags = format!("--config.file={0}/prometheus.yml --storage.tsdb.path={0}/tsdb", dir.display());
+    monitor.start_beside("prometheus", &flags).map(drop)
+}
+
+fn example(name: &str) -> Result<String> {
+    Ok(fs::read_to_string(format!("{EXAMPLE}/{name}"))?)
+}
+
+fn panels() -> Result<Vec<String>> {
+    let mut expressions = Vec::new();
+    for file in fs::read_dir(format!("{EXAMPLE}/dashboards"))? {
+        let dashboard: Value = serde_json::from_slice(&fs::read(file?.path())?)?;
+        for panel in dashboard["panels"].as_array().context("a dashboard has no panels")? {
+            for target in panel["targets"].as_array().context("a panel has no targets")? {
+                expressions.push(target["expr"].as_str().context("a target has no query")?.to_owned());
+            }
+        }
+    }
+    Ok(expressions)
+}
+
+/// In the rules, every word with an underscore is a metric, unless it is called as a function.
+fn metrics_of_rules() -> Result<BTreeSet<String>> {
+    let (rules, word) = (example("alerts.yml")?, Regex::new(r"\w+_\w+\(?")?);
+    let words = rules.lines().filter(|line| line.contains(" expr: ")).flat_map(|line| word.find_iter(line));
+    let names: BTreeSet<_> =
+        words.map(|word| word.as_str().to_owned()).filter(|word| !word.ends_with('(')).collect();
+    ensure!(names.contains("etcd_server_has_leader"), "the rules were misread: {names:?}");
+    Ok(names)
+}
+
+fn query(monitor: &Machine, expression: &str) -> Result<Vec<Value>> {
+    let answer = get(monitor, "query", &format!("query={expression}"))?;
+    answer["data"]["result"].as_array().cloned().with_context(|| answer.to_string())
+}
+
+fn get(monitor: &Machine, page: &str, parameter: &str) -> Result<Value> {
+    let url = format!("http://127.0.0.1:9090/api/v1/{page}");
+    let output = monitor
+        .command("curl")?
+        .args(["-sSG", "--noproxy", "127.0.0.1", "--data-urlencode", parameter, &url])
+        .output()?;
+    Ok(serde_json::from_str(&expect_success("ask Prometheus (package prometheus)", &output)?)?)
+}
