@@ -6,3 +6,4 @@
 mod backup;
 pub mod harness;
 mod monitoring;
+mod roles;
