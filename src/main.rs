@@ -1,6 +1,7 @@
 //! The one binary of Balsa: each verb reads its flags and calls `run(config)` of a crate.
 
 mod backup;
+mod certs;
 mod down;
 mod join;
 mod log_file;
@@ -49,6 +50,8 @@ enum Verb {
     Backup(backup::Args),
     /// Start this machine as the only control plane of the cluster in a backup; containers go on running.
     Restore(Box<restore::Args>),
+    /// List the certificates of all machines, renew them, or replace the CAs.
+    Certs(certs::Args),
     /// Serve one member of the store, with etcd's flags.
     Store(Box<balsa_store::Args>),
     /// Serve the Kubernetes API over an etcd, with kube-apiserver's flags.
@@ -119,6 +122,7 @@ async fn run(verb: Verb) -> Result<()> {
             token::run(args).await
         }
         Verb::Down(args) => down::run(&args).await,
+        Verb::Certs(args) => certs::run(args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
         Verb::Backup(args) => {
             logging::init_for_people("warn");

@@ -53,6 +53,7 @@ pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> Joi
     duties.spawn(crate::backup::schedule::run(context.clone()));
     duties.spawn(crate::restore::fence::run(context.clone()));
     duties.spawn(crate::restore::others::print_lines(context.clone()));
+    duties.spawn(crate::certs::duty::run(context.clone()));
     duties.spawn(keeper::stay_in_sync(context.clone(), view));
     duties
 }

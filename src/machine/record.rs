@@ -41,6 +41,7 @@ pub struct Report {
     pub backup_period_seconds: Option<u64>,
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
+    pub certificates: crate::certs::Inventory,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }
@@ -49,6 +50,7 @@ pub struct Report {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Orders {
+    pub certificates: Option<crate::certs::Order>,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }

@@ -7,3 +7,5 @@ mod backup;
 pub mod harness;
 mod monitoring;
 mod roles;
+pub mod certs;
+mod harness;

@@ -79,6 +79,7 @@ impl Service {
             "targets" => {
                 reply(&crate::monitoring::targets(&self.machines().await, &self.settings.state.cluster))
             }
+            "authorities" => reply(&crate::certs::authorities::answer(self, user).await?),
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
             "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),
