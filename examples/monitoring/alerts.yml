@@ -32,6 +32,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No machine reports a backup. Give a control plane --backup-every."
+      - alert: CertificateEndsSoon
+        expr: min by (machine) (balsa_certificate_expiration_timestamp_seconds) - time() < 7 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.machine }} ends within a week. See `balsa certs`."
       - alert: TooManyOpenFiles
         expr: max by (node) (process_open_fds / process_max_fds) > 0.8
         for: 10m

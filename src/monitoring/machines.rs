@@ -24,6 +24,9 @@ const GAUGES: &[(&str, &str, Reader)] = &[
     ("backup_size_bytes", "Size of the newest checked backup", |report| {
         report.last_backup.as_ref()?.bytes.try_into().ok()
     }),
+    ("certificate_expiration_timestamp_seconds", "End of the first certificate to end", |report| {
+        Some(report.certificates.first_end()?.as_second())
+    }),
 ];
 
 pub fn page(records: &[Record]) -> Answer {

@@ -4,8 +4,7 @@
 //! durations, which needs a quiet machine. `BALSA_KEEP=1` keeps the machines' logs and data.
 
 mod backup;
+mod certs;
 pub mod harness;
 mod monitoring;
 mod roles;
-pub mod certs;
-mod harness;
