@@ -1,5 +1,6 @@
 //! The one binary of Balsa: each verb reads its flags and calls `run(config)` of a crate.
 
+mod backup;
 mod certs;
 mod down;
 mod join;
@@ -7,7 +8,9 @@ mod log_file;
 mod logging;
 mod machine;
 mod manual;
+mod monitoring;
 mod node;
+mod restore;
 mod shutdown;
 mod status;
 mod systemd;
@@ -58,6 +61,10 @@ enum Verb {
     Token(token::Args),
     /// Stop what `up` left running on this machine: the process, its containers and their network.
     Down(down::Args),
+    /// Take a backup of the cluster now, or list and check backups.
+    Backup(backup::Args),
+    /// Start this machine as the only control plane of the cluster in a backup; containers go on running.
+    Restore(Box<restore::Args>),
     /// List the certificates of all machines, renew them, or replace the CAs.
     Certs(certs::Args),
     /// Serve one member of the store, with etcd's flags.
@@ -135,12 +142,12 @@ async fn run(verb: Verb) -> Result<()> {
     }
     match verb {
         Verb::Up(args) => {
-            logging::init_for_people(&args.log_level);
+            logging::init_machine(&args.log_level, args.log_format);
             shutdown::on_signal(&shutdown)?;
             up::run(*args, shutdown).await
         }
         Verb::Join(args) => {
-            logging::init_for_people(&args.up.log_level);
+            logging::init_machine(&args.up.log_level, args.up.log_format);
             shutdown::on_signal(&shutdown)?;
             join::run(*args, shutdown).await
         }
@@ -156,6 +163,14 @@ async fn run(verb: Verb) -> Result<()> {
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
         Verb::Completion { shell } => manual::print_completion(command(), shell),
         Verb::ManPages { folder } => manual::write_man_pages(command(), &folder),
+        Verb::Backup(args) => {
+            logging::init_for_people("warn");
+            backup::run(args).await
+        }
+        Verb::Restore(args) => {
+            logging::init_machine(&args.up.log_level, args.up.log_format);
+            restore::run(*args).await
+        }
         Verb::Store(args) => {
             if args.version {
                 println!("etcd Version: {}", balsa_store::status::SERVER_VERSION);

@@ -33,6 +33,7 @@ mod command;
 pub mod event;
 pub mod eviction;
 pub mod image_archive;
+mod metrics;
 pub mod node;
 pub mod observe;
 pub mod pod;

@@ -246,6 +246,7 @@ fn shared(
     let paths = config.paths();
     let capacity = Capacity::read(&config.root_dir, config.max_pods);
     let allocatable = capacity.allocatable_above(config.reserved, &config.thresholds);
+    crate::metrics::describe_node(&config.node_name, capacity);
     let host_ips: Vec<String> = config.node_ips.iter().map(ToString::to_string).collect();
     let node = NodeFacts {
         node_name: config.node_name.clone(),

@@ -52,6 +52,9 @@ pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> Joi
     let mut duties = JoinSet::new();
     duties.spawn(crate::upgrade::duty::run(context.clone()));
     duties.spawn(crate::status::local_report::duty(context.clone()));
+    duties.spawn(crate::backup::schedule::run(context.clone()));
+    duties.spawn(crate::restore::fence::run(context.clone()));
+    duties.spawn(crate::restore::others::print_lines(context.clone()));
     duties.spawn(crate::certs::duty::run(context.clone()));
     duties.spawn(keeper::stay_in_sync(context.clone(), view));
     duties

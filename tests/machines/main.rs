@@ -3,8 +3,10 @@
 //! The tests need root, the packages that `./dev test` installs, and the program `lab`. `BALSA_TIMED=1` also asserts
 //! durations, which needs a quiet machine. `BALSA_KEEP=1` keeps the machines' logs and data.
 
+mod backup;
 mod certs;
 mod harness;
+mod monitoring;
 mod node_verbs;
 mod roles;
 mod upgrade;
