@@ -17,11 +17,11 @@ use tokio::net::TcpStream;
 use super::{drain, removable};
 use crate::machine::store_client::plain;
 use crate::machine::{Admin, Role, StoreClient};
+use crate::retry::retry;
 use crate::status::facts::{Facts, Health, Machine};
 use crate::status::survey::{self, PATIENCE, within};
 use crate::up::settings::KUBELET_PORT;
 use crate::upgrade::cluster_lock::ClusterLock;
-use crate::upgrade::retry::retry;
 
 /// Each step outlasts an election and the move to another apiserver.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);

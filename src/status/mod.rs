@@ -11,7 +11,6 @@ pub mod local_report;
 mod members;
 pub mod screen;
 pub mod survey;
-mod table;
 
 use std::io::Write;
 use std::path::PathBuf;

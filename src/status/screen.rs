@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 
 use super::diagnosis::{Finding, Severity};
 use super::facts::{Facts, Health, Kind, Machine, Member};
-use super::table;
+use crate::table;
 
 /// More machines than this do not fit on a screen.
 const MACHINE_ROWS: usize = 15;

@@ -15,8 +15,8 @@ use crate::machine::leaves::Ca;
 use crate::machine::service::join::choose_role;
 use crate::machine::service::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
 use crate::machine::{Admin, Role, State};
+use crate::retry::until_done;
 use crate::up::lock;
-use crate::up::retry::until_done;
 
 /// kubeadm's default.
 const WORKER_TTL: Duration = Duration::from_hours(24);

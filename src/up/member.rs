@@ -18,11 +18,11 @@ use tokio_util::sync::CancellationToken;
 use super::flags;
 use super::layout::Layout;
 use super::part::Part;
-use super::retry::until_done;
 use super::settings::Settings;
 use crate::machine::service::{self, sync};
 use crate::machine::store_client::{plain, serving_urls};
 use crate::machine::{Role, State, StoreClient, keeper, set_aside};
+use crate::retry::until_done;
 
 /// The store can grow without the API, so a silent API only delays it by this much.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(5);

@@ -16,7 +16,6 @@ pub mod lock;
 mod member;
 pub mod part;
 pub mod preflight;
-pub mod retry;
 pub mod settings;
 #[cfg(test)]
 mod settings_test;
@@ -121,7 +120,7 @@ async fn ensure_certificates(Settings { layout, state, .. }: &Settings) -> Resul
             outcome => Ok(outcome),
         }
     };
-    retry::until_done("a control plane", renew).await
+    crate::retry::until_done("a control plane", renew).await
 }
 
 fn introduce(settings: &Settings) {

@@ -10,12 +10,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::part::{Part, Parts};
-use super::retry::until_done;
 use super::settings::{KUBELET_PORT, Settings};
 use super::{cluster_dns, flags, local_storage, member};
 use crate::machine::State;
 use crate::machine::keeper::Keeper;
 use crate::machine::service::Service;
+use crate::retry::until_done;
 
 /// Returns when all parts have stopped, with the program that a duty wants to run next.
 pub async fn run(

@@ -7,10 +7,10 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use super::cluster_lock::ClusterLock;
 use super::order::{self, Action, Offer, Order, Progress, Terms};
 use super::plan::{self, Goal};
-use super::retry::retry;
 use super::{GRACE, OWN_PROGRAM, Upgrade, VERSION};
 use crate::machine::leaves::Ca;
 use crate::machine::{Admin, certificates};
+use crate::retry::retry;
 use crate::status::facts::Facts;
 
 struct Rollout<'a> {

@@ -16,9 +16,9 @@ use balsa_proto::etcd::etcdserverpb::{
 use balsa_proto::etcd::mvccpb::KeyValue;
 use futures::{StreamExt, stream};
 
-use super::retry::retry;
 use crate::machine::StoreClient;
 use crate::machine::store_client::plain;
+use crate::retry::retry;
 use crate::status::survey::within;
 
 const KEY: &str = "/balsa/lock";

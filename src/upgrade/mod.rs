@@ -17,7 +17,6 @@ mod order;
 mod plan;
 pub mod process;
 mod programs;
-pub mod retry;
 mod steps;
 pub mod transfer;
 
@@ -122,7 +121,7 @@ impl Upgrade {
     }
 
     async fn survey_until(&self, timeout: Duration, check: impl Fn(&Facts) -> Result<()>) -> Result<Facts> {
-        retry::retry(timeout, async || {
+        crate::retry::retry(timeout, async || {
             let facts = survey::collect(&self.layout, survey::PATIENCE).await?;
             check(&facts).map(|()| facts)
         })

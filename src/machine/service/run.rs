@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Service, discovery};
 use crate::machine::leaves::Ca;
 use crate::machine::{Record, State, StoreClient, certificates, records, store_client};
-use crate::up::retry::until_done;
+use crate::retry::until_done;
 
 /// The store's members cannot be watched, and the CA file changes too rarely to be worth a watch.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);

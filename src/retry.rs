@@ -1,10 +1,11 @@
-//! Waits for something that depends on other parts or machines, and says why when it takes long.
+//! Repeats an attempt that depends on other parts or machines: until it succeeds, or for a limited time.
 
 use std::time::Duration;
 
 use anyhow::Result;
 use tokio::time::Instant;
 
+const STEADY_PAUSE: Duration = Duration::from_millis(500);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A shorter wait is normal during a start.
@@ -25,5 +26,16 @@ pub async fn until_done<T, F: Future<Output = Result<T>>>(what: &str, attempt: i
         }
         tokio::time::sleep(pause).await;
         pause = LONGEST_PAUSE.min(2 * pause);
+    }
+}
+
+/// Returns the last error once `timeout` has passed. It never cancels an attempt, so each needs its own deadline.
+pub async fn retry<T>(timeout: Duration, attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
+    let began = Instant::now();
+    loop {
+        match attempt().await {
+            Err(_) if began.elapsed() < timeout => tokio::time::sleep(STEADY_PAUSE).await,
+            outcome => return outcome,
+        }
     }
 }
