@@ -25,13 +25,10 @@ use super::inventory;
 use crate::machine::Role;
 use crate::machine::certificates::read;
 use crate::machine::identity::random_word;
-use crate::machine::leaves::{Ca, MACHINE};
+use crate::machine::leaves::{APISERVER_NAME, Ca, MACHINE};
 use crate::machine::service::{self, Service, refused, unavailable};
 use crate::up::layout::Layout;
 use crate::up::lock::FilesLock;
-
-/// Only apiservers have this name. An order can be edited, and must not make a worker's port the source of CAs.
-const APISERVER_NAME: &str = "kubernetes.default.svc";
 
 /// Certificates and key of each CA, by its stem.
 #[derive(Serialize, Deserialize)]
@@ -102,6 +99,7 @@ impl Authorities {
     pub async fn copy_from(layout: &Layout, source: &str) -> Result<()> {
         let config = ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?;
         let mut config = config.pinned_to(source);
+        // An order can be edited, and must not make a worker's port the source of CAs.
         config.tls_server_name = Some(APISERVER_NAME.to_owned());
         let theirs: Self = service::call(&Client::new(config)?, "authorities", &()).await?;
         Self::forget(layout)?;

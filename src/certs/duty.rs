@@ -3,7 +3,6 @@
 //! A control plane signs its own certificates, also after they have ended. Another machine proves who it is with its
 //! certificate, so after the end it needs a new token. It then refuses to start; if it runs, it goes on serving its pods.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -129,9 +128,7 @@ impl Duty {
             return Ok(());
         }
         println!("restarting the parts to load the changed CAs; containers keep running");
-        // A package may have replaced the file, and this restart must not be an upgrade.
-        let program = std::env::current_exe().ok().filter(|path| path.exists());
-        self.context.restart.send(program.unwrap_or_else(|| PathBuf::from("/proc/self/exe"))).await?;
+        self.context.restart.cancel();
         std::future::pending().await
     }
 

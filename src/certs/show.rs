@@ -57,7 +57,7 @@ async fn reported(layout: &Layout) -> Result<Machines> {
 }
 
 fn table(machines: &Machines, now: Timestamp) -> String {
-    let mut rows = vec![["MACHINE", "CERTIFICATE", "CA", "ENDS", "RENEWAL"].map(str::to_owned)];
+    let mut rows = Vec::new();
     for (machine, held) in machines {
         let mut row = |cells: [&str; 4]| {
             rows.push([machine.as_str(), cells[0], cells[1], cells[2], cells[3]].map(str::to_owned))
@@ -85,11 +85,7 @@ fn table(machines: &Machines, now: Timestamp) -> String {
             ]);
         }
     }
-    let widths: [usize; 5] =
-        std::array::from_fn(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
-    let line = |row: &[String; 5]| {
-        let cells: Vec<_> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        cells.join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+    crate::table::render(["MACHINE", "CERTIFICATE", "CA", "ENDS", "RENEWAL"], rows.into_iter())
+        .trim_end()
+        .to_owned()
 }

@@ -22,10 +22,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::machine::leaves::APISERVER_NAME;
 use crate::machine::service::{CLUSTER_INFO, PUBLIC_NAMESPACE};
 
-/// Every apiserver has this name and no other machine gets it, so the line may use any address that leads to one.
-pub const SERVER_NAME: &str = "kubernetes";
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// A ConfigMap holds at most 1 MiB.
 const ANSWER_BYTES: usize = 2 * 1024 * 1024;
@@ -62,7 +61,7 @@ async fn fetch(server: &str) -> Result<(IpAddr, http::Response<Bytes>)> {
     let socket = TcpStream::connect(server).await?;
     let own_address = socket.local_addr()?.ip();
     let tls = unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-    let stream = TlsConnector::from(Arc::new(tls)).connect(SERVER_NAME.try_into()?, socket).await?;
+    let stream = TlsConnector::from(Arc::new(tls)).connect(APISERVER_NAME.try_into()?, socket).await?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let path = format!("/api/v1/namespaces/{PUBLIC_NAMESPACE}/configmaps/{CLUSTER_INFO}");

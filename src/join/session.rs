@@ -8,7 +8,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use super::discovery::{Discovered, SERVER_NAME, discover};
+use super::discovery::{Discovered, discover};
+use crate::machine::leaves::APISERVER_NAME;
 use crate::machine::service;
 use crate::token::text::Token;
 
@@ -31,7 +32,7 @@ impl Session {
         let (ca_pem, credential) =
             (discovered.ca_pem.clone().into_bytes(), Credential::Token(token.bearer()));
         let mut config = ClientConfig::new(&format!("https://{server}"), ca_pem, credential, "balsa-join");
-        config.tls_server_name = Some(SERVER_NAME.into());
+        config.tls_server_name = Some(APISERVER_NAME.into());
         Ok(Self { token, discovered, opened: Instant::now(), client: Client::new(config)? })
     }
 

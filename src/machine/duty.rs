@@ -3,13 +3,13 @@
 //! A duty that does not apply returns `Ok`. An error stops the machine with that sentence, so a duty reports passing
 //! trouble as a problem and goes on. A duty is dropped at shutdown, at any of its awaits.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Result;
 use balsa_proto::client::Client;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 use super::{Report, View, keeper};
 use crate::up::settings::Settings;
@@ -25,8 +25,8 @@ pub struct DutyContext {
     pub service: Client,
     /// Turns true when all parts of this process serve.
     pub is_up: watch::Receiver<bool>,
-    /// Stops the parts and executes the program with this process's arguments. Containers go on.
-    pub restart: mpsc::Sender<PathBuf>,
+    /// Cancelling it stops the parts and executes this program again, with the same arguments. Containers go on.
+    pub restart: CancellationToken,
 }
 
 impl DutyContext {

@@ -1,11 +1,10 @@
 //! The keeper: sends the machine's report, waits for changes of its view, and runs the duties.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::service::{self, sync};
@@ -21,7 +20,7 @@ const QUIET_FAILURES: u32 = 20;
 pub struct Keeper {
     pub settings: Arc<Settings>,
     pub is_up: watch::Receiver<bool>,
-    pub restart: mpsc::Sender<PathBuf>,
+    pub restart: CancellationToken,
 }
 
 impl Keeper {

@@ -6,6 +6,8 @@ use balsa_apiserver::pki::{Authority, FRONT_PROXY_CLIENT, PkiOptions, Usage};
 use super::{ClusterSettings, Identity, Place, Role};
 use crate::up::layout::Layout;
 
+/// Every apiserver has this name and no other machine gets it, so it proves an apiserver at any address.
+pub const APISERVER_NAME: &str = "kubernetes";
 pub const CLOUD_COMPONENT: &str = "cloud-controller-manager";
 /// The stem of the machine's own certificate, and the name of its kubeconfig.
 pub const MACHINE: &str = "machine";

@@ -10,7 +10,7 @@ use anyhow::{Result, anyhow};
 use balsa_proto::client::{Client, ClientConfig};
 
 use super::Stage;
-use crate::machine::leaves::MACHINE;
+use crate::machine::leaves::{APISERVER_NAME, MACHINE};
 use crate::machine::service::join::Lineage;
 use crate::machine::{DutyContext, State, View, keeper, service};
 use crate::up::layout::Layout;
@@ -29,11 +29,7 @@ pub async fn run(context: DutyContext) -> Result<()> {
     }
     keeper::adopt(layout, &View { epoch: server.epoch, apiservers: vec![server.url], ..View::default() })?;
     tracing::warn!("the cluster was restored from a backup: this machine restarts, and its containers go on");
-    // A package upgrade may have replaced the program's file.
-    let program =
-        std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
-    // The receiver is gone only during shutdown.
-    let _ = context.restart.send(program).await;
+    context.restart.cancel();
     Ok(())
 }
 
@@ -73,9 +69,9 @@ async fn find_restored(context: &DutyContext) -> Restored {
 }
 
 async fn ask(layout: &Layout, url: &str) -> Result<Lineage> {
-    let mut config = ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?;
-    url.clone_into(&mut config.server);
-    // Only apiservers have this name. The address may have passed to a worker.
-    config.tls_server_name = Some("kubernetes".into());
+    let mut config =
+        ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?.pinned_to(url);
+    // The address may have passed to a worker.
+    config.tls_server_name = Some(APISERVER_NAME.into());
     Ok(tokio::time::timeout(ANSWER_TIMEOUT, service::call(&Client::new(config)?, "cluster", &())).await??)
 }

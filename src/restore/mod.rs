@@ -23,7 +23,7 @@ pub use files::marker;
 use crate::machine::{Identity, State};
 use crate::up::layout::Layout;
 use crate::up::lock::{self, DataDirLock};
-use crate::up::{self, flags, preflight};
+use crate::up::{self, preflight};
 use plan::Plan;
 
 #[derive(clap::Args)]
@@ -60,7 +60,6 @@ pub async fn run(args: Args) -> Result<()> {
     );
     let _lock = DataDirLock::acquire(&layout, &[])?;
     let plan = Plan::make(&args.file, args.up, layout).await?;
-    flags::check(&plan.settings)?;
     preflight::check(&plan.settings)?;
     println!("restoring {}", plan.backup);
     let revision = files::write(&plan)?;

@@ -9,7 +9,7 @@ use balsa_proto::client::{Client, ClientConfig, Error, ListOptions};
 use futures::future::{OptionFuture, join_all, select_ok};
 use k8s_openapi::api::core::v1 as core;
 
-use super::facts::{Apiserver, Certificate, Facts, Machine, Node, Store};
+use super::facts::{Apiserver, Backup, Certificate, Facts, Machine, Node, Store};
 use super::{local_report, members};
 use crate::machine::leaves::{ADMIN, Ca, MACHINE};
 use crate::machine::{Record, Records, State, StoreClient, certificates};
@@ -142,7 +142,10 @@ fn machines(
             serves_api: apiservers.iter().any(|server| server.url == url && server.error.is_none()),
             node: None,
             certificate: first.map(|leaf| Certificate { name: leaf.name.clone(), not_after: leaf.not_after }),
-            last_backup: None,
+            last_backup: report
+                .last_backup
+                .clone()
+                .map(|last| Backup { time: last.time, location: last.location }),
             upgrade: report.upgrade.clone(),
             problems: report.problems.values().cloned().collect(),
         };

@@ -59,8 +59,17 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     if shutdown.is_cancelled() || !Part::ALL.into_iter().any(|part| settings.runs(part)) {
         return Ok(());
     }
-    let Some(program) = start::run(Arc::new(settings), started, shutdown).await? else { return Ok(()) };
-    let error = std::process::Command::new(&program).args(std::env::args_os().skip(1)).exec();
+    if start::run(Arc::new(settings), started, shutdown).await? { restart() } else { Ok(()) }
+}
+
+/// Returns only with an error. The process keeps its first word, by which `balsa down` recognises it.
+fn restart() -> Result<()> {
+    // A package may have replaced the file, and a restart must not be an upgrade.
+    let program =
+        std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or("/proc/self/exe".into());
+    let mut words = std::env::args_os();
+    let error =
+        std::process::Command::new(&program).arg0(words.next().unwrap_or_default()).args(words).exec();
     Err(error).with_context(|| format!("restart as {}", program.display()))
 }
 

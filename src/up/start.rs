@@ -1,12 +1,11 @@
 //! Starts the parts of this process as their dependencies become ready, and runs them until the process must end.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Result;
 use balsa_controllers::{run_controllers, run_scheduler};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::part::{Part, Parts};
@@ -17,17 +16,13 @@ use crate::machine::keeper::Keeper;
 use crate::machine::service::Service;
 use crate::retry::until_done;
 
-/// Returns when all parts have stopped, with the program that a duty wants to run next.
-pub async fn run(
-    settings: Arc<Settings>,
-    started: Instant,
-    shutdown: CancellationToken,
-) -> Result<Option<PathBuf>> {
+/// Returns when all parts have stopped, and says whether a duty wants a restart.
+pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: CancellationToken) -> Result<bool> {
     let mut parts = Parts::new(started);
     let (up, is_up) = watch::channel(false);
-    let (restart, mut restarts) = mpsc::channel(1);
+    let restart = CancellationToken::new();
     if settings.runs(Part::Keeper) {
-        let keeper = Keeper { settings: settings.clone(), is_up, restart };
+        let keeper = Keeper { settings: settings.clone(), is_up, restart: restart.clone() };
         parts.start(Part::Keeper, |_, token| keeper.run(token));
     }
     let serve = async {
@@ -39,13 +34,13 @@ pub async fn run(
     let removal = State::wait_for(&settings.layout, |state| state.is_removed);
     let outcome = tokio::select! {
         biased;
-        () = shutdown.cancelled() => Ok(None),
-        Some(program) = restarts.recv() => Ok(Some(program)),
+        () = shutdown.cancelled() => Ok(false),
+        () = restart.cancelled() => Ok(true),
         failure = serve => failure,
         removed = removal, if !settings.runs(Part::Keeper) => removed.and_then(|state| Err(state.removal())),
     };
     parts.stop().await;
-    outcome.map(|program| program.filter(|_| !shutdown.is_cancelled()))
+    Ok(outcome? && !shutdown.is_cancelled())
 }
 
 async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {

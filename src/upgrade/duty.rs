@@ -49,8 +49,8 @@ pub async fn run(context: DutyContext) -> Result<()> {
         duty.context.set_problem("upgrade", problem);
         let selection = selection.unwrap_or_default();
         if selection.current.is_some() && selection.current != selected {
-            // The new start executes the selected program. The receiver is gone only during shutdown.
-            drop(duty.context.restart.send(OWN_PROGRAM.into()).await);
+            // The new start executes the selected program.
+            duty.context.restart.cancel();
             return Ok(());
         }
         duty.report(selection);
