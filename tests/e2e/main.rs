@@ -5,11 +5,13 @@
 
 mod batch;
 mod clients;
+mod config;
 mod crash;
 mod down;
 mod hello;
 mod kube_rs;
 mod lifecycle;
+mod package;
 mod pods;
 mod probes;
 mod resources;
@@ -96,6 +98,8 @@ fn main() -> ExitCode {
         shared.trial("kill_nine_under_load_loses_nothing", crash::kill_nine_under_load),
         shared.trial("down_leaves_nothing_in_the_kernel", down::down_leaves_nothing_in_the_kernel),
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),
+        trial("kubeadms_file_starts_and_acts", config::kubeadms_file_starts_and_acts),
+        trial("packages_install_and_run", package::packages_install_and_run),
         trial("etcdctl_against_one_member", || store::etcdctl_against(1)),
         trial("etcdctl_against_three_members", || store::etcdctl_against(3)),
         trial("killing_one_of_three_loses_nothing", store::killing_one_of_three),

@@ -1,0 +1,36 @@
+//! The packages, made of the programs under test. `packaging/check` installs and runs them.
+
+use std::os::unix::net::UnixDatagram;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use balsa_chaos_tests::lab::binary;
+use balsa_chaos_tests::lab::cluster::expect_success;
+
+pub fn packages_install_and_run() -> Result<()> {
+    let folder = tempfile::tempdir_in("/tmp")?;
+    let mut build = script("build");
+    build.args(["--fast", "--programs"]).arg(binary("balsa")?.parent().context("the programs' folder")?);
+    expect_success("packaging/build", &build.arg("--output").arg(folder.path()).output()?)?;
+
+    let socket = folder.path().join("notify");
+    let systemd = UnixDatagram::bind(&socket)?;
+    systemd.set_nonblocking(true)?;
+    for (package, starts) in [("tarball", 1), ("deb", 2)] {
+        expect_success(
+            package,
+            &script("check").arg(package).arg(folder.path()).env("NOTIFY_SOCKET", &socket).output()?,
+        )?;
+        let (mut buffer, mut messages) = ([0; 256], Vec::new());
+        while let Ok(length) = systemd.recv(&mut buffer) {
+            messages.push(String::from_utf8_lossy(&buffer[..length]).into_owned());
+        }
+        ensure!(messages == vec!["READY=1"; starts], "{package}: {starts} starts told systemd {messages:?}");
+    }
+    Ok(())
+}
+
+fn script(name: &str) -> Command {
+    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging").join(name))
+}
