@@ -53,7 +53,7 @@ pub async fn check(settings: &Settings) -> Result<()> {
     };
     let Some(stored) = stored else { return Ok(()) };
     let path = settings.layout.pki_file("ca.crt");
-    let remedy = "join that cluster with the line that balsa token create --control-plane prints on one of its machines, or copy its folder pki here if none is left, or use an empty store";
+    let remedy = "join that cluster with the balsa join line that balsa token create --control-plane prints on one of its machines, or copy its folder pki here if none is left, or use an empty store";
     match std::fs::read_to_string(&path) {
         // While the CA is being replaced, the store may not have the new one yet.
         Ok(cas) if cas.split_inclusive(PEM_END).any(|ca| holds(&stored.bytes, ca)) => Ok(()),

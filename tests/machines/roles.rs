@@ -100,6 +100,14 @@ fn only_a_token_for_kubelets_has_the_rights_of_their_bootstrap() -> Result<()> {
             with(&kubelet, &format!("auth can-i {right}"))?;
             ensure!(with(&worker, &format!("auth can-i {right}")).is_err(), "a worker's token may {right}");
         }
+        let request = balsa_apiserver::pki::signing_request(&site.scratch().join("kubelet.key"))?;
+        let signer = "kubernetes.io/kube-apiserver-client-kubelet";
+        let named_as_by_a_kubelet = serde_json::json!({
+            "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest",
+            "metadata": { "name": "node-csr-mY8A_yLX" },
+            "spec": { "request": k8s_openapi::ByteString(request.into()), "signerName": signer, "usages": ["client auth"] },
+        });
+        m1.apply(&named_as_by_a_kubelet.to_string())?;
 
         let (w1, line) = (site.machine("w1")?, m1.join_line("")?);
         has(&w1.balsa_fails(&format!("{line} --control-plane"))?, "the token is for the role worker")?;

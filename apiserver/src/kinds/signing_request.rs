@@ -23,6 +23,8 @@ const LASTING: &[&str] = &["Approved", "Denied", "Failed"];
 const SHORTEST_SECONDS: i64 = 600;
 
 pub(super) const HOOKS: Hooks = Hooks {
+    // A kubelet names its first request with a base64 hash.
+    name: super::names::path_segment,
     default: |request| {
         fill(request, &[Rule("spec", "usages", Texts(&["key encipherment", "digital signature"]))]);
     },
