@@ -3,8 +3,9 @@
 use std::fs::{self, File};
 
 use anyhow::{Context, Result, ensure};
+use balsa_apiserver::pki::write_private;
 use jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::{self, Machine, Site, until};
 
@@ -34,6 +35,8 @@ fn certificates_renew_and_the_cas_are_replaced() -> Result<()> {
         bring_back(site, &witness, &m1)?;
         let m2 = site.join("m2", &m1, "--control-plane")?;
         says(&m2.balsa("certs renew")?, "w1: 3 certificates renewed")?;
+        let keys = w1.kubectl("--kubeconfig /var/lib/balsa/pki/machine.kubeconfig create --raw /balsa/v1/authorities -f /dev/null");
+        says(&keys.err().context("a worker got the keys of the CAs")?.to_string(), "only a control plane")?;
 
         replace_the_cas(site, &m1, &m2)?;
         ensure!(w1.containers()? == containers, "the containers of w1 changed");
@@ -54,7 +57,7 @@ fn outlive_the_first_certificates(m1: &Machine, w1: &Machine) -> Result<()> {
     // This takes the administrator, store, controllers, scheduler, and both directions between apiserver and node.
     m1.kubectl("cordon m1")?;
     m1.run_hello()?;
-    m1.kubectl(POD_CA)?;
+    until("exec", || m1.kubectl(POD_CA))?;
     for log in [m1.log(), w1.log()] {
         ensure!(log.matches(" is up after ").count() == 1, "a renewal restarted a machine");
     }
@@ -84,8 +87,14 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     let old = column(m1, "authorities", "id")?;
     let old_kubeconfig = site.scratch().join("kubeconfig");
     says(&m1.balsa_fails("certs replace-ca finish")?, "no replacement was started")?;
+    // A start that was interrupted after its first write leaves CAs that no machine trusts.
+    let next = m1.data_dir().join("pki/next-cas.json");
+    let stranger = fs::read_to_string(m1.data_dir().join("pki/admin.crt"))?;
+    write_private(&next, &json!({ "ca": { "cert_pem": stranger, "key_pem": "" } }).to_string())?;
+    says(&m1.balsa_fails("certs replace-ca finish")?, "m1 does not trust the new CAs yet")?;
+    fs::remove_file(next)?;
     print!("{}", m1.balsa("certs replace-ca start")?);
-    ensure!(count_cas(&m1.kubectl(POD_CA)?) == 2, "a pod does not trust both CAs");
+    ensure!(count_cas(&until("exec", || m1.kubectl(POD_CA))?) == 2, "a pod does not trust both CAs");
     ensure!(
         column(m1, "certificates", "signer")?.iter().all(|id| old.contains(id)),
         "a new CA signs too early"
@@ -94,7 +103,7 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     let as_before = format!("--kubeconfig {} get --raw /api", old_kubeconfig.display());
     m1.kubectl(&as_before)?;
 
-    print!("{}{}", m1.balsa("certs replace-ca finish")?, m2.balsa("certs")?);
+    print!("{}", m1.balsa("certs replace-ca finish")?);
     let used = [column(m2, "authorities", "id")?, column(m2, "certificates", "signer")?].concat();
     ensure!(!used.iter().any(|id| old.contains(id)), "an old CA is still in use");
     ensure!(m1.kubectl(&as_before).is_err(), "a certificate of the old CA still works");

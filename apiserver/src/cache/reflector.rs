@@ -79,6 +79,8 @@ enum WatchEnd {
     Shutdown,
     /// Resume after the last revision.
     Broken(String),
+    /// The connection was replaced on purpose.
+    Moved,
     /// What follows the last revision is gone, or follows something else.
     HistoryLost,
 }
@@ -153,6 +155,7 @@ impl Reflector {
         while !shutdown.is_cancelled() {
             match self.watch_once(shutdown).await {
                 WatchEnd::Shutdown | WatchEnd::HistoryLost => return,
+                WatchEnd::Moved => tokio::time::sleep(limits::RECONNECT_DELAY).await,
                 WatchEnd::Broken(why) => {
                     tracing::warn!(why, "store watch broke; resuming");
                     tokio::time::sleep(limits::RECONNECT_DELAY).await;
@@ -196,6 +199,7 @@ impl Reflector {
                 response = responses.message() => match response {
                     Ok(Some(response)) => if let Some(end) = self.take(response) { return end },
                     Ok(None) => return WatchEnd::Broken("closed by the store".into()),
+                    Err(status) if status.code() == tonic::Code::Aborted => return WatchEnd::Moved,
                     Err(status) => return WatchEnd::Broken(status.to_string()),
                 },
                 () = self.cache.inner.progress_wanted.notified(), if !has_progress => {

@@ -169,5 +169,5 @@ async fn reads_and_watches_leave_a_member_that_is_taken_off_the_list() {
     let (read, watch, ()) =
         tokio::join!(store.current_revision(), store.watch(tokio_stream::pending()), change);
     assert_eq!(read.unwrap(), 7);
-    assert_eq!(watch.map(drop).unwrap_err().code(), tonic::Code::Unavailable);
+    assert_eq!(watch.map(drop).unwrap_err().code(), tonic::Code::Aborted);
 }

@@ -60,6 +60,7 @@ fn silent() -> Status {
     Status::unavailable("the etcd member does not answer any more")
 }
 
+/// The code tells the owner of the watch that nothing has failed.
 fn replaced() -> Status {
-    Status::unavailable("the list of etcd members or a certificate has changed")
+    Status::aborted("the list of etcd members or a certificate has changed")
 }

@@ -6,12 +6,16 @@ use std::time::Duration;
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A server has this head start before the next one is dialled too.
 pub const DIAL_STAGGER: Duration = Duration::from_millis(400);
-/// The kernel probes an idle connection this often. The peer's kernel answers however busy its process is.
+/// The kernel probes a connection without calls this often.
 pub const TCP_KEEPALIVE: Duration = Duration::from_secs(1);
-/// The kernel gives up after this long without an acknowledgement. That allows for one lost keepalive.
-pub const TCP_USER_TIMEOUT: Duration = Duration::from_millis(2500);
-/// HTTP/2 pings find a lone server that hangs, or a dead one behind a balancer.
-pub const PING_INTERVAL: Duration = Duration::from_secs(30);
+/// The kernel gives up on data that is unacknowledged for this long. The peer's kernel acknowledges however busy its
+/// process is.
+pub const TCP_USER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A quiet connection with open calls sends an HTTP/2 ping this often, which starts [`TCP_USER_TIMEOUT`]. Keepalives alone
+/// could take twice as long, because a call that is sent between them starts the wait anew.
+pub const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// The server's process has this long to answer a ping. This finds a hanging server behind a balancer.
+pub const PING_TIMEOUT: Duration = Duration::from_secs(30);
 /// Files and the ends of certificates are checked this often. It is also the least pause between readiness checks.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A call that has no response after this long causes a readiness check.

@@ -21,7 +21,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::access::Access;
-use super::limits::{CONNECT_TIMEOUT, PING_INTERVAL, TCP_KEEPALIVE, TCP_USER_TIMEOUT};
+use super::limits::{CONNECT_TIMEOUT, PING_INTERVAL, PING_TIMEOUT, TCP_KEEPALIVE, TCP_USER_TIMEOUT};
 use crate::reloading_cert::not_after;
 
 /// `/readyz` prints one line for each check.
@@ -58,7 +58,7 @@ impl Link {
         let (sender, connection) = http2::Builder::new(tasks.clone())
             .timer(TokioTimer::new())
             .keep_alive_interval(PING_INTERVAL)
-            .keep_alive_while_idle(true)
+            .keep_alive_timeout(PING_TIMEOUT)
             .initial_stream_window_size(4 << 20)
             .initial_connection_window_size(16 << 20)
             .handshake(TokioIo::new(stream))
