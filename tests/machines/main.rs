@@ -3,5 +3,8 @@
 //! The tests need root, the packages that `./dev test` installs, and the program `lab`. `BALSA_TIMED=1` also asserts
 //! durations, which needs a quiet machine. `BALSA_KEEP=1` keeps the machines' logs and data.
 
-pub mod certs;
-mod harness;
+mod certs;
+pub mod harness;
+mod node_verbs;
+mod upgrade;
+mod upgrade_older;
