@@ -4,13 +4,10 @@
 //! Invariants: a CA signs only after all machines and pods trust it, and it stays trusted until no machine has a leaf of it.
 //! An interrupted step is simply repeated. If the leading machine is lost, `start` on another one adds a further set of CAs.
 
-use std::fs::File;
-
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use balsa_proto::client::{ListOptions, ObjectRef, Patch};
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
-use nix::fcntl::{Flock, FlockArg};
 use serde_json::json;
 
 use super::authorities::Authorities;
@@ -18,13 +15,30 @@ use super::inventory;
 use super::order::{AT_ONCE, Dispatcher, Task};
 use crate::machine::leaves::Ca;
 use crate::machine::{Admin, Record, Role, certificates};
+use crate::upgrade::cluster_lock::ClusterLock;
 
 pub async fn start(dispatcher: &Dispatcher) -> Result<()> {
+    ClusterLock::hold(&dispatcher.admin.store, "balsa certs replace-ca start", async |lock| {
+        trust_both(dispatcher, lock).await
+    })
+    .await
+}
+
+pub async fn finish(dispatcher: &Dispatcher, ignore_other_nodes: bool) -> Result<()> {
+    ClusterLock::hold(&dispatcher.admin.store, "balsa certs replace-ca finish", async |lock| {
+        if !ignore_other_nodes {
+            check_no_other_node(dispatcher).await?;
+        }
+        leave_old(dispatcher, lock).await
+    })
+    .await
+}
+
+async fn trust_both(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<()> {
     let Admin { layout, state, .. } = &dispatcher.admin;
-    let _lock = lock(&dispatcher.admin)?;
     roll_call(dispatcher).await?;
     let next = Authorities::stage(layout)?;
-    spread(dispatcher, "trusts the new CAs too").await?;
+    spread(dispatcher, lock, "trusts the new CAs too").await?;
     dispatcher.until(async || check_trust(dispatcher, &next).await).await?;
     println!("all machines and pods trust the new CAs; the old ones still sign. Next:");
     println!("  restart the pods whose programs read ca.crt only at their start");
@@ -33,21 +47,17 @@ pub async fn start(dispatcher: &Dispatcher) -> Result<()> {
     Ok(())
 }
 
-pub async fn finish(dispatcher: &Dispatcher, ignore_other_nodes: bool) -> Result<()> {
+async fn leave_old(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<()> {
     let layout = &dispatcher.admin.layout;
-    let _lock = lock(&dispatcher.admin)?;
     let next = Authorities::next(layout)?.context(
         "no replacement was started on this machine: run balsa certs replace-ca start, or finish where that was run",
     )?;
     roll_call(dispatcher).await?;
     check_trust(dispatcher, &next).await?;
-    if !ignore_other_nodes {
-        check_no_other_node(dispatcher).await?;
-    }
     next.switch(layout)?;
-    spread(dispatcher, "has certificates of the new CAs").await?;
+    spread(dispatcher, lock, "has certificates of the new CAs").await?;
     next.install(layout)?;
-    spread(dispatcher, "trusts only the new CAs").await?;
+    spread(dispatcher, lock, "trusts only the new CAs").await?;
     dispatcher.until(async || tell_extension_servers(&dispatcher.admin).await).await?;
     Authorities::forget(layout)?;
     // This takes the reminder to finish out of `balsa status`.
@@ -56,13 +66,6 @@ pub async fn finish(dispatcher: &Dispatcher, ignore_other_nodes: bool) -> Result
     println!("  copy {} to where it is used", layout.kubeconfig().display());
     println!("  make a backup, because earlier ones hold the old CAs");
     Ok(())
-}
-
-fn lock(admin: &Admin) -> Result<Flock<File>> {
-    let path = admin.layout.pki_file("replace-ca.lock");
-    let file = File::create(&path).with_context(|| format!("open {}", path.display()))?;
-    let locked = Flock::lock(file, FlockArg::LockExclusiveNonblock);
-    locked.map_err(|_| anyhow!("another balsa certs replace-ca runs on this machine: wait for it"))
 }
 
 /// A machine that is down would be locked out, and the restart of another one could cost the store its majority.
@@ -79,11 +82,12 @@ async fn roll_call(dispatcher: &Dispatcher) -> Result<()> {
 }
 
 /// Lists the machines again after each one, so that a machine that joins meanwhile is not missed.
-async fn spread(dispatcher: &Dispatcher, outcome: &str) -> Result<()> {
+async fn spread(dispatcher: &Dispatcher, lock: &ClusterLock<'_>, outcome: &str) -> Result<()> {
     let admin = &dispatcher.admin;
     let is_in_line = in_line_with(admin)?;
     while let Some(record) = dispatcher.machines().await?.into_iter().find(|record| !is_in_line(record)) {
         let name = &record.identity.name;
+        lock.confirm().await?;
         let source = (!dispatcher.is_own(&record)).then(|| admin.state.place.apiserver_url());
         let record = dispatcher.order(name, Task::Adopt { source }).await?;
         ensure!(

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::Inventory;
 use crate::machine::{Admin, State};
+use crate::status::table;
 use crate::up::layout::Layout;
 
 /// Long enough to pass over apiservers that are down.
@@ -42,7 +43,7 @@ pub async fn run(layout: &Layout, format: Format) -> Result<()> {
             serde_json::to_string_pretty(&entries.collect::<Vec<_>>())?
         }
     };
-    match writeln!(std::io::stdout(), "{text}") {
+    match writeln!(std::io::stdout(), "{}", text.trim_end()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.into()),
         Ok(()) | Err(_) => Ok(()),
     }
@@ -57,7 +58,7 @@ async fn reported(layout: &Layout) -> Result<Machines> {
 }
 
 fn table(machines: &Machines, now: Timestamp) -> String {
-    let mut rows = vec![["MACHINE", "CERTIFICATE", "CA", "ENDS", "RENEWAL"].map(str::to_owned)];
+    let mut rows = Vec::new();
     for (machine, held) in machines {
         let mut row = |cells: [&str; 4]| {
             rows.push([machine.as_str(), cells[0], cells[1], cells[2], cells[3]].map(str::to_owned))
@@ -85,11 +86,5 @@ fn table(machines: &Machines, now: Timestamp) -> String {
             ]);
         }
     }
-    let widths: [usize; 5] =
-        std::array::from_fn(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
-    let line = |row: &[String; 5]| {
-        let cells: Vec<_> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        cells.join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+    table::render(["MACHINE", "CERTIFICATE", "CA", "ENDS", "RENEWAL"], rows.into_iter())
 }

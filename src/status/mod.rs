@@ -11,7 +11,7 @@ pub mod local_report;
 mod members;
 pub mod screen;
 pub mod survey;
-mod table;
+pub mod table;
 
 use std::io::Write;
 use std::path::PathBuf;
