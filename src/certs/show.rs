@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::Inventory;
 use crate::machine::{Admin, State};
+use crate::table;
 use crate::up::layout::Layout;
 
 /// Long enough to pass over apiservers that are down.
@@ -42,7 +43,7 @@ pub async fn run(layout: &Layout, format: Format) -> Result<()> {
             serde_json::to_string_pretty(&entries.collect::<Vec<_>>())?
         }
     };
-    match writeln!(std::io::stdout(), "{text}") {
+    match writeln!(std::io::stdout(), "{}", text.trim_end()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.into()),
         Ok(()) | Err(_) => Ok(()),
     }
@@ -85,7 +86,5 @@ fn table(machines: &Machines, now: Timestamp) -> String {
             ]);
         }
     }
-    crate::table::render(["MACHINE", "CERTIFICATE", "CA", "ENDS", "RENEWAL"], rows.into_iter())
-        .trim_end()
-        .to_owned()
+    table::render(["MACHINE", "CERTIFICATE", "CA", "ENDS", "RENEWAL"], rows.into_iter())
 }
