@@ -12,8 +12,8 @@ use serde_json::Value;
 use crate::harness::{self, Machine, until};
 
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring");
-/// Seven of the control plane, two of the worker, and one of the witness.
-const TARGETS: usize = 10;
+/// Seven of the control plane and two of the worker.
+const TARGETS: usize = 9;
 /// No request is sampled, so no collector is needed.
 const TRACING: &str =
     "apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nsamplingRatePerMillion: 0";
@@ -23,24 +23,22 @@ fn prometheus_runs_the_example() -> Result<()> {
     harness::run(|site| {
         let m1 = site.up("m1", "--expose-metrics --backup-every=1h")?;
         let w1 = site.join("w1", &m1, "")?;
-        site.join("x1", &m1, "--witness")?;
         m1.run_hello()?;
-        let monitor = site.machine("monitor")?;
-        start_prometheus(&monitor, &m1, site.scratch())?;
+        start_prometheus(&w1, &m1, site.scratch())?;
         until("all targets are up", || {
-            let up = query(&monitor, "up")?;
+            let up = query(&w1, "up")?;
             ensure!(up.len() == TARGETS && up.iter().all(|target| target["value"][1] == "1"), "{up:?}");
             Ok(())
         })?;
         let has_data = |expression: &str| {
-            until(expression, || query(&monitor, expression)?.pop().map(drop).context("it has no data"))
+            until(expression, || query(&w1, expression)?.pop().map(drop).context("it has no data"))
         };
         panels()?.iter().try_for_each(|expression| has_data(expression))?;
         metrics_of_rules()?.iter().try_for_each(|name| has_data(name))?;
 
         w1.stop()?;
         has_data(r#"ALERTS{alertname="TargetDown", alertstate="firing", node="w1"}"#)?;
-        let rules = get(&monitor, "rules", "type=alert")?.to_string();
+        let rules = get(&w1, "rules", "type=alert")?.to_string();
         assert!(!rules.contains(r#""health":"err""#), "{rules}");
         Ok(())
     })
@@ -56,6 +54,7 @@ fn the_log_is_json_with_trace_ids_and_never_has_colours() -> Result<()> {
         let m1 =
             site.up("m1", &format!("{flags} --apiserver-arg=tracing-config-file={}", tracing.display()))?;
         m1.kubectl("create service clusterip empty --tcp=80")?;
+        m1.apply("apiVersion: v1\nkind: Endpoints\nmetadata: {name: empty}")?;
         assert!(m1.kubectl("get --raw /api/v1/namespaces/default/services/empty:80/proxy/").is_err());
         m1.stop()?;
         let lines: Vec<Value> = m1.log().lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
