@@ -117,7 +117,7 @@ pub struct Certificate {
     pub not_after: Timestamp,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, serde::Deserialize)]
 pub struct Backup {
     pub time: Timestamp,
     pub location: String,

@@ -142,7 +142,7 @@ fn machines(
             serves_api: apiservers.iter().any(|server| server.url == url && server.error.is_none()),
             node: None,
             certificate: first.map(|leaf| Certificate { name: leaf.name.clone(), not_after: leaf.not_after }),
-            last_backup: None,
+            last_backup: serde_json::from_value(serde_json::json!(report)["last_backup"].take()).ok(),
             upgrade: report.upgrade.clone(),
             problems: report.problems.values().cloned().collect(),
         };

@@ -17,7 +17,7 @@ pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
             programs.selection()?.previous.is_some(),
             "this machine has no unfinished upgrade to go back from"
         );
-        // No lock can be had without a majority, and no majority can be lost.
+        // A stopped member cannot cost the majority, and without a majority the lock is unavailable.
         if process.is_none() || survey::collect(layout, survey::PATIENCE).await?.lacks_majority() {
             let _files = programs.lock()?;
             let program = steps::go_back(layout, process).await?;

@@ -6,5 +6,6 @@
 mod certs;
 pub mod harness;
 mod node_verbs;
+mod roles;
 mod upgrade;
 mod upgrade_older;
