@@ -25,6 +25,8 @@ use crate::upgrade::cluster_lock::ClusterLock;
 
 /// Each step outlasts an election and the move to another apiserver.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
+/// The apiservers need a moment to get past a member that has just died, so a survey that fails is repeated.
+const SECOND_LOOKS: usize = 5;
 
 pub async fn run(admin: &Admin, name: &str, drain: Option<&drain::Options>) -> Result<()> {
     ClusterLock::hold(&admin.store, &format!("balsa node remove {name}"), async |lock| {
@@ -46,8 +48,7 @@ pub async fn run(admin: &Admin, name: &str, drain: Option<&drain::Options>) -> R
 
 async fn check(admin: &Admin, name: &str) -> Result<Facts> {
     let mut facts = survey::collect(&admin.layout, PATIENCE).await?;
-    // The apiservers need a moment to get past a member that has just died.
-    for _ in 0..3 {
+    for _ in 0..SECOND_LOOKS {
         if !facts.is_complete
             || facts.lacks_majority()
             || !facts.machines.iter().any(|machine| machine.serves_api)

@@ -181,7 +181,7 @@ impl Diagnosis<'_> {
                 Some(role) => format!("join it again with the line that {} prints", role.token_command()),
                 None => "restart balsa there, and see balsa certs".to_owned(),
             };
-            self.error(format!("{name}: the certificate {} has expired", ended.name), remedy);
+            self.error(format!("{name}: its certificate {}.crt has expired", ended.name), remedy);
         }
         for problem in &machine.problems {
             self.error(format!("{name}: {problem}"), "");

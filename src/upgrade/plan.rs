@@ -1,4 +1,4 @@
-//! The decisions of an upgrade, free of I/O: which versions fit, whose turn it is, and whether it may restart now.
+//! The decisions of an upgrade, free of I/O: which versions fit, which machine is next, and whether it may restart now.
 
 use anyhow::{Context, Result, bail, ensure};
 use semver::Version;
