@@ -3,7 +3,14 @@
 //! The tests need root, the packages that `./dev test` installs, and the program `lab`. `BALSA_TIMED=1` also asserts
 //! durations, which needs a quiet machine. `BALSA_KEEP=1` keeps the machines' logs and data.
 
+mod address;
+mod external_etcd;
+mod growth;
+mod haproxy;
 pub mod harness;
 mod node_verbs;
+mod replacement;
+mod tokens;
 mod upgrade;
 mod upgrade_older;
+mod worker_rights;

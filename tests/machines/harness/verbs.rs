@@ -52,6 +52,11 @@ impl Machine {
         until("the manifest is applied", || self.kubectl(&line)).map(drop)
     }
 
+    /// Writes an empty ConfigMap through this machine's apiserver.
+    pub fn write(&self, name: &str) -> Result<()> {
+        self.apply(&format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{ name: {name} }}\n"))
+    }
+
     /// Waits until these nodes are Ready.
     pub fn wait_for_nodes(&self, names: &[&str]) -> Result<()> {
         let line = format!("wait --for=condition=Ready --timeout=10s node {}", names.join(" "));

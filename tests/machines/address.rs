@@ -1,0 +1,40 @@
+//! A machine reboots with another address, as after a new DHCP lease.
+
+use anyhow::{Result, ensure};
+use balsa_chaos_tests::lab::Network;
+
+use crate::harness::{Machine, until};
+
+const POD: &str = "
+apiVersion: v1
+kind: Pod
+metadata: { name: on-NODE }
+spec:
+  nodeName: NODE
+  containers:
+  - { name: main, image: 'balsa.local/busybox:1', command: [sh, -c, 'echo started; exec sleep 100000'] }
+";
+
+/// Leaves the pod `on-NAME` running on the machine.
+pub fn change(machine: &Machine, control_plane: &Machine) -> Result<()> {
+    let (name, address) = (machine.name(), Network::address(machine.address().octets()[3] + 100));
+    machine.power_off()?;
+    machine.power_on()?;
+    machine.set_address(address)?;
+    machine.start("up")?;
+    for (what, line) in [
+        ("node", format!("get node {name} -o=wide")),
+        ("record", format!("get configmap -n kube-system balsa-machine-{name} -o=yaml")),
+    ] {
+        until(&format!("the {what} has the address {address}"), || {
+            let shown = control_plane.kubectl(&line)?;
+            ensure!(shown.contains(&address.to_string()), "{shown}");
+            Ok(())
+        })?;
+    }
+    control_plane.apply(&POD.replace("NODE", name))?;
+    until("the apiserver reads a log at the new address", || {
+        ensure!(control_plane.kubectl(&format!("logs on-{name}"))? == "started\n");
+        Ok(())
+    })
+}
