@@ -13,7 +13,7 @@ fn control_planes_share_a_stock_etcd() -> Result<()> {
 
         let a2 = site.machine("a2")?;
         let refusal = a2.balsa_fails(&format!("up {flags}"))?;
-        ensure!(refusal.contains("balsa join"), "{refusal}");
+        ensure!(refusal.contains("balsa token create --control-plane"), "{refusal}");
         ensure!(!a2.data_dir().join("pki/ca.key").exists(), "a2 made a CA of its own for a store in use");
 
         a2.start(&a1.join_line("--control-plane")?)?;

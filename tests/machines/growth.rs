@@ -42,8 +42,8 @@ fn one_machine_grows_into_two_with_a_witness_and_a_worker() -> Result<()> {
 fn survive_the_loss_of(lost: &Machine, other: &Machine) -> Result<()> {
     let name = lost.name();
     lost.write(&format!("last-of-{name}"))?;
-    lost.power_off()?;
     let started = Instant::now();
+    lost.power_off()?;
     other.write(&format!("without-{name}"))?;
     timed(&format!("the first write without {name}"), started.elapsed(), Duration::from_secs(5))?;
     until("the last write is kept", || other.kubectl(&format!("get configmap last-of-{name}"))).map(drop)
