@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 
 use super::flags::{peer_url, store_url};
 use super::kube_cluster::KubeCluster;
+use super::pki;
 use super::topology::Role;
 use super::unit::Unit;
 use crate::disk::server::Order;
@@ -133,10 +134,8 @@ impl Arena for KubeCluster {
     }
 
     fn issue_certificates(&self, part: usize, valid: Duration) -> Result<()> {
-        let Part { name, machine, role, .. } = self.parts().swap_remove(part);
-        let issued = self.authorities().issue(role, &self.plans()[machine], &self.pki_of(machine), valid)?;
-        ensure!(issued > 0, "{name} shows no certificate");
-        Ok(())
+        let unit = &self.units()[part];
+        pki::reissue(self.setup(), &self.plans()[unit.machine], unit.role, valid)
     }
 
     fn deaths(&mut self) -> Vec<(usize, String)> {

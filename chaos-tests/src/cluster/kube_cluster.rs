@@ -13,31 +13,23 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use tonic::transport::ClientTlsConfig;
 
-use super::entrances;
-use super::flags::{self, CLUSTER_DNS, STORE_DATA, STORE_DISK};
 use super::init::BALSA_DIR;
 use super::life::Life;
 use super::machine::Machine;
-use super::pki::Authorities;
 use super::store_disk::StoreDisk;
 use super::topology::{MachinePlan, Role, Topology};
 use super::unit::{Unit, units};
+use super::{entrances, flags, install, pki};
 use crate::faults::{self, Arena, Struck};
 use crate::lab::cluster::make_busybox_image;
 use crate::lab::{Gateway, Host, Network, Target, binary, eventually};
 use crate::scenario::Disk;
 
-/// Our API server has these defaults, and the stock one has others.
-const STOCK_API_FLAGS: [&str; 2] = [
-    "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
-    "--kubelet-preferred-address-types=InternalIP",
-];
-
 /// How a cluster is to be, and where it keeps its files.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setup {
     pub topology: Topology,
-    /// Certificates and the machines' data go below it.
+    /// The machines' data goes below it.
     pub data: PathBuf,
     /// Logs, `kubeconfig` and `balsactl.env`.
     pub folder: PathBuf,
@@ -48,6 +40,22 @@ pub struct Setup {
     /// Archives that nodes import at start, beside busybox.
     #[serde(default)]
     pub images: Vec<PathBuf>,
+}
+
+impl Setup {
+    /// A machine's `/var/lib/balsa`, as the lab sees it.
+    pub(super) fn balsa_dir(&self, plan: &MachinePlan) -> PathBuf {
+        self.data.join(&plan.name).join(BALSA_DIR)
+    }
+
+    /// The folder with the CAs and their keys.
+    pub(super) fn founders_pki(&self) -> PathBuf {
+        self.balsa_dir(&self.topology.machines()[self.topology.founder()]).join("pki")
+    }
+
+    pub(super) fn log_of(&self, unit_name: &str) -> PathBuf {
+        self.folder.join(format!("{}.log", unit_name.replace('/', "-")))
+    }
 }
 
 /// Stock programs that take the place of our API server, controllers or scheduler, with the same flags.
@@ -62,7 +70,6 @@ pub(super) enum Door {
 }
 
 /// Machines and units are in the order of the plan.
-#[derive(Default)]
 pub(super) struct Running {
     pub machines: Vec<Machine>,
     pub units: Vec<Unit>,
@@ -74,18 +81,17 @@ pub struct KubeCluster {
     gateway: Gateway,
     machines: Vec<Machine>,
     door: Door,
-    network: Network,
+    _network: Network,
     setup: Setup,
     stock: StockParts,
     plans: Vec<MachinePlan>,
     units: Vec<Unit>,
-    authorities: Authorities,
     store_client: ClientTlsConfig,
     pub(super) struck: Struck,
 }
 
 impl KubeCluster {
-    /// Makes machines and starts everything on them; nothing of it may serve yet.
+    /// Makes machines, joins them, and starts all parts, some of which may not serve yet.
     pub fn start(setup: Setup, network: Network) -> Result<Self> {
         Self::start_mixed(setup, network, StockParts::new())
     }
@@ -103,19 +109,48 @@ impl KubeCluster {
         stock: StockParts,
     ) -> Result<Self> {
         setup.topology.check()?;
-        let units = units(&setup.topology.machines());
-        let mut cluster = Self::take_over(setup, network, door, Running { units, ..Running::default() })?;
+        let plans = setup.topology.machines();
+        let make = |plan: &MachinePlan| {
+            make_machine(&setup, &network, plan).with_context(|| format!("make {}", plan.name))
+        };
+        let mut machines = plans.iter().map(make).collect::<Result<Vec<_>>>()?;
+        let started = install::install(&setup, &mut machines)?;
+        entrances::write(&setup)?;
+        let running = Running { machines, units: units(&plans), struck: Struck::default() };
+        let mut cluster = Self::take_over(setup, network, door, running)?;
         cluster.stock = stock;
-        entrances::write(&cluster.setup, &cluster.authorities)?;
-        for plan in cluster.plans.clone() {
-            let machine = cluster.make_machine(&plan).with_context(|| format!("make {}", plan.name))?;
-            cluster.machines.push(machine);
-        }
+        cluster.continue_from(started)?;
         let late = cluster.stock_clients_to_start();
-        for unit in (0..cluster.units.len()).filter(|unit| !late.contains(unit)) {
-            cluster.start_unit(unit)?;
+        for unit in 0..cluster.units.len() {
+            if cluster.units[unit].life.is_none() && !late.contains(&unit) {
+                cluster.start_unit(unit)?;
+            }
         }
         Ok(cluster)
+    }
+
+    /// Keeps the processes of the installation as units, or ends them and empties the store.
+    fn continue_from(&mut self, mut started: install::Started) -> Result<()> {
+        if !self.needs_new_store() {
+            for unit in &mut self.units {
+                unit.life = started.remove(&(unit.machine, unit.role));
+            }
+            return Ok(());
+        }
+        started.values().try_for_each(Life::kill)?;
+        for member in self.units.iter().filter(|unit| unit.role == Role::Store) {
+            let data = self.store_data_of(member.machine);
+            std::fs::remove_dir_all(&data).with_context(|| format!("remove {}", data.display()))?;
+        }
+        Ok(())
+    }
+
+    /// A stock etcd cannot read our members' files, a stock apiserver must create stock's roles, and a store alone
+    /// starts without keys. The machines then keep their certificates and settings, but have no records.
+    fn needs_new_store(&self) -> bool {
+        self.setup.store != Target::Balsa
+            || self.stock.contains_key(&Role::Apiserver)
+            || !self.setup.topology.has_kubernetes()
     }
 
     /// A stock component exits if the API is not ready, and no kubelet restarts it here. So `wait_ready` starts these.
@@ -129,8 +164,7 @@ impl KubeCluster {
     /// With what runs already, because an earlier process has left it running.
     pub(super) fn take_over(setup: Setup, network: Network, door: Door, running: Running) -> Result<Self> {
         let Running { machines, units, struck } = running;
-        let authorities = Authorities::ensure(&setup.data.join("pki"), setup.topology)?;
-        let store_client = authorities.store_client()?;
+        let store_client = pki::store_client(&setup)?;
         let gateway = match &door {
             Door::Clients(host) => Gateway::on(host)?,
             Door::Uplink => Gateway::here()?,
@@ -140,12 +174,11 @@ impl KubeCluster {
             gateway,
             machines,
             door,
-            network,
+            _network: network,
             setup,
             stock: StockParts::new(),
             plans,
             units,
-            authorities,
             store_client,
             struck,
         })
@@ -156,54 +189,9 @@ impl KubeCluster {
         std::mem::forget(self);
     }
 
-    /// Boots a machine with all that it needs.
-    fn make_machine(&self, plan: &MachinePlan) -> Result<Machine> {
-        self.prepare(plan)?;
-        let host = self.network.host(&plan.name, plan.number)?;
-        host.route_everything_out()?;
-        // An API server calls webhooks and aggregated servers in pods, but no node agent runs beside it.
-        let workers = self.setup.topology.addresses_of(Role::Nodeagent);
-        if let Some(worker) = workers.first().filter(|_| plan.roles.contains(&Role::Apiserver)) {
-            host.route_through(flags::SERVICE_RANGE, *worker)?;
-            host.route_through(flags::POD_RANGE, *worker)?;
-        }
-        let data = self.data_of(plan);
-        let forgetful = self.setup.disk.forgetful().filter(|_| plan.roles.contains(&Role::Store));
-        let mount = |metadata| StoreDisk::mount(&host, &data.join(STORE_DISK), metadata);
-        let disk = forgetful.map(mount).transpose()?;
-        let mut machine = Machine::new(plan.name.clone(), host, disk, None);
-        machine.switch_on(&data)?;
-        Ok(machine)
-    }
-
-    fn prepare(&self, plan: &MachinePlan) -> Result<()> {
-        let data = self.data_of(plan);
-        self.authorities.equip(plan, &data.join("pki"))?;
-        if plan.roles.contains(&Role::Nodeagent) {
-            let images = data.join(BALSA_DIR).join("node/runtime/images");
-            make_busybox_image(&images)?;
-            for archive in &self.setup.images {
-                let name = archive.file_name().context("an archive of images has a name")?;
-                symlink(archive, images.join(name)).context("give a node its images")?;
-            }
-        }
-        Ok(())
-    }
-
-    fn data_of(&self, plan: &MachinePlan) -> PathBuf {
-        self.setup.data.join(&plan.name)
-    }
-
-    pub(super) fn pki_of(&self, machine: usize) -> PathBuf {
-        self.data_of(&self.plans[machine]).join("pki")
-    }
-
+    /// The member's files. The folder above them may be the mount point of its disk.
     pub(super) fn store_data_of(&self, machine: usize) -> PathBuf {
-        self.data_of(&self.plans[machine]).join(STORE_DATA)
-    }
-
-    pub(super) fn authorities(&self) -> &Authorities {
-        &self.authorities
+        self.setup.balsa_dir(&self.plans[machine]).join("store/member")
     }
 
     /// What the lab's own clients show to members of the store.
@@ -252,37 +240,35 @@ impl KubeCluster {
     }
 
     pub fn log_of(&self, unit: &Unit) -> PathBuf {
-        self.setup.folder.join(format!("{}.log", unit.name.replace('/', "-")))
+        self.setup.log_of(&unit.name)
     }
 
     pub fn start_unit(&mut self, number: usize) -> Result<()> {
         let unit = &self.units[number];
         ensure!(unit.life.is_none(), "{} runs already", unit.name);
-        let mut arguments = flags::arguments(unit.role, &self.plans[unit.machine], &self.setup.topology);
-        let program = match (unit.role, &self.setup.store) {
-            (Role::Balancer, _) => absolute(&binary("lab")?)?,
-            (Role::Store, Target::Etcd(program)) => {
-                // A program of its own and not a command of another one; the flags are the same.
-                arguments.remove(0);
-                absolute(program)?
-            }
-            (role, _) if self.stock.contains_key(&role) => {
-                arguments.remove(0);
-                arguments.extend(
-                    STOCK_API_FLAGS.into_iter().filter(|_| role == Role::Apiserver).map(str::to_owned),
-                );
-                absolute(&self.stock[&role])?
-            }
-            _ => absolute(&binary("balsa")?)?,
-        };
-        if unit.joins {
-            arguments.push("--initial-cluster-state=existing".to_owned());
-        }
+        let (program, arguments) = self.command_line(unit)?;
         let log = self.log_of(unit);
         let life = self.machines[unit.machine].start(&program, &arguments, &log)?;
         let unit = &mut self.units[number];
         (unit.life, unit.paused, unit.clock) = (Some(life), false, None);
         Ok(())
+    }
+
+    fn command_line(&self, unit: &Unit) -> Result<(PathBuf, Vec<String>)> {
+        let topology = &self.setup.topology;
+        let stock = match (unit.role, &self.setup.store) {
+            (Role::Balancer, _) => return Ok((program("lab")?, flags::balancer(topology))),
+            (Role::Store, Target::Etcd(etcd)) => Some(etcd),
+            (role, _) => self.stock.get(&role),
+        };
+        let mut arguments = flags::only(unit.role);
+        if unit.role == Role::Store && (unit.joins || self.needs_new_store()) {
+            arguments.extend(flags::initial_cluster(topology, if unit.joins { "existing" } else { "new" }));
+        }
+        let Some(stock) = stock else { return Ok((program("balsa")?, arguments)) };
+        arguments.push(format!("--print-flags={}", unit.role.name()));
+        let printed = install::balsa(&self.machines[unit.machine], &arguments)?;
+        Ok((absolute(stock)?, printed.lines().map(str::to_owned).collect()))
     }
 
     /// SIGKILL; nothing to do for one that does not run.
@@ -326,7 +312,7 @@ impl KubeCluster {
 
     /// Boots a machine that has no power; nothing to do for one that has.
     pub(super) fn switch_on(&mut self, machine: usize) -> Result<()> {
-        let data = self.data_of(&self.plans[machine]);
+        let data = self.setup.data.join(&self.plans[machine].name);
         match self.machines[machine].power() {
             None => self.machines[machine].switch_on(&data),
             Some(_) => Ok(()),
@@ -392,7 +378,6 @@ impl KubeCluster {
             self.kubectl_ok(&["create", "clusterrolebinding", "kubelet-client", role, user])?;
         }
         self.stock_clients_to_start().into_iter().try_for_each(|unit| self.start_unit(unit))?;
-        self.wait_for("kube-dns is there", timeout, Self::ensure_dns_service)?;
         self.wait_for("the nodes are ready", timeout, Self::check_nodes)
     }
 
@@ -416,16 +401,38 @@ impl KubeCluster {
             None => Ok(()),
         }
     }
+}
 
-    /// Keeps the DNS address from every other Service, as an installer's add-on does; the nodes answer on it themselves.
-    fn ensure_dns_service(&self) -> Result<()> {
-        let manifest = format!(
-            "apiVersion: v1\nkind: Service\nmetadata: {{ name: kube-dns, namespace: kube-system }}\n\
-             spec:\n  clusterIP: {CLUSTER_DNS}\n  ports:\n  - {{ name: dns, protocol: UDP, port: 53 }}\n  \
-             - {{ name: dns-tcp, protocol: TCP, port: 53 }}\n"
-        );
-        self.apply(&manifest)
+/// Boots a machine with its routes, images and disk.
+fn make_machine(setup: &Setup, network: &Network, plan: &MachinePlan) -> Result<Machine> {
+    let balsa_dir = setup.balsa_dir(plan);
+    if plan.roles.contains(&Role::Nodeagent) {
+        let images = balsa_dir.join("node/runtime/images");
+        make_busybox_image(&images)?;
+        for archive in &setup.images {
+            let name = archive.file_name().context("an archive of images has a name")?;
+            symlink(archive, images.join(name)).context("give a node its images")?;
+        }
     }
+    let host = network.host(&plan.name, plan.number)?;
+    host.route_everything_out()?;
+    // An API server calls webhooks and aggregated servers in pods, but no node agent runs beside it.
+    let workers = setup.topology.addresses_of(Role::Nodeagent);
+    if let Some(worker) = workers.first().filter(|_| plan.roles.contains(&Role::Apiserver)) {
+        host.route_through(flags::SERVICE_RANGE, *worker)?;
+        host.route_through(flags::POD_RANGE, *worker)?;
+    }
+    let forgetful = setup.disk.forgetful().filter(|_| plan.roles.contains(&Role::Store));
+    let mount = |metadata| StoreDisk::mount(&host, &balsa_dir.join("store"), metadata);
+    let disk = forgetful.map(mount).transpose()?;
+    let mut machine = Machine::new(plan.name.clone(), host, disk, None);
+    machine.switch_on(&setup.data.join(&plan.name))?;
+    Ok(machine)
+}
+
+/// The path by which a machine finds a program of this project.
+pub(super) fn program(name: &str) -> Result<PathBuf> {
+    absolute(&binary(name)?)
 }
 
 fn tail(log: &Path, lines: usize) -> String {

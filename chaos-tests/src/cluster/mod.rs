@@ -5,6 +5,7 @@
 //! | [`topology`] | which machines there are, and what runs on each |
 //! | [`machine`], [`init`], [`life`], [`cgroups`] | a machine, its first process, its other processes, what stays of it |
 //! | [`unit`] | a part that runs on one |
+//! | `install` | `balsa up`, `token create` and `join` on the machines |
 //! | [`pki`], [`flags`], [`entrances`] | certificates, command lines, the administrator's files |
 //! | [`balancer`] | the way to the apiservers |
 //! | [`kube_cluster`], [`tools`] | all of these together, and the commands that use it |
@@ -20,6 +21,7 @@ pub mod entrances;
 pub mod finish;
 pub mod flags;
 pub mod init;
+mod install;
 pub mod kube_cluster;
 pub mod life;
 pub mod machine;

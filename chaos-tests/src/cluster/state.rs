@@ -4,7 +4,7 @@
 //!  <folder>/.balsa-lab     says that all of the folder is the lab's, and may go with it
 //!  <folder>/state.json     what runs and what is struck
 //!  <folder>/kubeconfig  balsactl.env  m1-store.log …
-//!  <folder>/machines/      certificates, and what the machines see at /run/balsa
+//!  <folder>/machines/      the machines' files; m1/balsa is the /var/lib/balsa of m1
 //! ```
 //! There is one such cluster on a machine at a time: its namespaces have fixed names, and so has the cable by which this
 //! machine reaches it. Taking it away needs no state file, so a start that failed halfway leaves nothing behind for long.

@@ -5,7 +5,7 @@
 //!  external   m1 … m3 or m5 (store)   a1 a2 (apiserver, controllers, scheduler)   lb   w1 …
 //!  store      m1 … (store)
 //! ```
-//! The cloud controllers run wherever the controllers do.
+//! The cloud controllers run wherever the controllers do, and a keeper on each machine of a cluster but the balancer.
 
 use std::net::Ipv4Addr;
 
@@ -45,6 +45,7 @@ pub enum Role {
     Scheduler,
     Balancer,
     Nodeagent,
+    Keeper,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,11 +58,13 @@ pub struct MachinePlan {
 }
 
 const MASTER: &[Role] =
-    &[Role::Store, Role::Apiserver, Role::Controllers, Role::Scheduler, Role::CloudControllers];
-const STORE: &[Role] = &[Role::Store];
-const API: &[Role] = &[Role::Apiserver, Role::Controllers, Role::Scheduler, Role::CloudControllers];
+    &[Role::Store, Role::Apiserver, Role::Controllers, Role::Scheduler, Role::CloudControllers, Role::Keeper];
+const STORE: &[Role] = &[Role::Store, Role::Keeper];
+const STORE_ALONE: &[Role] = &[Role::Store];
+const API: &[Role] =
+    &[Role::Apiserver, Role::Controllers, Role::Scheduler, Role::CloudControllers, Role::Keeper];
 const BALANCER: &[Role] = &[Role::Balancer];
-const WORKER: &[Role] = &[Role::Nodeagent];
+const WORKER: &[Role] = &[Role::Nodeagent, Role::Keeper];
 
 /// Last bytes of addresses; members are 1 to 5.
 const APISERVERS_FROM: u8 = 10;
@@ -93,8 +96,13 @@ impl Topology {
         match self.kind {
             Kind::Stacked => members(MASTER).chain([balancer]).chain(workers).collect(),
             Kind::External => members(STORE).chain(apiservers).chain([balancer]).chain(workers).collect(),
-            Kind::Store => members(STORE).collect(),
+            Kind::Store => members(STORE_ALONE).collect(),
         }
+    }
+
+    /// The index of the machine that runs `balsa up`. The others join it.
+    pub fn founder(&self) -> usize {
+        self.machines().iter().position(|plan| plan.roles.contains(&Role::Apiserver)).unwrap_or(0)
     }
 
     pub fn has_kubernetes(&self) -> bool {
@@ -107,7 +115,7 @@ impl Topology {
         machines.iter().filter(|plan| plan.roles.contains(&role)).map(MachinePlan::address).collect()
     }
 
-    /// Of the balancer: where clients and workers find the API.
+    /// Of the balancer: where clients find the API.
     pub fn api_url(&self) -> String {
         format!("https://{}:6443", Network::address(BALANCER_NUMBER))
     }
@@ -120,7 +128,7 @@ impl MachinePlan {
 }
 
 impl Role {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Store,
         Self::Apiserver,
         Self::Controllers,
@@ -128,6 +136,7 @@ impl Role {
         Self::Scheduler,
         Self::Balancer,
         Self::Nodeagent,
+        Self::Keeper,
     ];
 
     pub fn name(self) -> &'static str {
@@ -139,6 +148,7 @@ impl Role {
             Self::Scheduler => "scheduler",
             Self::Balancer => "balancer",
             Self::Nodeagent => "nodeagent",
+            Self::Keeper => "keeper",
         }
     }
 }

@@ -10,7 +10,9 @@ use std::time::Duration;
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
-use super::{Act, Arena, part_names};
+use super::kill::{kill_all, start_stopped};
+use super::{Act, Arena, Part, part_names};
+use crate::cluster::Role;
 use crate::lab::authority;
 
 /// From the fault's begin to the certificates' end. A certificate's times are whole seconds.
@@ -19,6 +21,20 @@ const LEFT: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CertificateExpiry {
     pub parts: Vec<usize>,
+    /// The keepers on the same machines. They stay down, because they would renew the certificates.
+    #[serde(default)]
+    keepers: Vec<usize>,
+}
+
+impl CertificateExpiry {
+    pub fn new(arena: &dyn Arena, parts: Vec<usize>) -> Self {
+        let all = arena.parts();
+        let renews = |keeper: &Part| {
+            keeper.role == Role::Keeper && parts.iter().any(|&part| all[part].machine == keeper.machine)
+        };
+        let keepers = (0..all.len()).filter(|&number| renews(&all[number])).collect();
+        Self { parts, keepers }
+    }
 }
 
 impl Act for CertificateExpiry {
@@ -30,11 +46,17 @@ impl Act for CertificateExpiry {
         &self.parts
     }
 
+    fn keeps_down(&self, number: usize, _: &Part) -> bool {
+        self.keepers.contains(&number)
+    }
+
     fn inject(&mut self, arena: &mut dyn Arena, _: &BTreeSet<usize>) -> Result<()> {
+        kill_all(arena, &self.keepers)?;
         self.parts.iter().try_for_each(|&part| arena.issue_certificates(part, LEFT))
     }
 
-    fn undo(&mut self, arena: &mut dyn Arena, _: &BTreeSet<usize>) -> Result<()> {
-        self.parts.iter().try_for_each(|&part| arena.issue_certificates(part, authority::LONG))
+    fn undo(&mut self, arena: &mut dyn Arena, held: &BTreeSet<usize>) -> Result<()> {
+        self.parts.iter().try_for_each(|&part| arena.issue_certificates(part, authority::LONG))?;
+        start_stopped(arena, &self.keepers, held)
     }
 }

@@ -199,7 +199,7 @@ impl Verb {
                 let shows = |part: &Part| part.is_member() || part.role == Role::Apiserver;
                 let parts = those(arena, &choose(target)?, shows);
                 ensure!(!parts.is_empty(), "{verb}: neither a member of the store nor an apiserver is there");
-                Fault::CertificateExpiry(CertificateExpiry { parts })
+                Fault::CertificateExpiry(CertificateExpiry::new(arena, parts))
             }
             Self::Upgrade { target } => Fault::Upgrade(Upgrade {
                 members: members(arena, &choose(target)?, verb)?,

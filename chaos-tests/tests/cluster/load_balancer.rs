@@ -57,7 +57,7 @@ fn a_load_balancer_address_moves_when_its_node_fails() -> Result<()> {
         "a client outside the source ranges was served"
     );
 
-    let api = lab.cluster.setup().topology.addresses_of(Role::Balancer)[0];
+    let api = lab.cluster.setup().topology.addresses_of(Role::Apiserver)[0];
     ip(lab.host(&first)?, &format!("route add blackhole {api}"))?;
     eprintln!("moved from a node without the apiserver after {:.1?}", lab.wait_for_move_to(second)?);
     ip(lab.host(&first)?, &format!("route del blackhole {api}"))?;
@@ -137,15 +137,15 @@ impl Lab {
         })
     }
 
-    /// All nodes reach the API through the balancer, so pausing it takes the control plane from all.
+    /// There is one apiserver, so pausing it takes the control plane from all nodes.
     fn outlast_the_control_plane(&mut self, holder: &str) -> Result<()> {
-        let balancer = self
+        let apiserver = self
             .cluster
             .units()
             .iter()
-            .position(|unit| unit.role == Role::Balancer)
-            .context("no balancer")?;
-        self.cluster.pause_unit(balancer)?;
+            .position(|unit| unit.role == Role::Apiserver)
+            .context("no apiserver")?;
+        self.cluster.pause_unit(apiserver)?;
         let log = self.cluster.setup().folder.join(format!("{holder}-nodeagent.log"));
         eventually("the holder notices the outage", PATIENCE, || {
             ensure!(std::fs::read_to_string(&log)?.contains("last resort"));
@@ -153,7 +153,7 @@ impl Lab {
         })?;
         ip(self.client(), &format!("neigh flush to {}", self.address))?;
         eventually("the address answers without a control plane", PATIENCE, || self.answering_node())?;
-        self.cluster.resume_unit(balancer)
+        self.cluster.resume_unit(apiserver)
     }
 
     /// Succeeds once the client's kernel has given up asking for the address.
