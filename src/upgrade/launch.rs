@@ -45,6 +45,8 @@ fn execute(programs: &Programs, args: &crate::up::Args) -> Result<()> {
                 args.only.is_empty() && args.print_flags.is_none() && !args.no_start,
                 "the earlier release lacks these flags"
             );
+            // The earlier release does not report to systemd.
+            crate::systemd::ready();
             command
                 .args(earlier.arguments)
                 .current_dir(Some(earlier.directory).filter(|dir| dir.exists()).unwrap_or("/".into()))

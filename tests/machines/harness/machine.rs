@@ -1,6 +1,5 @@
 //! A machine of a test: its power, its address, its folders, and its one long-running `balsa` process.
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -35,7 +34,6 @@ struct State {
     machine: lab::Machine,
     address: Ipv4Addr,
     program: PathBuf,
-    environment: BTreeMap<String, String>,
     process: Option<Life>,
     /// The length of the log when the newest process started.
     log_start_bytes: usize,
@@ -48,7 +46,6 @@ impl Machine {
             machine: lab::Machine::new(name.to_owned(), host, None, None),
             address,
             program: program()?,
-            environment: BTreeMap::new(),
             process: None,
             log_start_bytes: 0,
         };
@@ -79,11 +76,6 @@ impl Machine {
     /// Later processes and verbs use this program as `balsa`.
     pub fn set_program(&self, program: impl AsRef<Path>) {
         self.state().program = program.as_ref().to_owned();
-    }
-
-    /// Later processes and verbs get this environment variable.
-    pub fn set_env(&self, name: &str, value: &str) {
-        self.state().environment.insert(name.to_owned(), value.to_owned());
     }
 
     /// Starts `balsa LINE` and waits until it is ready.
@@ -125,11 +117,6 @@ impl Machine {
 
     pub fn is_running(&self) -> bool {
         self.process().is_ok_and(|process| process.is_alive())
-    }
-
-    /// The id of the process, as the test sees it.
-    pub fn pid(&self) -> Result<i32> {
-        Ok(self.process()?.pid())
     }
 
     /// Sends SIGTERM and waits for the end. Containers go on.
@@ -175,7 +162,7 @@ impl Machine {
         let state = self.state();
         let mut command = state.machine.command("timeout")?;
         command.args(["--verbose", "--signal=KILL", &PATIENCE.as_secs().to_string()]).arg(program);
-        command.env("HOME", &self.folder).envs(&state.environment);
+        command.env("HOME", &self.folder);
         Ok(command)
     }
 
@@ -194,11 +181,8 @@ impl Machine {
 
     fn launch(&self, program: &Path, line: &str, log: &str) -> Result<Life> {
         let mut state = self.state();
-        let mut words: Vec<_> =
-            state.environment.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        words.push(program.display().to_string());
-        words.extend(line.split_whitespace().map(str::to_owned));
-        state.machine.start(Path::new("env"), &words, &self.folder.join(log))
+        let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        state.machine.start(program, &words, &self.folder.join(log))
     }
 
     fn process(&self) -> Result<Life> {
