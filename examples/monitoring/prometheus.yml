@@ -10,7 +10,7 @@ scrape_configs:
   # The cluster lists its targets, each with the labels `job` and `node`.
   - job_name: kubernetes
     scheme: https
-    authorization: &token {credentials_file: token}
+    authorization: &token {type: Bearer, credentials_file: token}
     tls_config: &ca {ca_file: ca.crt}
     http_sd_configs: &targets
       # Repeat this entry for the other control planes, or name their balancer.
