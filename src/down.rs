@@ -110,7 +110,9 @@ fn wipe(layout: &Layout) -> Result<()> {
     match std::fs::remove_dir(&layout.data_dir) {
         Ok(()) => println!("{data_dir} removed"),
         Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => {
-            println!("{data_dir} emptied, but for backups, data that was set aside, and what balsa did not put there");
+            println!(
+                "{data_dir} emptied, but for backups, data that was set aside, and what balsa did not put there"
+            );
         }
         // A disk of its own, or a link.
         Err(error) => println!("{data_dir} emptied; the directory itself stays: {error}"),
