@@ -23,6 +23,11 @@ impl Identity {
         format!("{USER_PREFIX}{}:{}", self.name, self.uid)
     }
 
+    /// The name under which this machine's controllers and scheduler hold their leases.
+    pub fn lease_holder(&self) -> String {
+        format!("{}_{}", self.name, self.uid)
+    }
+
     pub fn of_user(user: &User) -> Option<Self> {
         let (name, uid) = user.name.strip_prefix(USER_PREFIX)?.split_once(':')?;
         let role = Role::ALL.into_iter().find(|role| user.groups.contains(&role.group()))?;

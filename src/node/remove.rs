@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_proto::client::{Client, DeleteOptions, ObjectKey, Resource};
+use balsa_proto::client::{Client, DeleteOptions, ListOptions, ObjectKey, Resource};
 use balsa_proto::etcd::etcdserverpb::MemberRemoveRequest;
 use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
 use k8s_openapi::api::coordination::v1::Lease;
@@ -91,12 +91,29 @@ async fn remove(admin: &Admin, facts: &Facts, name: &str) -> Result<()> {
     }
     let Some(machine) = facts.machine(name) else { return Ok(()) };
     if machine.role.is_some() {
-        retry(STEP_TIMEOUT, async || admin.records.update(name, |record| record.is_removed = true).await)
-            .await?;
+        let mark = async || admin.records.update(name, |record| record.is_removed = true).await;
+        let holder = retry(STEP_TIMEOUT, mark).await?.identity.lease_holder();
+        // A machine that runs gives up its leases itself, after its last write.
+        let has_live_member = facts.member(name).is_some_and(|member| member.health == Health::Up);
+        if !machine.serves_api && !has_live_member {
+            retry(STEP_TIMEOUT, async || release_leases(&admin.api, &holder).await).await?;
+        }
     }
     retry(STEP_TIMEOUT, async || delete::<Lease>(&admin.api, "kube-node-lease", name).await).await?;
     retry(STEP_TIMEOUT, async || delete::<Node>(&admin.api, "", name).await).await?;
     retry(STEP_TIMEOUT, async || delete_pods(&admin.api, name).await).await
+}
+
+/// Otherwise the cluster has no controllers and no scheduler until the dead machine's leases expire.
+async fn release_leases(api: &Client, holder: &str) -> Result<()> {
+    for mut lease in api.list::<Lease>("kube-system", &ListOptions::default()).await?.items {
+        if let Some(spec) = lease.spec.as_mut().filter(|spec| spec.holder_identity.as_deref() == Some(holder))
+        {
+            (spec.holder_identity, spec.lease_duration_seconds) = (Some(String::new()), Some(1));
+            api.update(&lease).await?;
+        }
+    }
+    Ok(())
 }
 
 /// The pod garbage collector would wait 40 s, in which the pods are not replaced.

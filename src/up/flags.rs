@@ -91,7 +91,7 @@ pub fn check(settings: &Settings) -> Result<()> {
 /// A restarted part takes its lease back at once. The lock of the data directory keeps the identity unique.
 fn keep_identity(settings: &Settings, election: Option<&mut LeaderElection>) {
     if let Some(election) = election {
-        election.identity = format!("{}_{}", settings.state.identity.name, settings.state.identity.uid);
+        election.identity = settings.state.identity.lease_holder();
     }
 }
 
