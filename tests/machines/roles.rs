@@ -3,6 +3,7 @@
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
+use balsa_chaos_tests::lab::Network;
 
 use crate::harness::{self, Machine, until};
 
@@ -43,7 +44,7 @@ fn the_store_moves_from_the_first_machine_to_machines_of_its_own() -> Result<()>
 }
 
 #[test]
-fn one_token_admits_one_machine_which_can_join_again() -> Result<()> {
+fn one_token_admits_one_machine_which_can_join_again_and_move() -> Result<()> {
     harness::run(|site| {
         let m1 = site.up("m1", API_ONLY)?;
         let rivals = [site.machine("a")?, site.machine("b")?];
@@ -78,6 +79,15 @@ fn one_token_admits_one_machine_which_can_join_again() -> Result<()> {
         std::fs::remove_dir_all(winner.data_dir().join("pki"))?;
         winner.start(&line)?;
         ensure!(kept_stores(winner)? == 0, "new certificates cost the machine its store");
+
+        for (machine, number, flags) in [(winner, 101, ""), (&m1, 102, API_ONLY)] {
+            let address = Network::address(number);
+            machine.stop()?;
+            machine.set_address(address)?;
+            machine.start(&format!("up {flags}"))?;
+            let record = format!("get configmap -n kube-system balsa-machine-{} -o yaml", machine.name());
+            until("the record has the new address", || has(&m1.kubectl(&record)?, &address.to_string()))?;
+        }
         Ok(())
     })
 }
