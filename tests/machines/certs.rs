@@ -7,7 +7,7 @@ use balsa_apiserver::pki::write_private;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::harness::{self, Machine, Site, until};
+use crate::harness::{self, Machine, Site, says, until};
 
 const POD_CA: &str = "exec deploy/hello -- cat /var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
 
@@ -126,9 +126,4 @@ fn column(machine: &Machine, list: &str, field: &str) -> Result<Vec<String>> {
 
 fn count_cas(bundle: &str) -> usize {
     bundle.matches("BEGIN CERTIFICATE").count()
-}
-
-fn says(output: &str, wanted: &str) -> Result<()> {
-    ensure!(output.contains(wanted), "expected {wanted:?} in: {output}");
-    Ok(())
 }

@@ -3,17 +3,17 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use crate::harness::{self, Machine, until};
+use crate::harness::{self, Machine, says, until};
 
 #[test]
 fn a_worker_is_drained_and_removed() -> Result<()> {
     harness::run(|site| {
         let m1 = site.up("m1", "")?;
         let w1 = site.join("w1", &m1, "")?;
-        says(m1.balsa_fails("node remove m1")?, "last control plane")?;
-        says(m1.balsa_fails("node drain w9")?, "no node w9")?;
-        says(w1.balsa_fails("node list")?, "on a control plane")?;
-        says(until("the worker is well", || w1.balsa("status"))?, "1 of 1 apiservers ready")?;
+        says(&m1.balsa_fails("node remove m1")?, "last control plane")?;
+        says(&m1.balsa_fails("node drain w9")?, "no node w9")?;
+        says(&w1.balsa_fails("node list")?, "on a control plane")?;
+        says(&until("the worker is well", || w1.balsa("status"))?, "1 of 1 apiservers ready")?;
         a_budget_holds_up_the_removal(&m1, &w1)?;
         ensure!(!m1.balsa("node list --timeout=1m")?.contains("w1"), "w1 is still listed");
         Ok(())
@@ -31,12 +31,12 @@ fn members_are_removed_unless_the_majority_needs_them() -> Result<()> {
             "{status}"
         );
         s2.power_off()?;
-        until("status names s2", || says(m1.balsa_fails("status")?, "balsa node remove s2"))?;
-        until("s1 must stay", || says(m1.balsa_fails("node remove s1")?, "would lose its majority"))?;
+        until("status names s2", || says(&m1.balsa_fails("status")?, "balsa node remove s2"))?;
+        until("s1 must stay", || says(&m1.balsa_fails("node remove s1")?, "would lose its majority"))?;
         s1.stop()?;
-        until("status names both", || says(m1.balsa_fails("status")?, "start s1, s2"))?;
+        until("status names both", || says(&m1.balsa_fails("status")?, "start s1, s2"))?;
         s1.start("up")?;
-        says(until("s2 is removed", || m1.balsa("node remove s2"))?, "two voters")?;
+        says(&until("s2 is removed", || m1.balsa("node remove s2"))?, "two voters")?;
         m1.balsa("node remove s1")?;
         s1.wait_for_log("removed")?;
         let status = until("m1 is well alone", || m1.balsa("status"))?;
@@ -55,19 +55,13 @@ fn a_budget_holds_up_the_removal(m1: &Machine, w1: &Machine) -> Result<()> {
     };
     budget(3)?;
     let containers = w1.containers()?;
-    says(m1.balsa_fails("node drain w1 --timeout=1s")?, "disruption budget")?;
-    says(m1.balsa_fails("node remove w1 --timeout=1s")?, "w1 is not removed")?;
-    says(m1.balsa("node list --timeout=1m")?, "Ready,cordoned")?;
+    says(&m1.balsa_fails("node drain w1 --timeout=1s")?, "disruption budget")?;
+    says(&m1.balsa_fails("node remove w1 --timeout=1s")?, "w1 is not removed")?;
+    says(&m1.balsa("node list --timeout=1m")?, "Ready,cordoned")?;
     ensure!(w1.containers()? == containers, "a pod ended in spite of its budget");
     budget(1)?;
-    says(m1.balsa("node remove w1")?, "w1 is drained")?;
+    says(&m1.balsa("node remove w1")?, "w1 is drained")?;
     w1.wait_for_log("was removed")?;
     let refused = w1.kubectl("--kubeconfig=/var/lib/balsa/pki/kubelet.kubeconfig get --raw /api/v1/services");
-    says(format!("{refused:?}"), "was removed")
-}
-
-pub fn says(output: String, wanted: &str) -> Result<()> {
-    ensure!(output.contains(wanted), "{wanted:?} is not in:\n{output}");
-    eprintln!("{output}");
-    Ok(())
+    says(&format!("{refused:?}"), "was removed")
 }

@@ -5,7 +5,7 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 use balsa_chaos_tests::lab::Network;
 
-use crate::harness::{self, Machine, until};
+use crate::harness::{self, Machine, says, until};
 
 /// These tests need no controllers and no containers.
 const API_ONLY: &str = "--only store,apiserver,keeper";
@@ -16,8 +16,8 @@ fn the_store_moves_from_the_first_machine_to_machines_of_its_own() -> Result<()>
         let m1 = site.up("m1", API_ONLY)?;
         m1.kubectl("create configmap before")?;
         let s1 = site.join("s1", &m1, "--store-only")?;
-        has(&s1.log(), "two are no majority")?;
-        has(&s1.log(), "balsa token create --witness")?;
+        says(&s1.log(), "two are no majority")?;
+        says(&s1.log(), "balsa token create --witness")?;
 
         let (s2, x1) = (site.machine("s2")?, site.machine("x1")?);
         let lines = [m1.join_line("--store-only")?, m1.join_line("--witness")?];
@@ -38,7 +38,10 @@ fn the_store_moves_from_the_first_machine_to_machines_of_its_own() -> Result<()>
         m1.stop()?;
         m1.start(&format!("up --external-store {API_ONLY}"))?;
         until("the record has the new role", || {
-            has(&m1.kubectl("get configmap -n kube-system -l balsa.io/machine=external-control-plane")?, "m1")
+            says(
+                &m1.kubectl("get configmap -n kube-system -l balsa.io/machine=external-control-plane")?,
+                "m1",
+            )
         })
     })
 }
@@ -58,9 +61,9 @@ fn one_token_admits_one_machine_which_can_join_again_and_move() -> Result<()> {
             [Err(refusal), Ok(_)] => (&rivals[1], &rivals[0], refusal),
             outcomes => anyhow::bail!("not exactly one joined: {outcomes:?}"),
         };
-        has(&format!("{refusal:#}"), "already used")?;
+        says(&format!("{refusal:#}"), "already used")?;
         ensure!(!loser.data_dir().join("pki").exists(), "the refused machine kept its keys");
-        has(&m1.balsa("token list")?, &format!("used by {}", winner.name()))?;
+        says(&m1.balsa("token list")?, &format!("used by {}", winner.name()))?;
 
         // A join that ended before its last step left the secret in joining.json.
         let state_file = winner.data_dir().join("machine.json");
@@ -68,7 +71,7 @@ fn one_token_admits_one_machine_which_can_join_again_and_move() -> Result<()> {
         state["name"] = winner.name().into();
         std::fs::write(winner.data_dir().join("joining.json"), state.to_string())?;
         std::fs::remove_file(&state_file)?;
-        has(&winner.balsa_fails("up")?, "run the balsa join line again")?;
+        says(&winner.balsa_fails("up")?, "run the balsa join line again")?;
         winner.balsa(&line)?;
         winner.start("up")?;
 
@@ -86,7 +89,7 @@ fn one_token_admits_one_machine_which_can_join_again_and_move() -> Result<()> {
             machine.set_address(address)?;
             machine.start(&format!("up {flags}"))?;
             let record = format!("get configmap -n kube-system balsa-machine-{} -o yaml", machine.name());
-            until("the record has the new address", || has(&m1.kubectl(&record)?, &address.to_string()))?;
+            until("the record has the new address", || says(&m1.kubectl(&record)?, &address.to_string()))?;
         }
         Ok(())
     })
@@ -104,7 +107,7 @@ fn only_a_token_for_kubelets_has_the_rights_of_their_bootstrap() -> Result<()> {
         };
         until("cluster-info is signed", || {
             let info = with(&worker, "get --raw /api/v1/namespaces/kube-public/configmaps/cluster-info")?;
-            has(&info, &format!("jws-kubeconfig-{}", &worker[..6]))
+            says(&info, &format!("jws-kubeconfig-{}", &worker[..6]))
         })?;
         for right in ["create csr", "create csr --subresource=nodeclient"] {
             with(&kubelet, &format!("auth can-i {right}"))?;
@@ -120,9 +123,9 @@ fn only_a_token_for_kubelets_has_the_rights_of_their_bootstrap() -> Result<()> {
         m1.apply(&named_as_by_a_kubelet.to_string())?;
 
         let (w1, line) = (site.machine("w1")?, m1.join_line("")?);
-        has(&w1.balsa_fails(&format!("{line} --control-plane"))?, "the token is for the role worker")?;
+        says(&w1.balsa_fails(&format!("{line} --control-plane"))?, "the token is for the role worker")?;
         m1.balsa(&format!("token delete {}", bearer(&line)?))?;
-        has(&w1.balsa_fails(&line)?, "the token was deleted")
+        says(&w1.balsa_fails(&line)?, "the token was deleted")
     })
 }
 
@@ -134,9 +137,4 @@ fn bearer(line: &str) -> Result<String> {
 fn kept_stores(machine: &Machine) -> Result<usize> {
     let entries = std::fs::read_dir(machine.data_dir())?.flatten();
     Ok(entries.filter(|entry| entry.path().join("store/member/wal").exists()).count())
-}
-
-fn has(text: &str, part: &str) -> Result<()> {
-    ensure!(text.contains(part), "no {part:?} in:\n{text}");
-    Ok(())
 }

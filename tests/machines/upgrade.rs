@@ -8,8 +8,7 @@ use anyhow::{Result, ensure};
 use balsa_chaos_tests::lab::cluster::expect_success;
 use serde_json::{Value, json};
 
-use crate::harness::{self, Machine, Site, until};
-use crate::node_verbs::says;
+use crate::harness::{self, Machine, Site, says, until};
 
 #[test]
 fn all_machines_go_there_and_back_under_writes() -> Result<()> {
@@ -29,19 +28,19 @@ fn all_machines_go_there_and_back_under_writes() -> Result<()> {
 
         m1.set_program(new);
         x1.stop()?;
-        until("the upgrade doubts", || says(m1.balsa_fails("status")?, "x1: its store member"))?;
-        says(m1.balsa_fails("upgrade --all --timeout=1s")?, "the upgrade stops here")?;
+        until("the upgrade doubts", || says(&m1.balsa_fails("status")?, "x1: its store member"))?;
+        says(&m1.balsa_fails("upgrade --all --timeout=1s")?, "the upgrade stops here")?;
         x1.start("up")?;
 
         under_writes(&[m1, m2], || {
             upgrade_with_a_rival(m1, m2)?;
             all.iter().try_for_each(|machine| runs(machine, new))?;
-            says(until("all is well", || m1.balsa("status"))?, "is not finished")?;
+            says(&until("all is well", || m1.balsa("status"))?, "is not finished")?;
             ensure!([m1, m2, x1].into_iter().all(holds_level), "the level is not held");
             w1.kill()?;
             w1.start("up")?;
             runs(w1, new)?;
-            says(m2.balsa("upgrade --all --back")?, "has caught up")?;
+            says(&m2.balsa("upgrade --all --back")?, "has caught up")?;
             all.iter().try_for_each(|machine| runs(machine, old))
         })?;
 
@@ -61,18 +60,18 @@ fn upgrade_with_a_rival(first: &Machine, second: &Machine) -> Result<()> {
             Ok(())
         })?;
         let refusal = second.balsa_fails("upgrade");
-        says(upgrade.join().expect("it does not panic")?, "w1 restarts")?;
-        says(refusal?, "is changing the cluster")
+        says(&upgrade.join().expect("it does not panic")?, "w1 restarts")?;
+        says(&refusal?, "is changing the cluster")
     })
 }
 
 fn one_machine_goes_back_while_stopped(machine: &Machine, [old, new]: [&Path; 2]) -> Result<()> {
     machine.set_program(new);
-    says(machine.balsa("upgrade")?, "has caught up")?;
+    says(&machine.balsa("upgrade")?, "has caught up")?;
     runs(machine, new)?;
     machine.power_off()?;
     machine.power_on()?;
-    says(machine.balsa("upgrade --back")?, "start it")?;
+    says(&machine.balsa("upgrade --back")?, "start it")?;
     machine.start("up")?;
     runs(machine, old)
 }

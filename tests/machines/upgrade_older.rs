@@ -15,8 +15,7 @@ use balsa_store::membership::{level, level_hold};
 use balsa_store::overview::{self, Overview};
 use tokio::sync::watch;
 
-use crate::harness::{self, PATIENCE, Site, until};
-use crate::node_verbs::says;
+use crate::harness::{self, PATIENCE, Site, says, until};
 use crate::upgrade::{build, holds_level, runs, under_writes};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,7 +39,7 @@ fn one_machine_with_pods_goes_there_and_back() -> Result<()> {
         let mut step = |line: &str, program: &PathBuf| {
             let before = m1.containers()?;
             m1.set_program(new);
-            says(m1.balsa(line)?, "m1 runs")?;
+            says(&m1.balsa(line)?, "m1 runs")?;
             runs(m1, program)?;
             // A further pod shows that controllers, scheduler and node work.
             replicas += 1;
@@ -62,10 +61,10 @@ fn one_machine_with_pods_goes_there_and_back() -> Result<()> {
         m1.set_program(new);
         m1.balsa("upgrade")?;
         m1.balsa("upgrade --finish")?;
-        says(m1.balsa_fails("upgrade --back")?, "no unfinished upgrade")?;
+        says(&m1.balsa_fails("upgrade --back")?, "no unfinished upgrade")?;
         reboot(new)?;
         until("the level rises", || {
-            says(m1.balsa("status -o json")?, &format!("\"level\": {}", level::LEVEL))
+            says(&m1.balsa("status -o json")?, &format!("\"level\": {}", level::LEVEL))
         })
     })
 }

@@ -11,7 +11,7 @@ use balsa_chaos_tests::cluster::init::{BALSA_DIR, ETC_DIR};
 use balsa_chaos_tests::cluster::machine::{self as lab, Life};
 use balsa_chaos_tests::lab::Host;
 use balsa_chaos_tests::lab::cluster::make_busybox_image;
-use balsa_chaos_tests::lab::host::{ip, run_in_namespace};
+use balsa_chaos_tests::lab::host::ip;
 use nix::sys::signal::Signal;
 
 use super::{PATIENCE, program, until};
@@ -164,11 +164,6 @@ impl Machine {
         command.args(["--verbose", "--signal=KILL", &PATIENCE.as_secs().to_string()]).arg(program);
         command.env("HOME", &self.folder);
         Ok(command)
-    }
-
-    /// Runs `work` on a thread whose sockets belong to this machine.
-    pub fn run_inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
-        run_in_namespace(&self.namespace, work)
     }
 
     pub(super) fn program(&self) -> PathBuf {

@@ -15,7 +15,7 @@ use balsa_chaos_tests::lab::binary;
 pub use machine::Machine;
 pub use site::{Site, run};
 pub use timing::{PATIENCE, longest_gap, timed, until};
-pub use verbs::join_line_in;
+pub use verbs::{join_line_in, says};
 
 /// The program under test: the one that `BALSA_PACKAGED` names, or else the one that cargo built.
 pub fn program() -> Result<PathBuf> {

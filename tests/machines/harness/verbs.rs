@@ -19,6 +19,11 @@ pub fn join_line_in(text: &str) -> Result<String> {
     Ok(format!("join {}", found.with_context(|| format!("no join line in:\n{text}"))?.1))
 }
 
+pub fn says(output: &str, wanted: &str) -> Result<()> {
+    ensure!(output.contains(wanted), "{wanted:?} is not in:\n{output}");
+    Ok(())
+}
+
 impl Machine {
     /// The standard output of a verb that must succeed.
     pub fn balsa(&self, line: &str) -> Result<String> {
