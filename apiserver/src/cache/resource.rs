@@ -148,7 +148,7 @@ impl ResourceCache {
     }
 
     /// Reflector only: the changes of one batch, and the state after them.
-    pub(super) fn publish(&self, events: Vec<Arc<Event>>, snapshot: Snapshot) {
+    pub(crate) fn publish(&self, events: Vec<Arc<Event>>, snapshot: Snapshot) {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         {
             let mut window = self.window.lock();

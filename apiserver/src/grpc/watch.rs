@@ -215,7 +215,7 @@ impl Subscription {
                 return;
             }
             if let Some(revision) = reports {
-                let mark = pb::WatchMark { resource_version: revision };
+                let mark = pb::WatchMark { resource_version: watcher.bookmark(revision) };
                 if self.tell(Told::Progress(mark)).await.is_err() {
                     return;
                 }

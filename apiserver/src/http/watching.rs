@@ -224,7 +224,7 @@ impl Stream {
         }
         self.has_more = false;
         if let Some(revision) = self.owed_bookmark.take() {
-            self.events.write_bookmark(revision, false, out)?;
+            self.events.write_bookmark(self.watcher.bookmark(revision), false, out)?;
         }
         Ok(())
     }
@@ -237,7 +237,7 @@ mod tests {
     use super::*;
     use prometheus_client::registry::Registry;
 
-    use crate::cache::CachedObject;
+    use crate::cache::{CachedObject, Event, EventKind, Snapshot};
     use crate::flowcontrol::{Asked, FlowControl, FlowControlConfig, FlowMetrics, Listing, TooMany};
     use crate::kinds;
     use crate::metrics::WatchMetrics;
@@ -271,6 +271,26 @@ mod tests {
             began: Instant::now(),
             sent: WatchMetrics::new(&mut Registry::default()).begin(kind, "", ""),
         }
+    }
+
+    /// An event is in the window a moment before the cache has its revision.
+    #[tokio::test(start_paused = true)]
+    async fn a_bookmark_is_not_older_than_an_event_before_it() {
+        let kind = kinds::lookup("", "v1", "configmaps").expect("a kind");
+        let cache = Cache::of_objects(kind, std::iter::empty(), 7);
+        let mut stream = stream(&cache, kind);
+        let map =
+            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "m", "namespace": "n" } });
+        let map = CachedObject::decode(kind, map.to_string().into(), 8).expect("an object");
+        let event = Arc::new(Event::new(EventKind::Added, Arc::new(map), None));
+        cache.resource(kind).expect("it is stored").publish(vec![event], Snapshot::default());
+        stream.shutdown.cancel();
+        let mut last = Bytes::new();
+        while let Some(chunk) = stream.next().await {
+            last = chunk;
+        }
+        let line = str::from_utf8(&last).expect("JSON").lines().last().expect("a line");
+        assert!(line.contains("BOOKMARK") && line.contains(r#""resourceVersion":"8""#), "{line}");
     }
 
     /// 6 MB of state: what is in memory at a time is a chunk.

@@ -1,4 +1,4 @@
-//! What a certificate says, and when it is due for renewal.
+//! Reads the names and dates of a certificate, and says when it is due for renewal.
 
 use std::net::IpAddr;
 

@@ -79,6 +79,8 @@ pub struct Watcher {
     resource: Arc<ResourceCache>,
     selection: Selection,
     position: Position,
+    /// The revision of the last event that was taken, or else of the start.
+    reached: u64,
     news: watch::Receiver<u64>,
     /// None once it is out.
     initial: Option<Initial>,
@@ -152,7 +154,7 @@ fn after(resource: Arc<ResourceCache>, selection: Selection, revision: u64) -> R
     let position = resource
         .position_after(revision)
         .map_err(|oldest| ApiError::too_old_resource_version(revision, oldest))?;
-    Ok(Watcher::new(resource, selection, position))
+    Ok(Watcher::new(resource, selection, position, revision))
 }
 
 pub(crate) fn from_state(
@@ -183,7 +185,7 @@ fn until_sent(place: Arc<Place>) -> DropGuard {
 }
 
 impl Watcher {
-    fn new(resource: Arc<ResourceCache>, selection: Selection, position: Position) -> Watcher {
+    fn new(resource: Arc<ResourceCache>, selection: Selection, position: Position, reached: u64) -> Watcher {
         let mut news = resource.subscribe();
         // Events between `position` and now are in the window but may not be news any more.
         news.mark_changed();
@@ -191,6 +193,7 @@ impl Watcher {
             resource,
             selection,
             position,
+            reached,
             news,
             initial: None,
             batch: Vec::new(),
@@ -212,6 +215,12 @@ impl Watcher {
         let _ = self.news.changed().await;
     }
 
+    /// The revision for a bookmark, once nothing is left to take. `owed` was read before that, so later events may have
+    /// passed it, and a client that resumed there would get them twice.
+    pub fn bookmark(&self, owed: u64) -> u64 {
+        owed.max(self.reached)
+    }
+
     pub fn has_initial(&self) -> bool {
         self.initial.is_some()
     }
@@ -228,6 +237,7 @@ impl Watcher {
         }
         self.batch.clear();
         self.resource.read(&mut self.position, &mut self.batch).map_err(|_| Gone)?;
+        self.reached = self.batch.last().map_or(self.reached, |event| event.revision());
         let pause = limits::WATCH_PAUSE_EACH * self.resource.subscribers() as u32;
         if !self.batch.is_empty() && pause >= limits::WATCH_PAUSE_MIN {
             self.paused_until = Some(Instant::now() + pause.min(limits::WATCH_PAUSE_MAX));
