@@ -64,6 +64,7 @@ pub fn build(input: &ContainerInput<'_>) -> api::ContainerConfig {
             resources: Some(resources::container(input.pod, container, input.node)),
             security_context: Some(security(input)),
         }),
+        ..Default::default()
     }
 }
 

@@ -95,6 +95,7 @@ pub fn namespaces(pod: &Pod) -> api::NamespaceOption {
         pid: or_node(spec.host_pid, own_pid) as i32,
         ipc: or_node(spec.host_ipc, Mode::Pod) as i32,
         target_id: String::new(),
+        ..Default::default()
     }
 }
 

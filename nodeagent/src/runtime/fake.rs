@@ -298,6 +298,7 @@ impl Runtime for Fake {
                 created_at: held.status.created_at,
                 labels: held.status.labels.clone(),
                 annotations: held.status.annotations.clone(),
+                ..Default::default()
             })
             .collect())
     }
