@@ -15,6 +15,7 @@
 //! | [`serve`] | the agent's own port: logs, exec, port-forward |
 //! | [`services`] | the next three, started together |
 //! | [`proxy`], [`dns`], [`network`] | services in nftables, cluster DNS, the pod network |
+//! | [`policy`] | NetworkPolicy in nftables |
 //! | [`announce`] | ARP for load balancer addresses |
 
 pub mod args;
@@ -46,6 +47,7 @@ pub mod volume;
 pub mod announce;
 pub mod dns;
 pub mod network;
+pub mod policy;
 pub mod proxy;
 pub mod services;
 pub mod teardown;

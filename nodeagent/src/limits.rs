@@ -2,6 +2,19 @@
 
 use std::time::Duration;
 
+/// A container waits this long for the rules of network policies before an event says so.
+pub(crate) const POLICY_WAIT: Duration = Duration::from_secs(10);
+/// The least pause between two plans of those rules.
+pub(crate) const POLICY_PAUSE: Duration = Duration::from_millis(20);
+pub(crate) const POLICY_RETRY: Duration = Duration::from_secs(5);
+/// Pods are unprotected at most this long after another program has flushed the ruleset.
+pub(crate) const POLICY_REWRITE: Duration = Duration::from_secs(30);
+/// A watch of peers that sends nothing of its first state for this long counts as refused.
+pub(crate) const POLICY_PEER_SILENCE: Duration = Duration::from_secs(8);
+/// The first and the longest pause before the node asks again whether it may read policies.
+pub(crate) const POLICY_PERMISSION_BACKOFF: (Duration, Duration) =
+    (Duration::from_millis(500), Duration::from_secs(60));
+
 /// A CRI answer: containerd's own `max_send_message_size`.
 pub const CRI_MESSAGE_BYTES: usize = 16 << 20;
 /// One CRI verb; kubelet's `runtimeRequestTimeout`.

@@ -39,6 +39,7 @@ use crate::pod::resources::NodeResources;
 use crate::pod::status::NodeSide;
 use crate::pod::worker::Shared;
 use crate::pod::{static_pods, status_writer};
+use crate::policy::Policies;
 use crate::runtime::containerd::Containerd;
 use crate::runtime::{Runtime, cri::Cri};
 use crate::serve::{self, Context, Server};
@@ -108,7 +109,7 @@ async fn run_on(
         .await
         .map_err(|source| Error::Runtime { endpoint: config.root_dir.clone(), source })?;
     let tasks = TaskTracker::new();
-    let (link, changes) = start_link(&config, &tasks, &shutdown).await?;
+    let (link, changes, policies) = start_link(&config, &tasks, &shutdown).await?;
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
     tasks.spawn(poster.run(shutdown.clone()));
@@ -118,7 +119,7 @@ async fn run_on(
     let (network_in, network_problem) = watch::channel(ready::unknown().network_problem);
     tasks.spawn(ready::run(runtime.clone(), readiness_in, network_in, shutdown.clone()));
 
-    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses };
+    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses, policies };
     let shared = Arc::new(shared(&config, parts, network_problem, &version.runtime_name));
     let (looks_in, looks) = mpsc::channel(limits::WORKER_INBOX);
     let (relist, generation) = Relist::new(runtime.clone(), looks_in);
@@ -189,22 +190,24 @@ struct Parts {
     link: Arc<dyn ApiLink>,
     events: event::Recorder,
     statuses: status_writer::StatusWriter,
+    policies: Policies,
 }
 
 async fn start_link(
     config: &Config,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
-) -> Result<(Arc<dyn ApiLink>, mpsc::Receiver<Change>), Error> {
+) -> Result<(Arc<dyn ApiLink>, mpsc::Receiver<Change>, Policies), Error> {
     let Some(client) = config.client.clone() else {
         let (_, changes) = mpsc::channel(1);
-        return Ok((Arc::new(Offline), changes));
+        return Ok((Arc::new(Offline), changes, Policies::default()));
     };
     let client = Client::new(client)?;
     services::start(config, &client, tasks, shutdown).await?;
+    let policies = services::start_policies(config, &client, tasks, shutdown).await;
     let (link, link_tasks, changes) = api_link::connect(client, &config.node_name);
     tasks.spawn(link_tasks.run(shutdown.clone()));
-    Ok((Arc::new(link), changes))
+    Ok((Arc::new(link), changes, policies))
 }
 
 async fn start_optional(
@@ -256,7 +259,7 @@ fn shared(
         allocatable_ephemeral_storage_bytes: allocatable.ephemeral_storage_bytes,
     };
     let cgroups = Hierarchy::detect();
-    let Parts { runtime, link, events, statuses } = parts;
+    let Parts { runtime, link, events, statuses, policies } = parts;
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
             .with_parallel_pulls(config.parallel_pulls()),
@@ -265,6 +268,7 @@ fn shared(
         link,
         events,
         statuses,
+        policies,
         paths,
         dns: ClusterDns {
             servers: config.cluster_dns.clone(),

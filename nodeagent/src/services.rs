@@ -18,6 +18,7 @@ use crate::announce::{self, Contact};
 use crate::config::{Config, RuntimeChoice};
 use crate::dns::{self, DnsConfig, Upstreams, Zone};
 use crate::network::{self, Network, NetworkConfig};
+use crate::policy::{self, Enforcer, Policies};
 use crate::proxy::{self, Feed, NodeView, Proxy, ProxyMode};
 
 const DNS_PORT: u16 = 53;
@@ -34,6 +35,9 @@ pub struct Args {
     /// Answer DNS on the first IPv4 address of --cluster-dns
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub serve_dns: bool,
+    /// Enforce NetworkPolicy; by default only with Balsa's own pod network
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    pub network_policy: Option<bool>,
     /// Write the CNI configuration and the routes of the pod network
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub pod_network: bool,
@@ -48,6 +52,7 @@ impl Default for Args {
             proxy_mode: ProxyMode::Nftables,
             cluster_cidr: None,
             serve_dns: true,
+            network_policy: None,
             pod_network: true,
             cni_conf_dir: None,
         }
@@ -64,6 +69,25 @@ pub enum Error {
     Dns(#[from] dns::Error),
     #[error("the pod network cannot start")]
     Network(#[from] network::Error),
+}
+
+/// Starts to enforce NetworkPolicy, or removes the rules of an earlier start.
+pub(crate) async fn start_policies(
+    config: &Config,
+    client: &Client,
+    tasks: &TaskTracker,
+    shutdown: &CancellationToken,
+) -> Policies {
+    if !config.services.network_policy.unwrap_or(config.services.pod_network) {
+        if let Err(error) = policy::remove().await {
+            error!(%error, "the rules of network policies were not removed");
+        }
+        return Policies::default();
+    }
+    let dns = dns_address(config).into_iter().map(IpAddr::from).collect();
+    let (enforcer, policies) = Enforcer::new(client.clone(), config.node_name.clone(), dns);
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(enforcer.run()));
+    policies
 }
 
 /// Returns when everything that is asked for is running.

@@ -38,6 +38,9 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
     if let Err(error) = proxy::remove().await {
         warn!(error = &error as &dyn std::error::Error, "the service rules were not removed");
     }
+    if let Err(error) = crate::policy::remove().await {
+        warn!(%error, "the rules of network policies were not removed");
+    }
     if let Err(error) = unmount(config) {
         warn!(%error, "a volume could not be unmounted");
     }

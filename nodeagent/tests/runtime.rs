@@ -58,6 +58,7 @@ impl Agent {
         // The pod is on the host's network, so no CNI is needed.
         let (_, network_problem) = watch::channel(Some("no pod network in this test".to_owned()));
         let shared = Arc::new(Shared {
+            policies: Default::default(),
             images: Images::new(runtime.clone(), link.clone(), events.clone()),
             volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
             runtime: runtime.clone(),

@@ -13,6 +13,7 @@ mod kube_rs;
 mod lifecycle;
 mod package;
 mod pods;
+mod policy;
 mod probes;
 mod resources;
 mod security;
@@ -87,6 +88,7 @@ fn main() -> ExitCode {
         shared.trial("one_of_two_controllers_leads", workloads::one_of_two_controllers_leads),
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),
         shared.trial("probes_and_hooks_decide", probes::probes_and_hooks_decide),
+        shared.trial("policies_are_enforced", policy::policies_are_enforced),
         shared.trial("streams_reach_containers", streams::streams_reach_containers),
         shared.trial("services_of_every_kind", services::services_of_every_kind),
         shared.trial("manifests_become_pods", static_pods::manifests_become_pods),

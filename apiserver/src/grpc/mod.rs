@@ -4,6 +4,7 @@
 //! Errors carry the `metav1.Status` as JSON in the gRPC status details.
 
 mod call;
+mod pod_addresses;
 mod resources;
 mod watch;
 
@@ -108,11 +109,19 @@ async fn selected(
     selectors: Selectors<'_>,
 ) -> Result<Target, ApiError> {
     let target = target.ok_or_else(|| ApiError::bad_request("the request names no target"))?;
+    let shows_addresses = verb == "watch" && pod_addresses::is_meant(&target);
     let mut info = info_of(verb, target);
     info.select(selectors.field, selectors.label);
     describe(&tracing::Span::current(), &info);
     call.begin(&door.api.auditor, &info).await?;
     door.api.authorizer.require_noted(&call.user, &info, Some(&call.audit())).await?;
+    if shows_addresses {
+        // A selector would tell of fields that are not shown.
+        if !selectors.field.is_empty() {
+            return Err(ApiError::bad_request("podaddresses take no field selector"));
+        }
+        (info.api_prefix, info.api_group, info.resource) = ("api".into(), String::new(), "pods".into());
+    }
     // Both become parts of a key.
     if info.namespace.contains('/') || info.name.contains('/') {
         return Err(ApiError::bad_request("a namespace or name in the target holds a slash"));

@@ -21,7 +21,7 @@ use tonic::Status;
 use tracing::Instrument;
 
 use super::call::Call;
-use super::{Door, Selectors, placed, selected, to_status};
+use super::{Door, Selectors, placed, pod_addresses, selected, to_status};
 use crate::cache::EventKind;
 use crate::error::ApiError;
 use crate::flowcontrol::Listing;
@@ -132,7 +132,6 @@ impl Session {
                     return end(&out, watch_id, &error).await;
                 }
             };
-            let is_metadata = create.projection() == pb::Projection::Metadata;
             let sent = door.api.metrics.watches.begin(&target.kind, &target.namespace, &target.name);
             let subscription = Subscription {
                 api: door.api,
@@ -141,7 +140,7 @@ impl Session {
                 user: call.user.clone(),
                 watch_id,
                 target,
-                is_metadata,
+                form: Form::of(&create),
                 out,
                 progress,
             };
@@ -182,9 +181,28 @@ struct Subscription {
     user: User,
     watch_id: u64,
     target: Target,
-    is_metadata: bool,
+    form: Form,
     out: Out,
     progress: watch::Receiver<u64>,
+}
+
+/// The part of each object that is sent.
+#[derive(Clone, Copy)]
+enum Form {
+    Whole,
+    Metadata,
+    PodAddresses,
+}
+
+impl Form {
+    fn of(create: &pb::WatchCreate) -> Form {
+        match create.projection() {
+            // The caller may see no more, whichever projection it asks for.
+            _ if create.target.as_ref().is_some_and(pod_addresses::is_meant) => Form::PodAddresses,
+            pb::Projection::Metadata => Form::Metadata,
+            pb::Projection::Full => Form::Whole,
+        }
+    }
 }
 
 fn selectors(create: &pb::WatchCreate) -> Selectors<'_> {
@@ -274,12 +292,13 @@ impl Subscription {
     fn event(&self, given: &Given) -> Option<pb::WatchEvent> {
         let kind = given.kind();
         let object = given.object()?;
-        let json = match given {
-            Given::Event(kind, event) if !self.is_metadata && self.is_plain() && *kind == event.kind => {
+        let json = match (self.form, given) {
+            (Form::Whole, Given::Event(kind, event)) if self.is_plain() && *kind == event.kind => {
                 event.json_object()
             }
-            _ if self.is_metadata => render::metadata_json(META_V1, &object),
-            _ => render::object_json(&self.target.kind, &object),
+            (Form::Whole, _) => render::object_json(&self.target.kind, &object),
+            (Form::Metadata, _) => render::metadata_json(META_V1, &object),
+            (Form::PodAddresses, _) => pod_addresses::json(&object),
         };
         let r#type = match kind {
             EventKind::Added => pb::watch_event::Type::Added,

@@ -252,6 +252,11 @@ impl Doors {
             field_selector: ask.selector(),
             ..Default::default()
         };
+        self.subscribe(user, create).await
+    }
+
+    /// Returns the first state of a watch over gRPC.
+    pub async fn subscribe(&mut self, user: &str, create: pb::WatchCreate) -> Result<Outcome, tonic::Status> {
         let first = pb::WatchRequest { request: Some(Watching::Create(create)) };
         // Stays open: the end of the requests is the end of the watch.
         let requests = futures::StreamExt::chain(futures::stream::iter([first]), futures::stream::pending());

@@ -228,6 +228,7 @@ impl Worker {
     async fn stop_sandbox(&mut self, id: &str) -> bool {
         match self.shared.runtime.stop_sandbox(id).await {
             Ok(()) => {
+                self.protection.take_if(|(sandbox, _)| sandbox == id);
                 self.memory.released.insert(id.to_owned());
                 self.went_well(ENDING)
             }
@@ -298,6 +299,15 @@ impl Worker {
         else {
             return false;
         };
+        match self.shared.policies.protect(&pod, &sandbox.ips).await {
+            Ok(protection) => self.protection = protection.map(|protection| (sandbox.id.clone(), protection)),
+            Err(cause) => {
+                let message = format!("network policies are not in force: {cause}");
+                self.event(Level::Warning, "NetworkNotReady", message.clone());
+                self.back_off(name, "NetworkNotReady", message);
+                return false;
+            }
+        }
         // Of the first one that the runtime knows.
         let attempt = if attempt == 0 { self.shared.paths.next_log_attempt(&pod, name) } else { attempt };
         match self.try_start(&spec, attempt, sandbox, observed).await {

@@ -36,6 +36,7 @@ use crate::cgroup::{Driver, Hierarchy};
 use crate::event::{Level, Recorder};
 use crate::limits;
 use crate::observe::probe::{Kind, Prober};
+use crate::policy::{Policies, Protection};
 use crate::runtime::Runtime;
 use crate::volume::{Mounted, Volumes};
 
@@ -45,6 +46,7 @@ pub struct Shared {
     pub link: Arc<dyn ApiLink>,
     pub events: Recorder,
     pub statuses: StatusWriter,
+    pub policies: Policies,
     pub images: Images,
     pub volumes: Volumes,
     pub paths: Paths,
@@ -88,6 +90,8 @@ pub struct Worker {
     pub(super) mounted: Mounted,
     /// Refreshes the CSI volumes.
     pub(super) upkeep: Option<AbortOnDropHandle<()>>,
+    /// With the id of the sandbox whose addresses it names.
+    pub(super) protection: Option<(String, Protection)>,
     pub(super) status: PodStatus,
     pub(super) retries: BackoffTable,
     network: watch::Receiver<Option<String>>,
@@ -152,6 +156,7 @@ impl Worker {
             memory: Memory { refusal, needs_release, ..Memory::new(started_at) },
             mounted: Mounted::default(),
             upkeep: None,
+            protection: None,
             status,
             retries: BackoffTable::new(limits::SANDBOX_BACKOFF),
             inbox,

@@ -51,6 +51,7 @@ fn start() -> Running {
     let paths = Paths { root_dir: folder.path().join("kubelet"), pod_logs_dir: folder.path().join("logs") };
     let node = NodeFacts::default();
     let shared = Shared {
+        policies: Default::default(),
         images: Images::new(Arc::new(runtime.clone()), link.clone(), events.clone()),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime: Arc::new(runtime.clone()),

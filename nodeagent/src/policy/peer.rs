@@ -1,0 +1,81 @@
+//! A pod as policies see it: labels, addresses and named ports.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use balsa_proto::client::ObjectKey;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Pod;
+
+use crate::pod::facts;
+
+pub type Labels = BTreeMap<String, String>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Peer {
+    pub key: ObjectKey,
+    pub node: String,
+    pub created: Option<Timestamp>,
+    pub labels: Labels,
+    pub addresses: Vec<IpAddr>,
+    pub ports: Vec<NamedPort>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedPort {
+    pub name: String,
+    pub protocol: &'static str,
+    pub number: u16,
+}
+
+impl Peer {
+    /// A finished pod has given its addresses back, and a pod on the host's network has none of its own.
+    pub fn of(pod: &Pod) -> Self {
+        let status =
+            pod.status.as_ref().filter(|_| !facts::is_terminal(pod) && !facts::uses_host_network(pod));
+        let ips = status.and_then(|status| status.pod_ips.as_ref()).into_iter().flatten();
+        Self::at(pod, ips.map(|entry| &entry.ip))
+    }
+
+    pub fn at<'a>(pod: &Pod, ips: impl IntoIterator<Item = &'a String>) -> Self {
+        let sidecars = facts::init_containers(pod).iter().filter(|container| facts::is_sidecar(container));
+        let ports = facts::containers(pod).iter().chain(sidecars).flat_map(|container| &container.ports);
+        let ports = ports.flatten().filter_map(|port| {
+            Some(NamedPort {
+                name: port.name.clone()?,
+                protocol: protocol(port.protocol.as_deref())?,
+                number: port.container_port.try_into().ok()?,
+            })
+        });
+        Self {
+            key: facts::key(pod),
+            node: facts::spec(pod).node_name.clone().unwrap_or_default(),
+            created: pod.metadata.creation_timestamp.as_ref().map(|time| time.0),
+            labels: pod.metadata.labels.clone().unwrap_or_default(),
+            addresses: ips.into_iter().filter_map(|ip| ip.parse().ok()).collect(),
+            ports: ports.collect(),
+        }
+    }
+
+    /// The node answers DNS itself, but existing policies allow DNS by selecting the pods of CoreDNS.
+    pub fn cluster_dns(addresses: Vec<IpAddr>) -> Self {
+        let port = |(name, protocol): (&str, _)| NamedPort { name: name.to_owned(), protocol, number: 53 };
+        Self {
+            key: ObjectKey::new("kube-system", ""),
+            labels: [("k8s-app".to_owned(), "kube-dns".to_owned())].into(),
+            addresses,
+            ports: [("dns", "udp"), ("dns-tcp", "tcp")].map(port).into(),
+            ..Self::default()
+        }
+    }
+}
+
+/// Returns nft's word for a protocol of the API.
+pub fn protocol(name: Option<&str>) -> Option<&'static str> {
+    match name {
+        None | Some("TCP") => Some("tcp"),
+        Some("UDP") => Some("udp"),
+        Some("SCTP") => Some("sctp"),
+        Some(_) => None,
+    }
+}

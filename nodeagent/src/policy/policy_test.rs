@@ -1,0 +1,200 @@
+//! Real packets through the rules of each case in `cases.yaml`, between network namespaces. Needs root.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::os::fd::AsRawFd;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use balsa_proto::client::{ObjectKey, Store};
+use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicySpec};
+use nix::sched::{CloneFlags, setns, unshare};
+use serde_json::json;
+
+use super::peer::Peer;
+use super::plan::{Plan, World, plan};
+use super::rules;
+
+/// Name, subnet and number of each address. `far` is a pod of another node, and `dns` an address of the node.
+const HOSTS: [(&str, u8, u8); 6] =
+    [("node", 1, 1), ("a", 1, 2), ("b", 1, 3), ("c", 1, 4), ("far", 2, 2), ("dns", 9, 9)];
+/// Name, namespace, label `app`, node, and the port named `web`.
+const PODS: [(&str, &str, &str, &str, u16); 4] = [
+    ("a", "x", "a", "n1", 80),
+    ("b", "x", "b", "n1", 81),
+    ("c", "other", "c", "n1", 80),
+    ("far", "other", "b", "n2", 81),
+];
+
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
+    name: String,
+    policies: Vec<NetworkPolicySpec>,
+    #[serde(default)]
+    open: Vec<String>,
+    #[serde(default)]
+    shut: Vec<String>,
+}
+
+/// IPv4, IPv6, link-local.
+fn addresses(host: &str) -> [IpAddr; 3] {
+    let (_, net, number) = HOSTS.iter().find(|(name, ..)| *name == host).unwrap();
+    [format!("10.{net}.0.{number}"), format!("fd0{net}::{number}"), format!("fe80::{number}")]
+        .map(|text| text.parse().unwrap())
+}
+
+fn pods() -> [Peer; 4] {
+    PODS.map(|(name, namespace, app, node, port)| {
+        let [four, six, _] = addresses(name);
+        let pod = json!({
+            "metadata": {"name": name, "namespace": namespace, "labels": {"app": app}},
+            "spec": {"nodeName": node, "containers": [{"ports": [{"name": "web", "containerPort": port}]}]},
+            "status": {"podIPs": [{"ip": four}, {"ip": six}]},
+        });
+        Peer::of(&serde_json::from_value(pod).unwrap())
+    })
+}
+
+fn planned(specs: &[NetworkPolicySpec], pods: &[Peer], own: &[Arc<Peer>]) -> Plan {
+    let policy = |spec| json!({"metadata": {"namespace": "x", "name": "n".repeat(253)}, "spec": spec});
+    let policies: Vec<Arc<NetworkPolicy>> =
+        specs.iter().map(|spec| serde_json::from_value(policy(spec)).unwrap()).collect();
+    let namespaces = ["x", "other", "kube-system"]
+        .map(|name| (ObjectKey::new("", name), [("name".into(), name.into())].into()));
+    plan(&World {
+        node: "n1",
+        policies: &policies,
+        pods: &Store::fixed(pods.iter().map(|pod| (pod.key.clone(), pod.clone())).collect(), Vec::new()),
+        namespaces: &Store::fixed(namespaces.into(), Vec::new()),
+        own,
+        dns: &addresses("dns")[..2],
+    })
+}
+
+/// Nameless namespaces, which end with the test. The test's thread moves between them.
+struct Hosts(BTreeMap<&'static str, File>);
+
+impl Hosts {
+    fn new() -> Self {
+        let make = |name| {
+            unshare(CloneFlags::CLONE_NEWNET).unwrap();
+            std::fs::write("/proc/sys/net/ipv6/conf/default/accept_dad", "0").unwrap();
+            (name, File::open("/proc/thread-self/ns/net").unwrap())
+        };
+        let hosts = Self(["a", "b", "c", "far", "node"].map(make).into());
+        for switch in ["ipv4/ip_forward", "ipv6/conf/all/forwarding"] {
+            std::fs::write(format!("/proc/sys/net/{switch}"), "1").unwrap();
+        }
+        ip(
+            "link set lo up; link add balsa0 up type bridge mcast_snooping 0; link add uplink up type bridge mcast_snooping 0",
+        );
+        ip("addr add 10.2.0.1/24 dev uplink; addr add fd02::1/64 dev uplink");
+        add_addresses("node", "balsa0");
+        add_addresses("dns", "lo");
+        for (pod, net, _) in &HOSTS[1..5] {
+            let (bridge, file) = (if *net == 1 { "balsa0" } else { "uplink" }, hosts.0[pod].as_raw_fd());
+            let place = format!("/proc/{}/fd/{file}", std::process::id());
+            ip(&format!("link add to-{pod} up master {bridge} type veth peer name eth0 netns {place}"));
+            hosts.enter(pod);
+            add_addresses(pod, "eth0");
+            ip(&format!(
+                "link set eth0 up; route add default via 10.{net}.0.1; route add default via fd0{net}::1"
+            ));
+            hosts.enter("node");
+        }
+        hosts
+    }
+
+    fn enter(&self, host: &str) {
+        setns(self.0.get(host).unwrap_or(&self.0["node"]), CloneFlags::CLONE_NEWNET).unwrap();
+    }
+
+    /// Returns for each family whether a question and its answer got through.
+    fn connect(&self, line: &str, patience: Duration) -> Vec<bool> {
+        let [from, to, port] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let (to, families) = to.strip_suffix("%link").map_or((to, 0..2), |to| (to, 2..3));
+        let connect = |address: &IpAddr| {
+            let mut address = SocketAddr::new(*address, port.trim_end_matches("/udp").parse().unwrap());
+            self.enter(to);
+            let _listener = TcpListener::bind(("::", address.port())).unwrap();
+            let receiver = port.ends_with("/udp").then(|| UdpSocket::bind(address).unwrap());
+            self.enter(from);
+            if let (SocketAddr::V6(address), Ok(link)) = (&mut address, nix::net::if_::if_nametoindex("eth0"))
+            {
+                address.set_scope_id(link);
+            }
+            match receiver {
+                Some(receiver) => exchange(&receiver, patience).is_ok(),
+                None => TcpStream::connect_timeout(&address, patience).is_ok(),
+            }
+        };
+        addresses(to)[families].iter().map(connect).collect()
+    }
+}
+
+fn exchange(receiver: &UdpSocket, patience: Duration) -> std::io::Result<usize> {
+    let sender = UdpSocket::bind("[::]:0").unwrap();
+    [&sender, receiver].iter().try_for_each(|socket| socket.set_read_timeout(Some(patience)))?;
+    sender.send_to(b"?", receiver.local_addr()?)?;
+    receiver.send_to(b"!", receiver.recv_from(&mut [0])?.1)?;
+    sender.recv(&mut [0])
+}
+
+fn add_addresses(host: &str, link: &str) {
+    for (address, length) in addresses(host).iter().zip([24, 64, 64]) {
+        ip(&format!("addr add {address}/{length} dev {link}"));
+    }
+}
+
+fn ip(lines: &str) {
+    for line in lines.split(';') {
+        assert!(Command::new("ip").args(line.split_whitespace()).status().unwrap().success(), "ip {line}");
+    }
+}
+
+#[tokio::test]
+async fn connections_are_open_or_shut_as_the_policies_say() {
+    if !nix::unistd::geteuid().is_root() || !std::path::Path::new("/proc/sys/net/bridge").exists() {
+        return eprintln!("not root, or no bridge netfilter: nothing was sent");
+    }
+    let home = File::open("/proc/thread-self/ns/net").unwrap();
+    let hosts = Hosts::new();
+    for case in serde_saphyr::from_str::<Vec<Case>>(include_str!("cases.yaml")).unwrap() {
+        let text = rules::transaction(&planned(&case.policies, &pods(), &[]));
+        hosts.enter("node");
+        crate::proxy::apply_rules(&text).await.unwrap_or_else(|error| panic!("{error}\n{text}"));
+        // The kernel answers within the call that sends, so a short silence means a drop.
+        for (lines, is_open, patience) in [(&case.open, true, 30_000), (&case.shut, false, 20)] {
+            for line in lines {
+                let got = hosts.connect(line, Duration::from_millis(patience));
+                assert!(got.iter().all(|got| *got == is_open), "{}: {line}: {got:?}\n{text}", case.name);
+            }
+        }
+    }
+    setns(home, CloneFlags::CLONE_NEWNET).unwrap();
+}
+
+#[test]
+fn an_address_has_one_owner() {
+    let spec = json!({"podSelector": {"matchLabels": {"app": "a"}}, "policyTypes": ["Ingress"]});
+    let specs = [serde_json::from_value(spec).unwrap()];
+    let isolated = |pods: &[Peer], own: &[Arc<Peer>]| planned(&specs, pods, own).ingress.isolated.len();
+    let [a, b, _, far] = pods();
+    let heir = |pod: &Peer| Peer {
+        addresses: a.addresses.clone(),
+        created: Some(jiff::Timestamp::MAX),
+        ..pod.clone()
+    };
+    let sandbox = [Arc::new(a.clone())];
+    assert_eq!(isolated(&[a.clone(), heir(&b)], &[]), 0, "the younger pod has it");
+    assert_eq!(isolated(&[a.clone(), heir(&far)], &[]), 2, "another node cannot take it");
+    assert_eq!(isolated(&[heir(&b)], &sandbox), 2, "a sandbox counts before its status is written");
+    assert_eq!(
+        isolated(&[Peer { labels: b.labels.clone(), ..a.clone() }], &sandbox),
+        0,
+        "with its present labels"
+    );
+}

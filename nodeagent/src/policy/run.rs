@@ -1,0 +1,184 @@
+//! The task that owns the table: it writes the rules after each change, and then lets waiting pods start.
+
+use std::net::IpAddr;
+use std::pin::pin;
+use std::sync::{Arc, Weak};
+
+use balsa_proto::client::{Client, ListOptions, Reflector, Scope, Store};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
+use tracing::warn;
+
+use super::peer::Peer;
+use super::peer_watch::PeerWatch;
+use super::plan::{self, World};
+use super::{Policies, Request, rules};
+use crate::{limits, proxy};
+
+pub(crate) struct Enforcer {
+    client: Client,
+    node: String,
+    dns: Vec<IpAddr>,
+    requests: mpsc::Receiver<Request>,
+    waiting: Vec<Request>,
+    sandboxes: Vec<Weak<Peer>>,
+    /// Present while any policy exists.
+    peers: Option<PeerWatch>,
+    changed: Arc<Notify>,
+    /// The transaction that is in force.
+    written: Option<String>,
+    /// The time to write it again, after a failure or in case another program has flushed the ruleset.
+    rewrite_at: Option<Instant>,
+}
+
+impl Enforcer {
+    /// `dns` are the addresses at which this node answers DNS.
+    pub(crate) fn new(client: Client, node: String, dns: Vec<IpAddr>) -> (Self, Policies) {
+        let (sender, requests) = mpsc::channel(limits::WORKER_INBOX);
+        let enforcer = Self {
+            client,
+            node,
+            dns,
+            requests,
+            waiting: Vec::new(),
+            sandboxes: Vec::new(),
+            peers: None,
+            changed: Arc::default(),
+            written: None,
+            rewrite_at: None,
+        };
+        (enforcer, Policies(Some(sender)))
+    }
+
+    pub(crate) async fn run(mut self) {
+        self.wait_for_permission().await;
+        let mut reflector = Reflector::<NetworkPolicy>::new(self.client.clone(), Scope::default());
+        let (policies, mut events, changed) =
+            (reflector.store(), reflector.subscribe(), self.changed.clone());
+        let telling = async {
+            while events.recv().await.is_some() {
+                changed.notify_one();
+            }
+        };
+        tokio::join!(reflector.run(CancellationToken::new()), telling, self.enforce(policies));
+    }
+
+    /// A stock or older API server does not let a node read policies. Pods must start there all the same.
+    async fn wait_for_permission(&mut self) {
+        let (mut pause, longest) = limits::POLICY_PERMISSION_BACKOFF;
+        let (client, mut is_forbidden, mut due) = (self.client.clone(), false, Instant::now());
+        let options =
+            ListOptions { field_selector: "metadata.name=none".to_owned(), ..ListOptions::default() };
+        loop {
+            let (client, options) = (&client, &options);
+            let mut asking = pin!(async move {
+                sleep_until(due).await;
+                client.list::<NetworkPolicy>("", options).await
+            });
+            let answer = loop {
+                self.answer(|request| (is_forbidden || request.is_static).then_some(Ok(())));
+                tokio::select! {
+                    answer = &mut asking => break answer,
+                    Some(request) = self.requests.recv() => self.take(request),
+                }
+            };
+            let Err(error) = answer else { return };
+            if error.is_forbidden() || error.is_unknown_resource() {
+                if !is_forbidden {
+                    warn!(%error, "NetworkPolicy is not enforced: grant the rights of examples/network-policy-rights.yaml, or give --network-policy=false");
+                }
+                (is_forbidden, pause) = (true, (pause * 2).min(longest));
+            }
+            due = Instant::now() + pause;
+        }
+    }
+
+    async fn enforce(&mut self, store: Store<NetworkPolicy>) {
+        let changed = self.changed.clone();
+        loop {
+            let rewrite_at = self.rewrite_at;
+            tokio::select! {
+                () = changed.notified() => {}
+                Some(request) = self.requests.recv() => self.take(request),
+                () = sleep_until(rewrite_at.unwrap_or_else(Instant::now)), if rewrite_at.is_some() => {
+                    (self.written, self.rewrite_at) = (None, None);
+                }
+            }
+            while let Ok(request) = self.requests.try_recv() {
+                self.take(request);
+            }
+            if !store.is_synced() {
+                self.answer(|request| request.is_static.then_some(Ok(())));
+                continue;
+            }
+            let (began, policies) = (Instant::now(), store.list());
+            let outcome = match self.transaction(policies.clone()).await {
+                Some(text) => Some(self.write(text).await),
+                None => None,
+            };
+            let is_selected = |pod: &Peer| policies.iter().any(|policy| plan::selects(policy, pod));
+            self.answer(|request| if is_selected(&request.peer) { outcome.clone() } else { Some(Ok(())) });
+            if !policies.is_empty() {
+                // However fast pods come and go, this task rests half of the time.
+                sleep(began.elapsed().max(limits::POLICY_PAUSE)).await;
+            }
+        }
+    }
+
+    fn take(&mut self, request: Request) {
+        self.sandboxes.retain(|peer| peer.strong_count() > 0);
+        self.sandboxes.push(Arc::downgrade(&request.peer));
+        self.waiting.push(request);
+    }
+
+    /// A request without a verdict waits on, unless its worker has given up.
+    fn answer(&mut self, verdict: impl Fn(&Request) -> Option<Result<(), String>>) {
+        for request in std::mem::take(&mut self.waiting) {
+            match verdict(&request) {
+                Some(outcome) => drop(request.answer.send(outcome)),
+                None if request.answer.is_closed() => {}
+                None => self.waiting.push(request),
+            }
+        }
+    }
+
+    /// Returns nothing while the pods are not known; the rules of an earlier start then stay.
+    async fn transaction(&mut self, policies: Vec<Arc<NetworkPolicy>>) -> Option<String> {
+        if policies.is_empty() {
+            self.peers = None;
+            return Some(rules::REMOVAL.to_owned());
+        }
+        let start = || PeerWatch::start(self.client.clone(), self.changed.clone());
+        let (pods, namespaces) = self.peers.get_or_insert_with(start).stores()?;
+        let own: Vec<_> = self.sandboxes.iter().filter_map(Weak::upgrade).collect();
+        let (node, dns) = (self.node.clone(), self.dns.clone());
+        let planning = tokio::task::spawn_blocking(move || {
+            let world = World {
+                node: &node,
+                policies: &policies,
+                pods: &pods,
+                namespaces: &namespaces,
+                own: &own,
+                dns: &dns,
+            };
+            rules::transaction(&plan::plan(&world))
+        });
+        planning.await.ok()
+    }
+
+    async fn write(&mut self, text: String) -> Result<(), String> {
+        if self.written.as_ref() == Some(&text) {
+            return Ok(());
+        }
+        if let Err(error) = proxy::apply_rules(&text).await {
+            warn!(%error, "the rules of network policies were not written; tried again");
+            (self.written, self.rewrite_at) = (None, Some(Instant::now() + limits::POLICY_RETRY));
+            return Err(error.to_string());
+        }
+        self.rewrite_at = (text != rules::REMOVAL).then(|| Instant::now() + limits::POLICY_REWRITE);
+        self.written = Some(text);
+        Ok(())
+    }
+}

@@ -1,0 +1,42 @@
+//! NetworkPolicy holds from a pod's first command on, follows labels, and leaves no rule behind.
+
+use anyhow::{Result, ensure};
+use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_chaos_tests::lab::{Cluster, eventually};
+
+use super::hello::RUNNING;
+
+const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/policy.yaml");
+
+pub fn policies_are_enforced(cluster: &mut Cluster) -> Result<()> {
+    cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
+    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/guarded", "pod/visitor", "--timeout=60s"])?;
+    let first = cluster.kubectl_until("the first try ends", RUNNING, &["logs", "visitor"], |log| {
+        log.contains("open") || log.contains("shut")
+    })?;
+    ensure!(first.contains("shut"), "the pod's first command got past its policy");
+
+    until(cluster, "visitor", "guarded 80", "open")?;
+    until(cluster, "guarded", "guarded 80", "open")?;
+    cluster.kubectl_ok(&["label", "pod", "visitor", "role-"])?;
+    until(cluster, "visitor", "guarded 80", "shut")?;
+
+    cluster.kubectl_ok(&["delete", "networkpolicy", "--all"])?;
+    until(cluster, "visitor", "$KUBERNETES_SERVICE_HOST 443", "open")?;
+    eventually("the table goes", RUNNING, || {
+        ensure!(!nft(cluster, "list tables")?.contains("balsa-policy"));
+        Ok(())
+    })?;
+    cluster.kubectl_ok(&["delete", "-f", MANIFEST, "--ignore-not-found", "--now", "--timeout=60s"]).map(drop)
+}
+
+fn until(cluster: &Cluster, pod: &str, to: &str, wanted: &str) -> Result<String> {
+    let line = format!("nc -w 1 {to} -e true && echo open || echo shut");
+    let what = format!("{pod} finds {to} {wanted}");
+    cluster
+        .kubectl_until(&what, RUNNING, &["exec", pod, "--", "sh", "-c", &line], |said| said.trim() == wanted)
+}
+
+fn nft(cluster: &Cluster, line: &str) -> Result<String> {
+    expect_success(line, &cluster.host().command("nft").arg(line).output()?)
+}
