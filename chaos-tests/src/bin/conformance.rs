@@ -7,7 +7,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use balsa_chaos_tests::conformance::mixes;
-use balsa_chaos_tests::conformance::run::{Choice, run};
+use balsa_chaos_tests::conformance::run::{Choice, run_labelled};
+use balsa_chaos_tests::conformance::suite::LABEL;
 use balsa_chaos_tests::conformance::table::table;
 use balsa_chaos_tests::scenario::run::watch_for_interruption;
 use clap::Parser;
@@ -18,11 +19,14 @@ struct Arguments {
     /// Only specs whose name matches, such as 'sig-(cli|auth)'
     #[arg(long, value_name = "REGEX")]
     focus: Option<String>,
+    /// Choose among upstream's specs with these labels, such as 'Feature:NetworkPolicy' or 'NodeConformance && !Slow'
+    #[arg(long, value_name = "FILTER", default_value = LABEL)]
+    labels: String,
     /// Only specs that did not pass when they last ran
     #[arg(long)]
     open: bool,
     /// In place of the suite, run workloads on each mix of stock parts and ours, or on the named ones
-    #[arg(long, value_name = "MIX", num_args = 0.., value_delimiter = ',', value_parser = mixes::names(), conflicts_with_all = ["focus", "open"])]
+    #[arg(long, value_name = "MIX", num_args = 0.., value_delimiter = ',', value_parser = mixes::names(), conflicts_with_all = ["focus", "open", "labels"])]
     mixes: Option<Vec<String>>,
     /// Folder for the suite, its images, logs and outcomes
     #[arg(long, default_value = "target/conformance")]
@@ -49,7 +53,7 @@ fn conform(arguments: &Arguments) -> Result<bool> {
         return mixes::run(&folder, chosen);
     }
     let choice = Choice { focus: arguments.focus.as_deref(), open: arguments.open };
-    let specs = run(&folder, &choice)?;
+    let specs = run_labelled(&folder, &choice, &arguments.labels)?;
     println!("{}", table(&specs));
     Ok(specs.iter().all(|spec| spec.problem.is_none()))
 }

@@ -189,6 +189,12 @@ impl KubeCluster {
         std::mem::forget(self);
     }
 
+    /// The folder of each node's container runtime.
+    pub(crate) fn runtime_folders(&self) -> impl Iterator<Item = PathBuf> {
+        let nodes = self.plans.iter().filter(|plan| plan.roles.contains(&Role::Nodeagent));
+        nodes.map(|plan| self.setup.balsa_dir(plan).join("node/runtime"))
+    }
+
     /// The member's files. The folder above them may be the mount point of its disk.
     pub(super) fn store_data_of(&self, machine: usize) -> PathBuf {
         self.setup.balsa_dir(&self.plans[machine]).join("store/member")

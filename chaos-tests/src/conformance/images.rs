@@ -10,8 +10,8 @@ use anyhow::{Context, Result};
 use balsa_nodeagent::runtime::archive::architecture;
 use serde_json::{Value, json};
 
-use super::root;
 use super::suite::{Suite, output, run};
+use super::{registry, root};
 
 /// An image by its name without registry and tag.
 struct Recipe {
@@ -21,10 +21,11 @@ struct Recipe {
     command: &'static [&'static str],
     /// Beside those of the common file system.
     files: &'static [(&'static str, &'static str)],
+    links: &'static [(&'static str, &'static str)],
 }
 
 const fn recipe(name: &'static str, command: &'static [&'static str]) -> Recipe {
-    Recipe { name, user: "", entrypoint: &[], command, files: &[] }
+    Recipe { name, user: "", entrypoint: &[], command, files: &[], links: &[] }
 }
 
 /// Specs expect the members of a group that the image defines.
@@ -38,11 +39,18 @@ const AGNHOST_FILES: &[(&str, &str)] = &[
 
 const RECIPES: [Recipe; 12] = [
     Recipe { entrypoint: &["/agnhost"], files: AGNHOST_FILES, ..recipe("agnhost", &["pause"]) },
-    recipe("busybox", &["sh"]),
+    // Specs expect the error texts of busybox from `/bin/sh`. `sh` stays bash, for the reason that `root::LINKS` gives.
+    Recipe {
+        links: &[("bin/sh", "busybox"), ("usr/local/bin/sh", "/bin/bash")],
+        ..recipe("busybox", &["sh"])
+    },
     recipe("etcd", &["/usr/local/bin/etcd"]),
     recipe("glibc-dns-testing", &["bash"]),
     Recipe {
-        files: &[("data.json", "{\"image\": \"kitten.jpg\"}\n")],
+        files: &[
+            ("data.json", "{\"image\": \"kitten.jpg\"}\n"),
+            ("etc/os-release", "NAME=\"stand-in for Alpine Linux\"\n"),
+        ],
         ..recipe("kitten", &["/agnhost", "test-webserver"])
     },
     Recipe {
@@ -58,7 +66,7 @@ const RECIPES: [Recipe; 12] = [
 ];
 
 /// Images of other registries are there to be missing.
-const REGISTRY: &str = "registry.k8s.io/";
+pub(super) const REGISTRY: &str = "registry.k8s.io/";
 
 /// The archive; made again when the suite or the way it is made has changed.
 pub fn ensure(suite: &Suite) -> Result<PathBuf> {
@@ -75,30 +83,41 @@ pub fn ensure(suite: &Suite) -> Result<PathBuf> {
     Ok(archive)
 }
 
+/// The same images, as the registry serves them.
+pub(super) fn served_folder(suite: &Suite) -> PathBuf {
+    suite.folder().join("registry")
+}
+
 fn make(suite: &Suite, names: &[String], work: &Path, archive: &Path) -> Result<()> {
     let (common, content) = (work.join("common"), work.join("content"));
     for folder in [&common, &content] {
         std::fs::create_dir(folder).with_context(|| format!("create {}", folder.display()))?;
     }
     root::make(suite, &common, &work.join("packages"))?;
-    let common = layer(&common, &content.join("common.tar"))?;
+    let served = served_folder(suite);
+    let common = layer(&common, &content.join("common.tar"), &served)?;
     let mut images = Vec::new();
     for recipe in &RECIPES {
         let mut layers = vec![("common.tar".to_owned(), common.clone())];
-        if !recipe.files.is_empty() {
+        if !recipe.files.is_empty() || !recipe.links.is_empty() {
             let own = work.join(recipe.name);
             for (place, text) in recipe.files {
                 root::write(&own.join(place), text.as_bytes(), 0o644)?;
             }
+            for (place, target) in recipe.links {
+                root::link(&own.join(place), target)?;
+            }
             let file = format!("{}.tar", recipe.name);
-            let digest = layer(&own, &content.join(&file))?;
-            layers.push((file, digest));
+            let descriptor = layer(&own, &content.join(&file), &served)?;
+            layers.push((file, descriptor));
         }
         for name in names.iter().filter(|name| is_of(recipe, name)) {
             let file = format!("{}.json", name.replace(['/', ':'], "-"));
             let config = config(recipe, name, &layers).to_string();
             root::write(&content.join(&file), config.as_bytes(), 0o644)?;
-            let layers: Vec<_> = layers.iter().map(|(file, _)| file).collect();
+            let (layers, descriptors): (Vec<_>, Vec<_>) =
+                layers.iter().map(|(file, blob)| (file, blob)).unzip();
+            registry::add_image(&served, name, &content.join(&file), &descriptors)?;
             images.push(json!({ "Config": file, "RepoTags": [name], "Layers": layers }));
         }
     }
@@ -111,8 +130,8 @@ fn is_of(recipe: &Recipe, name: &str) -> bool {
     name.starts_with(REGISTRY) && last == Some(recipe.name)
 }
 
-fn config(recipe: &Recipe, name: &str, layers: &[(String, String)]) -> Value {
-    let digests: Vec<_> = layers.iter().map(|(_, digest)| format!("sha256:{digest}")).collect();
+fn config(recipe: &Recipe, name: &str, layers: &[(String, Value)]) -> Value {
+    let digests: Vec<_> = layers.iter().map(|(_, descriptor)| &descriptor["digest"]).collect();
     json!({
         "architecture": architecture(),
         "os": "linux",
@@ -128,10 +147,14 @@ fn config(recipe: &Recipe, name: &str, layers: &[(String, String)]) -> Value {
     })
 }
 
-/// Packs a folder as a layer and returns its digest.
-fn layer(folder: &Path, archive: &Path) -> Result<String> {
+/// Packs a folder as a layer, also for the registry, and returns its descriptor.
+fn layer(folder: &Path, archive: &Path, served: &Path) -> Result<Value> {
     pack(folder, archive)?;
-    let printed = output(Command::new("sha256sum").arg(archive))?;
+    registry::add_blob(served, archive, "application/vnd.oci.image.layer.v1.tar")
+}
+
+pub(super) fn digest(file: &Path) -> Result<String> {
+    let printed = output(Command::new("sha256sum").arg(file))?;
     printed.split_whitespace().next().map(str::to_owned).context("sha256sum prints a digest")
 }
 

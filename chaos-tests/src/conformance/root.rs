@@ -129,7 +129,7 @@ fn link_applets(root: &Path) -> Result<()> {
     Ok(())
 }
 
-fn link(place: &Path, target: &str) -> Result<()> {
+pub(super) fn link(place: &Path, target: &str) -> Result<()> {
     make_parent(place)?;
     symlink(target, place).with_context(|| format!("link {}", place.display()))
 }

@@ -10,11 +10,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
-use super::images;
 use super::outcomes::Outcomes;
 use super::progress::Progress;
 use super::spec::{self, Spec};
-use super::suite::Suite;
+use super::suite::{LABEL, Suite};
+use super::{images, registry};
 use crate::cluster::kube_cluster::{KubeCluster, Setup, StockParts};
 use crate::cluster::{Kind, Topology};
 use crate::lab::{Network, Target, sweep};
@@ -44,16 +44,22 @@ struct Phase {
 
 /// Runs the chosen specs and returns how each went; `folder` holds all that is made, with logs and reports.
 pub fn run(folder: &Path, choice: &Choice) -> Result<Vec<Spec>> {
+    run_labelled(folder, choice, LABEL)
+}
+
+/// The same among upstream's specs that match a label filter of ginkgo.
+pub fn run_labelled(folder: &Path, choice: &Choice, labels: &str) -> Result<Vec<Spec>> {
     eprintln!("building the suite (some ten minutes the first time)");
     let suite = Suite::build(folder)?;
     let mut outcomes = Outcomes::load(folder)?;
-    let mut specs = suite.specs(choice.focus)?;
+    let mut specs = suite.labelled(labels, choice.focus)?;
     specs.retain(|spec| !choice.open || outcomes.is_open(spec));
-    ensure!(!specs.is_empty(), "no conformance spec of {} matches", suite.version());
+    ensure!(!specs.is_empty(), "no spec of {} with the labels {labels} matches", suite.version());
     eprintln!("making images");
     let archive = images::ensure(&suite)?;
     eprintln!("starting a cluster for {} specs of {}", specs.len(), suite.version());
     let (_data, mut cluster) = start_cluster(&folder.join("cluster"), vec![archive], StockParts::new())?;
+    let _registry = registry::serve(images::served_folder(&suite), &cluster)?;
     let (serial, shared) = specs.into_iter().partition(|spec| spec.is_serial);
     let phases = [
         Phase { name: "shared", processes: PROCESSES, specs: shared },

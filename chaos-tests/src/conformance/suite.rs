@@ -18,7 +18,7 @@ const PROGRAMS: [&str; 7] = [
     "k8s.io/sample-apiserver",
 ];
 const SPECS: &str = "k8s.io/kubernetes/test/e2e";
-const LABEL: &str = "Conformance";
+pub const LABEL: &str = "Conformance";
 
 pub struct Suite {
     /// Holds `bin`, reports and whatever else is made.
@@ -84,10 +84,15 @@ impl Suite {
 
     /// The conformance specs whose name matches `focus`, in no particular order.
     pub fn specs(&self, focus: Option<&str>) -> Result<Vec<Spec>> {
+        self.labelled(LABEL, focus)
+    }
+
+    /// The same for any label filter of ginkgo.
+    pub(super) fn labelled(&self, labels: &str, focus: Option<&str>) -> Result<Vec<Spec>> {
         let report = self.folder.join("plan.json");
         let mut listing = Command::new(self.program("e2e.test"));
         listing.args(["--ginkgo.dry-run", "--ginkgo.succinct", "--provider=skeleton"]);
-        listing.arg(format!("--ginkgo.label-filter={LABEL}"));
+        listing.arg(format!("--ginkgo.label-filter={labels}"));
         listing.arg(format!("--ginkgo.json-report={}", report.display()));
         listing.args(focus.map(|focus| format!("--ginkgo.focus={focus}")));
         output(&mut listing)?;
