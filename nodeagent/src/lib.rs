@@ -45,6 +45,7 @@ pub mod volume;
 
 pub mod announce;
 pub mod dns;
+pub mod dual_stack;
 pub mod network;
 pub mod proxy;
 pub mod services;

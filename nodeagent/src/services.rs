@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use balsa_proto::client::{Client, Reflector, Scope};
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use k8s_openapi::api::core::v1::Node;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -17,6 +17,7 @@ use tracing::error;
 use crate::announce::{self, Contact};
 use crate::config::{Config, RuntimeChoice};
 use crate::dns::{self, DnsConfig, Upstreams, Zone};
+use crate::dual_stack::PerFamily;
 use crate::network::{self, Network, NetworkConfig};
 use crate::proxy::{self, Feed, NodeView, Proxy, ProxyMode};
 
@@ -28,9 +29,9 @@ pub struct Args {
     /// nftables, or none where another proxy runs
     #[arg(long, default_value = "nftables", value_name = "MODE")]
     pub proxy_mode: ProxyMode,
-    /// Range of all pods of the cluster; sources outside of it are masqueraded on their way to a ClusterIP
-    #[arg(long, value_name = "CIDR")]
-    pub cluster_cidr: Option<Ipv4Net>,
+    /// Range of all pods, one per family; other sources are masqueraded on their way to a ClusterIP
+    #[arg(long, value_name = "CIDR[,CIDR]")]
+    pub cluster_cidr: Option<PerFamily<IpNet>>,
     /// Answer DNS on the first IPv4 address of --cluster-dns
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub serve_dns: bool,
@@ -40,6 +41,20 @@ pub struct Args {
     /// Where the container runtime looks for network configuration; by default where ours looks, or /etc/cni/net.d
     #[arg(long, value_name = "DIR")]
     pub cni_conf_dir: Option<PathBuf>,
+}
+
+impl Args {
+    /// The ranges of `--cluster-cidr`: none, one, or one per family with the primary one first.
+    pub fn cluster_ranges(&self) -> Vec<IpNet> {
+        self.cluster_cidr.into_iter().flat_map(PerFamily::iter).map(|range| range.trunc()).collect()
+    }
+
+    fn ipv4_range(&self) -> Option<Ipv4Net> {
+        self.cluster_ranges().into_iter().find_map(|range| match range {
+            IpNet::V4(range) => Some(range),
+            IpNet::V6(_) => None,
+        })
+    }
 }
 
 impl Default for Args {
@@ -135,7 +150,7 @@ async fn bind_dns(config: &Config, address: Ipv4Addr, feed: &mut Feed) -> Result
 fn node_view(config: &Config) -> NodeView {
     NodeView {
         name: config.node_name.clone(),
-        cluster_cidr: config.services.cluster_cidr,
+        cluster_cidr: config.services.ipv4_range(),
         own_service_addresses: dns_address(config).into_iter().collect(),
     }
 }
@@ -149,7 +164,7 @@ pub(crate) fn network_config(config: &Config) -> NetworkConfig {
         node_name: config.node_name.clone(),
         cni_config_directory: config.services.cni_conf_dir.clone().unwrap_or(runtime_directory),
         cni_state_directory: config.root_dir.join("pod-addresses"),
-        cluster_cidr: config.services.cluster_cidr,
+        cluster_cidr: config.services.ipv4_range(),
         dns_address: dns_address(config),
     }
 }
