@@ -99,7 +99,7 @@ pub struct Args {
     pub flow_control: FlowControlArgs,
     #[command(flatten)]
     pub tracing: TracingArgs,
-    /// Range of ClusterIPs
+    /// Range of ClusterIPs, or one per family with a comma between; the first is the default family
     #[arg(long, default_value = "10.96.0.0/16")]
     pub service_cluster_ip_range: String,
     /// Range of node ports, both ends included

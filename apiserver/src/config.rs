@@ -1,7 +1,7 @@
 //! From flags to values: files read, ranges parsed, certificates made; every complaint is one sentence.
 
 use std::cell::OnceCell;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -48,6 +48,8 @@ pub struct Config {
     pub authn: AuthnConfig,
     pub authz: AuthzConfig,
     pub service_range: IpNet,
+    /// Of the other address family.
+    pub secondary_service_range: Option<IpNet>,
     pub node_ports: RangeInclusive<u16>,
     pub kubelet_ca_pem: String,
     pub kubelet_client: ServingFiles,
@@ -109,10 +111,9 @@ impl Args {
         let flow_control = self.flow_control.config().map_err(ConfigError::FlowControl)?;
         let audit = self.audit.clone().into_config().map_err(ConfigError::Audit)?;
         let encryption = self.encryption.clone().into_config().map_err(ConfigError::Encryption)?;
-        let service_range = self.service_range()?;
+        let (service_range, secondary_service_range) = self.service_ranges()?;
         let node_ports = port_range(&self.service_node_port_range)?;
-        let advertise_address =
-            self.advertise_address.unwrap_or_else(|| reachable_address(self.bind_address));
+        let advertise_address = self.advertised(service_range)?;
         // Certificates of our own are made only if a file is not given.
         let own = OnceCell::new();
         let pki = || match own.get() {
@@ -162,7 +163,7 @@ impl Args {
             },
             etcd_servers: None,
             etcd_files,
-            bind: SocketAddr::new(self.bind_address, self.secure_port),
+            bind: SocketAddr::new(listening_address(self.bind_address, advertise_address), self.secure_port),
             advertise_address,
             external_hostname: self.external_hostname,
             keeps_endpoints: self.endpoint_reconciler_type == "lease",
@@ -173,6 +174,7 @@ impl Args {
             authn,
             authz,
             service_range,
+            secondary_service_range,
             node_ports,
             kubelet_ca_pem,
             kubelet_address_types: self.kubelet_preferred_address_types,
@@ -186,15 +188,39 @@ impl Args {
         })
     }
 
-    fn service_range(&self) -> Result<IpNet, ConfigError> {
+    fn service_ranges(&self) -> Result<(IpNet, Option<IpNet>), ConfigError> {
         let refuse = || ConfigError::Value {
             flag: "--service-cluster-ip-range",
             value: self.service_cluster_ip_range.clone(),
-            expected: "one network like 10.96.0.0/16 with room for 8 addresses or more",
+            expected: "one network like 10.96.0.0/16 with room for 8 addresses or more, or one of each family",
         };
-        let range: IpNet = self.service_cluster_ip_range.parse().map_err(|_| refuse())?;
-        let host_bits = range.max_prefix_len() - range.prefix_len();
-        if host_bits < 3 { Err(refuse()) } else { Ok(range.trunc()) }
+        let parse = |text: &str| {
+            let range: IpNet = text.trim().parse().ok()?;
+            (range.max_prefix_len() - range.prefix_len() >= 3).then(|| range.trunc())
+        };
+        match self.service_cluster_ip_range.split(',').map(parse).collect::<Vec<_>>()[..] {
+            [Some(only)] => Ok((only, None)),
+            [Some(first), Some(second)] if first.addr().is_ipv6() != second.addr().is_ipv6() => {
+                Ok((first, Some(second)))
+            }
+            _ => Err(refuse()),
+        }
+    }
+
+    /// The address becomes an endpoint of the Service `kubernetes`, which has the family of `service_range`.
+    fn advertised(&self, service_range: IpNet) -> Result<IpAddr, ConfigError> {
+        let address =
+            self.advertise_address.unwrap_or_else(|| reachable_address(self.bind_address, service_range));
+        let is_endpoint = self.endpoint_reconciler_type == "lease" && !address.is_loopback();
+        if is_endpoint && service_range.addr().is_ipv6() && address.is_ipv4() {
+            let expected = "an IPv6 address, which the first --service-cluster-ip-range needs";
+            return Err(ConfigError::Value {
+                flag: "--advertise-address",
+                value: address.to_string(),
+                expected,
+            });
+        }
+        Ok(address)
     }
 
     fn pki(&self, advertise_address: IpAddr, service_range: IpNet) -> Result<Pki, ConfigError> {
@@ -211,7 +237,7 @@ impl Args {
 
 /// The ClusterIP of the `kubernetes` Service.
 pub fn first_address(range: IpNet) -> IpAddr {
-    range.hosts().next().expect("a range has at least 8 addresses")
+    range.hosts().find(|address| *address != range.network()).expect("a range has at least 8 addresses")
 }
 
 fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
@@ -234,13 +260,21 @@ pub(crate) fn host_name() -> String {
     name.trim().to_lowercase()
 }
 
+/// In stock, 0.0.0.0 covers IPv6 too.
+fn listening_address(bind: IpAddr, advertised: IpAddr) -> IpAddr {
+    if bind.is_unspecified() && advertised.is_ipv6() { Ipv6Addr::UNSPECIFIED.into() } else { bind }
+}
+
 /// The address of the interface that the default route leaves by; connecting a UDP socket sends nothing.
-fn reachable_address(bind: IpAddr) -> IpAddr {
+fn reachable_address(bind: IpAddr, service_range: IpNet) -> IpAddr {
     if !bind.is_unspecified() {
         return bind;
     }
-    let documentation_net = (Ipv4Addr::new(192, 0, 2, 1), 9);
-    let found = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))
+    let (any, documentation_net) = match service_range {
+        IpNet::V4(_) => ("0.0.0.0:0", "192.0.2.1:9"),
+        IpNet::V6(_) => ("[::]:0", "[2001:db8::1]:9"),
+    };
+    let found = UdpSocket::bind(any)
         .and_then(|socket| socket.connect(documentation_net).and_then(|()| socket.local_addr()));
     found.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |address| address.ip())
 }

@@ -84,6 +84,7 @@ pub async fn run(
         advertised,
         keeps_endpoints: config.keeps_endpoints,
         service_range: config.service_range,
+        secondary_service_range: config.secondary_service_range,
         identity: bootstrap::Identity::of_host(host_name()),
         request_headers: config.authn.request_headers.clone(),
     };
@@ -174,7 +175,7 @@ pub(crate) fn api(
     let kubelets = Kubelets::new(config.kubelet_ca_pem.as_bytes(), None, config.kubelet_address_types)?
         .showing(config.kubelet_client)?;
     let alloc = AllocConfig {
-        service_ranges: vec![config.service_range],
+        service_ranges: [config.service_range].into_iter().chain(config.secondary_service_range).collect(),
         node_ports: config.node_ports,
         prefix: store.prefix().to_owned(),
     };

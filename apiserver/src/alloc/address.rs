@@ -8,13 +8,12 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::pool::Addresses;
-use super::{Allocator, Refusal, has_addresses};
+use super::{Allocator, Refusal, families, has_addresses, ranges};
 use crate::cache::encode;
 use crate::error::FieldError;
-use crate::kinds::walk::{child, items, keep, set, set_absent, text};
+use crate::kinds::cluster_ips::{self, family_of};
+use crate::kinds::walk::{child, items, keep, set, text};
 use crate::storage::Claims;
-
-const TAKEN: &str = "provided IP is already allocated";
 
 /// The addresses that a service holds claims on.
 pub(super) fn held(service: &Value) -> Vec<String> {
@@ -39,79 +38,65 @@ pub(super) fn allocate(
         claims.release.extend(before.iter().map(|address| allocator.address_key(address)));
         return Ok(());
     }
-    if text(service, "/spec/clusterIP") == "None" {
-        return headless(allocator, service);
-    }
-    let ranges = ranges_of(allocator, service)?;
-    let asked = held(service);
-    let used = used(allocator);
-    let mut chosen = Vec::new();
-    for (index, range) in ranges.iter().enumerate() {
-        let address = match asked.get(index) {
-            Some(address) if before.contains(address) => address.clone(),
-            Some(address) => fixed(allocator, service, range, address, &used)?,
-            None => free(allocator, range, &used)?,
-        };
-        if !before.contains(&address) {
-            claims.take.push((allocator.address_key(&address), claim(service, &address)));
+    if let Some(old) = old {
+        if is_unchanged(service, old) {
+            return Ok(());
         }
-        chosen.push(address);
+        // The pipeline validates an update only after allocation.
+        let errors = [cluster_ips::validate(service), cluster_ips::validate_update(service, old)].concat();
+        if !errors.is_empty() {
+            return Err(Refusal::Fields(errors));
+        }
     }
+    let configured: Vec<_> =
+        allocator.config.service_ranges.iter().map(|range| family_of(range.addr())).collect();
+    let families = families::settle(service, &configured).map_err(Refusal::Field)?;
+    if text(service, "/spec/clusterIP") == "None" {
+        set(child(service, "spec"), "clusterIPs", json!(["None"]));
+        return Ok(());
+    }
+    let chosen = choose(allocator, service, &families, &before)?;
+    let new = chosen.iter().filter(|address| !before.contains(address));
+    claims.take.extend(new.map(|address| (allocator.address_key(address), claim(service, address))));
     let gone = before.iter().filter(|address| !chosen.contains(address));
     claims.release.extend(gone.map(|address| allocator.address_key(address)));
-    write(service, &ranges, &chosen);
+    set(child(service, "spec"), "clusterIP", chosen.first().cloned());
+    set(child(service, "spec"), "clusterIPs", chosen);
     Ok(())
 }
 
-/// Families are settled all the same: endpoints follow them.
-fn headless(allocator: &Allocator, service: &mut Value) -> Result<(), Refusal> {
-    let ranges = ranges_of(allocator, service)?;
-    write(service, &ranges, &[]);
-    set(child(service, "spec"), "clusterIPs", json!(["None"]));
-    set(child(service, "spec"), "clusterIP", "None");
-    Ok(())
+/// A service keeps its addresses and families when the cluster gains or loses a range.
+fn is_unchanged(service: &Value, old: &Value) -> bool {
+    let fields = ["type", "clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"];
+    !items(old, "/spec/ipFamilies").is_empty()
+        && fields.iter().all(|field| service["spec"][field] == old["spec"][field])
 }
 
-/// The ranges to allocate from, in the service's order of families.
-fn ranges_of(allocator: &Allocator, service: &Value) -> Result<Vec<Addresses>, Refusal> {
-    let all = || allocator.config.service_ranges.iter().map(|range| Addresses::new(*range));
-    let policy = text(service, "/spec/ipFamilyPolicy");
-    if policy == "RequireDualStack" && allocator.config.service_ranges.len() < 2 {
-        let detail = "this cluster is not configured for dual-stack services";
-        return Err(Refusal::Field(FieldError::invalid("spec.ipFamilyPolicy", policy, detail)));
+fn choose(
+    allocator: &Allocator,
+    service: &Value,
+    families: &[&str],
+    before: &[String],
+) -> Result<Vec<String>, Refusal> {
+    let (asked, mut used) = (held(service), used(allocator));
+    if (text(service, "/metadata/namespace"), text(service, "/metadata/name")) != ("default", "kubernetes") {
+        let reserved =
+            allocator.config.service_ranges.first().and_then(|range| Addresses::new(*range).first());
+        used.extend(reserved.map(|address| address.to_string()));
     }
-    let mut chosen: Vec<Addresses> = Vec::new();
-    for (index, family) in items(service, "/spec/ipFamilies").iter().filter_map(Value::as_str).enumerate() {
-        let Some(range) = all().find(|range| range.is_v6() == (family == "IPv6")) else {
-            let field = format!("spec.ipFamilies[{index}]");
-            let detail = "not configured on this cluster";
-            return Err(Refusal::Field(FieldError::invalid(field, family, detail)));
-        };
-        chosen.push(range);
-    }
-    if chosen.is_empty() {
-        chosen.extend(families_of_addresses(allocator, service));
-    }
-    if matches!(policy, "PreferDualStack" | "RequireDualStack") {
-        let missing = all().filter(|range| chosen.iter().all(|known| known.is_v6() != range.is_v6()));
-        let missing: Vec<Addresses> = missing.collect();
-        chosen.extend(missing);
-    }
-    Ok(chosen)
-}
-
-/// The family of the address that was asked for, else the cluster's first.
-fn families_of_addresses(allocator: &Allocator, service: &Value) -> Vec<Addresses> {
-    let ranges = &allocator.config.service_ranges;
-    let of = |address: &String| {
-        let is_v6 = address.parse::<IpAddr>().ok()?.is_ipv6();
-        ranges.iter().map(|range| Addresses::new(*range)).find(|range| range.is_v6() == is_v6)
+    let is_free = |address: IpAddr| {
+        let address = address.to_string();
+        !used.contains(&address) && !allocator.was_lost(&allocator.address_key(&address))
     };
-    let asked: Vec<Addresses> = held(service).iter().filter_map(of).collect();
-    match asked.is_empty() {
-        false => asked,
-        true => ranges.first().map(|range| Addresses::new(*range)).into_iter().collect(),
-    }
+    let one = |(index, family): (usize, &&str)| match asked.get(index) {
+        Some(address) if before.contains(address) => Ok(address.clone()),
+        Some(address) => fixed(&ranges::open(allocator, family), address, is_free).map_err(|why| {
+            let detail = format!("failed to allocate IP {address}: {why}");
+            Refusal::Field(FieldError::invalid("spec.clusterIPs", json!(asked), detail))
+        }),
+        None => free(&ranges::open(allocator, family), is_free).ok_or(Refusal::Exhausted("serviceIP")),
+    };
+    families.iter().enumerate().map(one).collect()
 }
 
 fn used(allocator: &Allocator) -> BTreeSet<String> {
@@ -124,54 +109,22 @@ fn used(allocator: &Allocator) -> BTreeSet<String> {
 }
 
 fn fixed(
-    allocator: &Allocator,
-    service: &Value,
-    range: &Addresses,
+    ranges: &[Addresses],
     address: &str,
-    used: &BTreeSet<String>,
-) -> Result<String, Refusal> {
-    let refuse = |why: String| {
-        let shown = service.pointer("/spec/clusterIPs").cloned().unwrap_or_else(|| json!([address]));
-        let detail = format!("failed to allocate IP {address}: {why}");
-        Err(Refusal::Field(FieldError::invalid("spec.clusterIPs", shown, detail)))
-    };
-    let Ok(parsed) = address.parse::<IpAddr>() else {
-        return refuse("provided IP is not a valid IP address".to_owned());
-    };
-    if !range.contains(parsed) {
-        let valid = range.range();
-        return refuse(format!(
-            "the provided IP ({parsed}) is not in the valid range. The range of valid IPs is {valid}"
-        ));
+    is_free: impl Fn(IpAddr) -> bool,
+) -> Result<String, &'static str> {
+    match address.parse().ok().filter(|address| ranges.iter().any(|range| range.contains(*address))) {
+        Some(address) if is_free(address) => Ok(address.to_string()),
+        Some(_) => Err("provided IP is already allocated"),
+        None => Err("the provided network does not match the current range"),
     }
-    let is_kubernetes =
-        text(service, "/metadata/namespace") == "default" && text(service, "/metadata/name") == "kubernetes";
-    let reserved = Some(parsed) == range.first() && !is_kubernetes;
-    if reserved || used.contains(address) || allocator.was_lost(&allocator.address_key(address)) {
-        return refuse(TAKEN.to_owned());
-    }
-    Ok(parsed.to_string())
 }
 
-fn free(allocator: &Allocator, range: &Addresses, used: &BTreeSet<String>) -> Result<String, Refusal> {
-    let is_free = |offset: u32| {
-        let address = range.at(offset).to_string();
-        offset != 0 && !used.contains(&address) && !allocator.was_lost(&allocator.address_key(&address))
-    };
-    let offset = range.bands().pick(is_free).ok_or(Refusal::Exhausted("serviceIP"))?;
-    Ok(range.at(offset).to_string())
-}
-
-fn write(service: &mut Value, ranges: &[Addresses], chosen: &[String]) {
-    let families: Vec<&str> =
-        ranges.iter().map(|range| if range.is_v6() { "IPv6" } else { "IPv4" }).collect();
-    let spec = child(service, "spec");
-    if let Some(primary) = chosen.first() {
-        set(spec, "clusterIP", primary.as_str());
-        set(spec, "clusterIPs", chosen.to_vec());
-    }
-    set(spec, "ipFamilies", families);
-    set_absent(spec, "ipFamilyPolicy", "SingleStack");
+fn free(ranges: &[Addresses], is_free: impl Fn(IpAddr) -> bool) -> Option<String> {
+    ranges.iter().find_map(|range| {
+        let offset = range.bands().pick(|offset| is_free(range.at(offset)))?;
+        Some(range.at(offset).to_string())
+    })
 }
 
 /// The claim is an IPAddress object, so that people see who holds what.

@@ -10,12 +10,16 @@ use crate::kinds::lookup;
 use crate::storage::Claims;
 
 fn allocator(services: Vec<Value>) -> Allocator {
+    allocator_of("10.96.0.0/28", services)
+}
+
+fn allocator_of(ranges: &str, objects: Vec<Value>) -> Allocator {
     let config = AllocConfig {
-        service_ranges: vec!["10.96.0.0/28".parse().expect("a range")],
+        service_ranges: ranges.split(',').map(|range| range.parse().expect("a range")).collect(),
         node_ports: 30000..=30002,
         prefix: "/registry/".into(),
     };
-    Allocator::new(config, Arc::new(FakeReader(services)))
+    Allocator::new(config, Arc::new(FakeReader(objects)))
 }
 
 fn service(name: &str, spec: Value) -> Value {
@@ -92,8 +96,7 @@ fn what_is_taken_or_outside_is_refused() {
     assert_eq!(
         address("10.1.0.1"),
         format!(
-            "{head}[\"10.1.0.1\"]: failed to allocate IP 10.1.0.1: the provided IP (10.1.0.1) is not in the valid range. \
-             The range of valid IPs is 10.96.0.0/28"
+            "{head}[\"10.1.0.1\"]: failed to allocate IP 10.1.0.1: the provided network does not match the current range"
         )
     );
     assert!(
@@ -129,4 +132,83 @@ fn one_port_may_serve_two_protocols_and_ranges_end() {
         refused.expect_err("only three ports"),
         "Internal error occurred: failed to allocate a nodePort: range is full"
     );
+}
+
+/// Each range has one address to give.
+const ONE: &str = "10.96.0.0/30";
+const BOTH: &str = "10.96.0.0/30,fd00::/127";
+
+/// Creates a service, then replaces it with each further spec. Tells how the last write ended.
+fn write(allocator: &Allocator, specs: &str) -> String {
+    let kind = lookup("", "v1", "services").expect("services");
+    let (mut old, mut outcome) = (None, String::new());
+    for spec in specs.split(" > ") {
+        let mut new =
+            service("web", serde_saphyr::from_str(&format!("{{ports: [{{port: 1}}], {spec}}}")).expect(spec));
+        kind.default(&mut new);
+        if let Some(old) = &old {
+            kind.prepare_update(&mut new, old);
+        } else if let Some(error) = kind.validate(&new).first() {
+            return error.to_string();
+        }
+        let (taken, released) = match allocate(allocator, &mut new, old.as_ref()) {
+            Ok(claims) => (claims.take.len(), claims.release.len()),
+            Err(error) => return error,
+        };
+        let fields =
+            ["ipFamilyPolicy", "ipFamilies", "clusterIPs"].map(|field| new["spec"][field].to_string());
+        outcome = format!("{} +{taken} -{released}", fields.join(" ").replace('"', ""));
+        old = Some(new);
+    }
+    outcome
+}
+
+#[test]
+fn families_follow_the_policy_and_the_cluster() {
+    let dual = "PreferDualStack [IPv4,IPv6] [10.96.0.2,fd00::1]";
+    for (ranges, specs, expected) in [
+        (BOTH, "", "SingleStack [IPv4] [10.96.0.2] +1 -0"),
+        (BOTH, "PREFER", &format!("{dual} +2 -0")),
+        (BOTH, "PREFER, ipFamilies: [IPv6]", "[IPv6,IPv4] [fd00::1,10.96.0.2] +2 -0"),
+        (BOTH, "clusterIP: 'FD00:0::1' > clusterIP: 'FD00:0::1'", "[IPv6] [fd00::1] +0 -0"),
+        (BOTH, " > PREFER", &format!("{dual} +1 -0")),
+        (BOTH, "PREFER > ", &format!("{dual} +0 -0")),
+        (BOTH, "PREFER > ipFamilyPolicy: SingleStack", "SingleStack [IPv4] [10.96.0.2] +0 -1"),
+        (BOTH, "PREFER > clusterIPs: [10.96.0.2]", "to release the secondary cluster IP"),
+        (BOTH, "PREFER > clusterIPs: [10.96.0.2, 'fd00::2']", "may not change once set"),
+        (BOTH, " > clusterIP: 10.96.0.3, clusterIPs: [10.96.0.2]", "may not change once set"),
+        (BOTH, " > clusterIP: None", "may not change once set"),
+        (BOTH, " > ipFamilies: [IPv6]", "expected an IPv6 value as indicated by `ipFamilies[0]`"),
+        (BOTH, "ipFamilies: [IPv4, IPv6]", "when multiple IP families are specified"),
+        (BOTH, "PREFER, ipFamilies: [IPv4, IPv4]", "Duplicate value: \"IPv4\""),
+        (BOTH, "PREFER, clusterIPs: [10.96.0.2, 10.96.0.3]", "one IP for each IP family"),
+        (ONE, "PREFER", "PreferDualStack [IPv4] [10.96.0.2] +1 -0"),
+        (ONE, "ipFamilyPolicy: RequireDualStack", "not configured for dual-stack services"),
+        (ONE, "clusterIP: 'fd00::1'", "IPv6 is not configured on this cluster"),
+        (ONE, "clusterIP: None", "RequireDualStack [IPv4,IPv6] [None] +0 -0"),
+        ("fd00::/64", "clusterIP: None, selector: {a: b}", "SingleStack [IPv6] [None] +0 -0"),
+    ] {
+        let specs = specs.replace("PREFER", "ipFamilyPolicy: PreferDualStack");
+        let outcome = write(&allocator_of(ranges, Vec::new()), &specs);
+        assert!(outcome.ends_with(expected), "{specs}: {outcome}");
+    }
+}
+
+#[test]
+fn every_ready_service_cidr_allocates() {
+    let ready =
+        json!({"kind": "ServiceCIDR", "metadata": {"name": "more"}, "spec": {"cidrs": ["10.97.0.0/30"]}});
+    let (mut deleted, mut unready) = (ready.clone(), ready.clone());
+    deleted["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+    unready["status"] = json!({"conditions": [{"type": "Ready", "status": "False"}]});
+    for (range, spec, expected) in [
+        (&ready, "", "[10.97.0."),
+        (&ready, "clusterIP: 10.97.0.1", "[10.97.0.1] +1"),
+        (&deleted, "", "range is full"),
+        (&unready, "clusterIP: 10.97.0.1", "does not match the current range"),
+    ] {
+        let objects = vec![range.clone(), service("other", json!({"clusterIP": "10.96.0.2"}))];
+        let outcome = write(&allocator_of(ONE, objects), spec);
+        assert!(outcome.contains(expected), "{spec}: {outcome}");
+    }
 }

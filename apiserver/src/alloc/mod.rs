@@ -6,8 +6,10 @@
 //! An address is claimed by the `IPAddress` object of that name; a port by a key below `balsa/nodeports`.
 
 mod address;
+mod families;
 mod node_port;
 mod pool;
+mod ranges;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -61,12 +63,13 @@ impl Allocator {
         let mut claims = Claims::default();
         let outcome = address::allocate(self, object, old, &mut claims)
             .and_then(|()| node_port::allocate(self, object, old, &mut claims));
+        let invalid = |errors| {
+            ApiError::invalid(&GroupKind::new("", "Service"), text(object, "/metadata/name"), errors)
+        };
         match outcome {
             Ok(()) => Ok(claims),
-            Err(Refusal::Field(error)) => {
-                let name = text(object, "/metadata/name");
-                Err(ApiError::invalid(&GroupKind::new("", "Service"), name, vec![error]))
-            }
+            Err(Refusal::Field(error)) => Err(invalid(vec![error])),
+            Err(Refusal::Fields(errors)) => Err(invalid(errors)),
             Err(Refusal::Exhausted(what)) => {
                 Err(ApiError::internal(format!("failed to allocate a {what}: range is full")))
             }
@@ -111,6 +114,7 @@ impl Allocator {
 /// Why nothing was allocated.
 enum Refusal {
     Field(FieldError),
+    Fields(Vec<FieldError>),
     /// What has run out.
     Exhausted(&'static str),
 }

@@ -76,14 +76,6 @@ impl Addresses {
             || (matches!(self.range, IpNet::V4(_)) && address == self.range.broadcast());
         self.range.contains(&address) && !is_edge
     }
-
-    pub(super) fn range(&self) -> IpNet {
-        self.range
-    }
-
-    pub(super) fn is_v6(&self) -> bool {
-        matches!(self.range, IpNet::V6(_))
-    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Facts, ensure, target};
+use super::{Facts, amend, ensure, target};
 use crate::cache::CachedObject;
 use crate::error::ApiError;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
@@ -18,11 +18,21 @@ pub(super) async fn ensure_all(api: &Api, facts: &Facts) -> Result<(), ApiError>
 
 async fn ensure_service_range(api: &Api, facts: &Facts) -> Result<(), ApiError> {
     let place = target("networking.k8s.io", "v1", "servicecidrs", "", "kubernetes")?;
+    let ranges = [facts.service_range].into_iter().chain(facts.secondary_service_range);
+    let ranges: Vec<String> = ranges.map(|range| range.to_string()).collect();
     let mut object = json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": { "name": "kubernetes" },
-        "spec": { "cidrs": [facts.service_range.to_string()] },
+        "spec": { "cidrs": ranges },
     });
     if !ensure(api, &place, object.clone()).await? {
+        // A cluster may gain its second family. The flag's ranges allocate even if a policy refuses this write.
+        let stored = api.guess(&place).await?.map(|present| present.value()["spec"]["cidrs"].take());
+        if ranges.len() == 2
+            && stored == Some(json!([ranges[0]]))
+            && let Err(error) = amend(api, &place, &json!({ "spec": object["spec"] })).await
+        {
+            tracing::warn!(%error, "cannot add the second range to the ServiceCIDR kubernetes");
+        }
         return Ok(());
     }
     object["status"] = json!({ "conditions": [{

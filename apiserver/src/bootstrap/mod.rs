@@ -41,6 +41,7 @@ pub struct Facts {
     pub keeps_endpoints: bool,
     /// Where ClusterIPs come from.
     pub service_range: IpNet,
+    pub secondary_service_range: Option<IpNet>,
     /// Proxies that say in headers who asks.
     pub request_headers: Option<RequestHeaders>,
 }

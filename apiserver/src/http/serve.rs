@@ -30,7 +30,8 @@ pub async fn serve(
     loop {
         let (stream, client) = tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok(accepted) => accepted,
+                // A listener on :: shows IPv4 clients as ::ffff:A.B.C.D.
+                Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
                 Err(error) => {
                     // Out of file descriptors, mostly: others must first be closed.
                     tracing::warn!(%error, "cannot accept a connection");

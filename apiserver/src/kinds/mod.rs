@@ -16,6 +16,7 @@ mod bounds;
 mod certificate;
 pub mod check;
 pub(crate) mod client_config;
+pub(crate) mod cluster_ips;
 mod conditions;
 mod convert;
 mod cursor;

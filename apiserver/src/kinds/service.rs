@@ -8,8 +8,8 @@ use super::bounds::AFFINITY_SECONDS;
 use super::check::{Errors, one_of, port, value_named};
 use super::default_rules::{Constant::*, Rule, fill};
 use super::fields::mirror;
-use super::walk::{each_mut, flag, int, items, join, keep, remove, set, set_absent, text};
-use super::{Hooks, lifecycle, load_balancer, names};
+use super::walk::{each_mut, flag, int, items, join, remove, set, set_absent, text};
+use super::{Hooks, cluster_ips, lifecycle, load_balancer, names};
 use crate::error::FieldError;
 
 pub(super) const HOOKS: Hooks = Hooks {
@@ -18,7 +18,7 @@ pub(super) const HOOKS: Hooks = Hooks {
     prepare_update,
     validate,
     validate_update: |new, old| {
-        [validate_update(new, old), load_balancer::validate_update(new, old)].concat()
+        [cluster_ips::validate_update(new, old), load_balancer::validate_update(new, old)].concat()
     },
     fields: |service| {
         vec![mirror(service, "spec.clusterIP", "/spec/clusterIP"), mirror(service, "spec.type", "/spec/type")]
@@ -53,7 +53,7 @@ fn default(service: &mut Value) {
             Rule("ports[]", "protocol", Text("TCP")),
         ],
     );
-    primary_address(spec);
+    cluster_ips::default(spec);
     match text(spec, "/sessionAffinity") {
         "ClientIP" => {
             set_absent(spec, "sessionAffinityConfig", json!({"clientIP": {}}));
@@ -76,14 +76,6 @@ fn default(service: &mut Value) {
     }
 }
 
-/// The single address is the first of the list.
-fn primary_address(spec: &mut Value) {
-    let first = items(spec, "/clusterIPs").first().and_then(Value::as_str).map(str::to_owned);
-    if let Some(first) = first.filter(|_| text(spec, "/clusterIP").is_empty()) {
-        set(spec, "clusterIP", first);
-    }
-}
-
 fn target_port(port: &mut Value) {
     let unset = match port.get("targetPort") {
         None | Some(Value::Null) => true,
@@ -98,27 +90,13 @@ fn target_port(port: &mut Value) {
 fn prepare_update(new: &mut Value, old: &Value) {
     let Some(before) = old.get("spec") else { return };
     if has_cluster_ip(new) && has_cluster_ip(old) {
-        keep_addresses(&mut new["spec"], before);
+        cluster_ips::prepare_update(&mut new["spec"], before);
     }
     if has_node_ports(new) && has_node_ports(old) {
         keep_node_ports(&mut new["spec"], before);
     }
     drop_unused(new, old);
     load_balancer::prepare_update(new, old);
-}
-
-fn keep_addresses(spec: &mut Value, before: &Value) {
-    if text(spec, "/clusterIP").is_empty() && items(spec, "/clusterIPs").is_empty() {
-        keep(spec, before, "clusterIP");
-    }
-    if items(spec, "/clusterIPs").is_empty() && spec.get("clusterIP") == before.get("clusterIP") {
-        keep(spec, before, "clusterIPs");
-    }
-    for field in ["ipFamilies", "ipFamilyPolicy"] {
-        if spec.get(field).is_none() {
-            keep(spec, before, field);
-        }
-    }
 }
 
 fn keep_node_ports(spec: &mut Value, before: &Value) {
@@ -177,7 +155,8 @@ fn validate(service: &Value) -> Errors {
     ports(spec, headless, &mut errors);
     lifecycle::labels(spec, "/selector", "spec.selector", &mut errors);
     affinity(spec, &mut errors);
-    addresses(spec, &mut errors);
+    errors.extend(cluster_ips::validate(service));
+    external_addresses(spec, &mut errors);
     policies(spec, &mut errors);
     errors.extend(load_balancer::validate(service));
     errors
@@ -266,17 +245,7 @@ fn affinity(spec: &Value, errors: &mut Errors) {
     }
 }
 
-fn addresses(spec: &Value, errors: &mut Errors) {
-    let first = items(spec, "/clusterIPs").first().and_then(Value::as_str).unwrap_or_default();
-    let primary = text(spec, "/clusterIP");
-    if !primary.is_empty() && !first.is_empty() && primary != first {
-        let detail = "first value must match `clusterIP`";
-        errors.push(FieldError::invalid("spec.clusterIPs", spec["clusterIPs"].clone(), detail));
-    }
-    if !matches!(primary, "" | "None") && primary.parse::<std::net::IpAddr>().is_err() {
-        let detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
-        errors.push(FieldError::invalid("spec.clusterIPs[0]", primary, detail));
-    }
+fn external_addresses(spec: &Value, errors: &mut Errors) {
     for (index, address) in items(spec, "/externalIPs").iter().filter_map(Value::as_str).enumerate() {
         if address.parse::<std::net::IpAddr>().is_err() {
             let detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
@@ -288,7 +257,6 @@ fn addresses(spec: &Value, errors: &mut Errors) {
 fn policies(spec: &Value, errors: &mut Errors) {
     one_of(spec, "spec", "internalTrafficPolicy", &["Cluster", "Local"], errors);
     one_of(spec, "spec", "externalTrafficPolicy", &["Cluster", "Local"], errors);
-    one_of(spec, "spec", "ipFamilyPolicy", &["SingleStack", "PreferDualStack", "RequireDualStack"], errors);
     let external = matches!(text(spec, "/type"), "NodePort" | "LoadBalancer");
     if !external && spec.get("externalTrafficPolicy").is_some() && items(spec, "/externalIPs").is_empty() {
         let detail = "may only be set for externally-accessible services";
@@ -302,15 +270,4 @@ fn policies(spec: &Value, errors: &mut Errors) {
         let detail = "may only be used when `type` is 'LoadBalancer'";
         errors.push(FieldError::forbidden("spec.allocateLoadBalancerNodePorts", detail));
     }
-}
-
-/// A cluster address never changes while the service keeps one.
-fn validate_update(new: &Value, old: &Value) -> Errors {
-    let before = text(old, "/spec/clusterIP");
-    let now = text(new, "/spec/clusterIP");
-    if has_cluster_ip(old) && has_cluster_ip(new) && !before.is_empty() && before != now {
-        let shown = new.pointer("/spec/clusterIPs").cloned().unwrap_or_else(|| json!([now]));
-        return vec![FieldError::invalid("spec.clusterIPs[0]", shown, "may not change once set")];
-    }
-    Vec::new()
 }

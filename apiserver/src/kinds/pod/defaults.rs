@@ -68,6 +68,7 @@ pub(super) fn pod(pod: &mut Value) {
             }
         });
     }
+    super::pod_level::default(spec);
 }
 
 /// The `template` of a controller, at a place such as `/spec/template`.
@@ -80,6 +81,7 @@ pub(in super::super) fn template(template: &mut Value) {
 fn spec(spec: &mut Value) {
     each_mut(spec, "volumes[]", &mut volume);
     fill(spec, SPEC);
+    to_thousandths(spec, &["resources.limits", "resources.requests"]);
     service_account(spec);
     for list in CONTAINER_LISTS {
         each_mut(spec, list, &mut container);

@@ -8,6 +8,7 @@ pub(super) mod defaults;
 mod downward;
 pub(super) mod ephemeral;
 mod mount;
+mod pod_level;
 mod projection;
 pub mod qos;
 pub(super) mod resize;

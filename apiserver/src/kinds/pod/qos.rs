@@ -6,7 +6,13 @@ use serde_json::Value;
 use super::super::walk::{entries, items};
 
 /// `Guaranteed`: cpu and memory limits everywhere, equal to the requests. `BestEffort`: none anywhere.
+/// The resources of the pod as a whole take the place of its containers'.
 pub fn class(pod: &Value) -> &'static str {
+    if !asks_nothing(&pod["spec"]) {
+        let is_requested =
+            ["cpu", "memory"].iter().all(|name| amount(&pod["spec"], "requests", name).is_some());
+        return if is_requested && is_guaranteed(&pod["spec"]) { "Guaranteed" } else { "Burstable" };
+    }
     let containers = || items(pod, "/spec/containers").iter().chain(items(pod, "/spec/initContainers"));
     if containers().all(asks_nothing) {
         return "BestEffort";

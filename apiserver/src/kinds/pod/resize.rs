@@ -1,4 +1,4 @@
-//! `pods/resize`: the cpu and memory of containers that run, and nothing else.
+//! `pods/resize`: the cpu and memory of a pod and its containers, and nothing else.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
@@ -12,6 +12,7 @@ use crate::error::FieldError;
 pub(in crate::kinds) const PART: Part = Part { prepare, validate: validate_resize };
 
 const LISTS: &[&str] = &["containers", "initContainers"];
+const POD_LEVEL: &str = "spec.resources";
 /// What can be changed while a container runs.
 const RESIZABLE: &[&str] = &["cpu", "memory"];
 
@@ -28,6 +29,7 @@ fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
             }
         });
     }
+    keep(&mut pod["spec"], &new["spec"], "resources");
     ephemeral::keep_identity(&mut pod, new);
     *new = pod;
 }
@@ -38,6 +40,13 @@ fn validate_resize(new: &Value, old: &Value) -> Errors {
     if class != before {
         let detail = "Pod QOS Class may not change as a result of resizing";
         errors.push(FieldError::invalid("spec", class, detail));
+    }
+    if old["spec"]["resources"].is_object() && new["spec"]["resources"].is_null() {
+        errors.push(FieldError::forbidden(POD_LEVEL, "pod-level resources cannot be removed"));
+    } else {
+        for side in ["requests", "limits"] {
+            changes(side, &new["spec"], &old["spec"], POD_LEVEL, &mut errors);
+        }
     }
     for list in LISTS {
         let pairs = items(new, &format!("/spec/{list}")).iter().zip(items(old, &format!("/spec/{list}")));
@@ -62,11 +71,15 @@ fn changes(side: &str, now: &Value, before: &Value, path: &str, errors: &mut Err
     let fixed = |amounts: &Map<String, Value>| -> Map<String, Value> {
         amounts.iter().filter(|(name, _)| !RESIZABLE.contains(&name.as_str())).map(pair).collect()
     };
+    let (prefix, suffix) = if path == POD_LEVEL { ("pod-level ", " at pod-level") } else { ("", "") };
     if fixed(&now) != fixed(&before) {
-        errors.push(FieldError::forbidden("spec", "only cpu and memory resources are mutable"));
+        errors.push(FieldError::forbidden(
+            "spec",
+            format!("only cpu and memory resources are mutable{suffix}"),
+        ));
     }
     if before.keys().any(|name| RESIZABLE.contains(&name.as_str()) && !now.contains_key(name)) {
-        let detail = format!("resource {side} cannot be removed");
+        let detail = format!("{prefix}resource {side} cannot be removed");
         errors.push(FieldError::forbidden(format!("{path}.{side}"), detail));
     }
 }
@@ -98,6 +111,30 @@ mod tests {
         prepare(&mut new, &old, Timestamp::UNIX_EPOCH);
         assert_eq!(new["spec"]["containers"][0]["image"], "x");
         validate_resize(&new, &old).iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn the_resources_of_the_whole_pod_change_but_do_not_go() {
+        let mut old = pod(json!({"cpu": "100m"}));
+        old["spec"]["resources"] = json!({"requests": {"cpu": "1"}});
+        for (wanted, expected) in [
+            (json!({"requests": {"cpu": "2"}}), ""),
+            (
+                json!({"requests": {"cpu": "1m"}}),
+                "must be greater than or equal to aggregate container requests of 100m",
+            ),
+            (json!({"requests": {"memory": "1"}}), "pod-level resource requests cannot be removed"),
+            (Value::Null, "pod-level resources cannot be removed"),
+        ] {
+            let mut new = old.clone();
+            new["spec"]["resources"] = wanted.clone();
+            prepare(&mut new, &old, Timestamp::UNIX_EPOCH);
+            assert_eq!(new["spec"]["resources"], wanted);
+            assert_eq!(
+                String::from_iter(validate_resize(&new, &old).into_iter().map(|error| error.detail)),
+                expected
+            );
+        }
     }
 
     #[test]

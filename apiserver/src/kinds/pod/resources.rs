@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use balsa_proto::meta::Quantity;
 
-use super::container;
+use super::{container, pod_level};
 use crate::error::FieldError;
-use crate::kinds::cursor::Cursor;
+use crate::kinds::cursor::{Cursor, NameRule};
 use crate::kinds::{names, resource_names};
 
 /// An error lists at most this many claims, so that its size does not grow with the square of the request's.
@@ -21,13 +21,18 @@ pub(super) fn validate(spec: Cursor) {
         amounts(container.at("resources"));
         container_claims(container.at("resources.claims"), &known);
     });
+    pod_level::validate(spec);
 }
 
 pub(in crate::kinds) fn amounts(resources: Cursor) {
+    amounts_named(resources, resource_names::of_container);
+}
+
+pub(super) fn amounts_named(resources: Cursor, rule: NameRule) {
     let (limits, requests) = (resources.at("limits"), resources.at("requests"));
     let all = || limits.entries().chain(requests.entries());
     for (name, amount) in all() {
-        amount.name_as(name, resource_names::of_container);
+        amount.name_as(name, rule);
         resource_names::amount(name, amount);
         whole_pages(name, amount);
     }
