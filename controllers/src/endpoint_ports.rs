@@ -90,6 +90,19 @@ pub fn addresses(pod: &Pod) -> Vec<&str> {
     }
 }
 
+/// At least one, the primary family first.
+pub(crate) fn families(service: &Service) -> Vec<&'static str> {
+    let families = service.spec.as_ref().and_then(|spec| spec.ip_families.clone()).unwrap_or_default();
+    if families.is_empty() {
+        return vec!["IPv4"];
+    }
+    families.iter().map(|family| if family == "IPv6" { "IPv6" } else { "IPv4" }).collect()
+}
+
+pub(crate) fn address_of<'p>(pod: &'p Pod, family: &str) -> Option<&'p str> {
+    addresses(pod).into_iter().find(|address| address.contains(':') == (family == "IPv6"))
+}
+
 /// The pod's hostname, when the service is its subdomain and so names it.
 pub fn hostname(service: &Service, pod: &Pod) -> Option<String> {
     let spec = pod.spec.as_ref()?;

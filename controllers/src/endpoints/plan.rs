@@ -10,7 +10,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use super::capacity;
 use crate::action::Action;
 use crate::endpoint_ports::{
-    ResolvedPort, addresses, hostname, is_headless, is_selecting, publishes_not_ready, resolve, selected_pods,
+    ResolvedPort, address_of, families, hostname, is_headless, is_selecting, publishes_not_ready, resolve,
+    selected_pods,
 };
 use crate::limits::ENDPOINTS_ADDRESSES;
 use crate::object::{is_deleting, label, reference_to};
@@ -71,10 +72,12 @@ fn labels(service: &Service) -> BTreeMap<String, String> {
     labels
 }
 
-/// One subset for each set of ports; addresses in the order of their text, as stock sorts them.
+/// One subset for each set of ports; addresses of the primary family, in the order of their text, as stock sorts them.
 fn subsets(world: &World, service: &Service) -> Vec<EndpointSubset> {
     let mut groups: BTreeMap<Vec<ResolvedPort>, EndpointSubset> = BTreeMap::new();
+    let family = families(service)[0];
     for pod in selected_pods(world, service) {
+        let Some(ip) = address_of(&pod, family) else { continue };
         let everyone = publishes_not_ready(service);
         if is_deleting(&pod.metadata) && !everyone {
             continue;
@@ -86,7 +89,7 @@ fn subsets(world: &World, service: &Service) -> Vec<EndpointSubset> {
         let subset = groups.entry(ports).or_default();
         let list =
             if everyone || is_ready(&pod) { &mut subset.addresses } else { &mut subset.not_ready_addresses };
-        list.get_or_insert_default().push(address(service, &pod));
+        list.get_or_insert_default().push(address(service, &pod, ip));
     }
     groups.into_iter().map(|(ports, subset)| finished(&ports, subset)).collect()
 }
@@ -98,12 +101,12 @@ fn finished(ports: &[ResolvedPort], mut subset: EndpointSubset) -> EndpointSubse
     EndpointSubset { ports: listed(ports), ..subset }
 }
 
-fn address(service: &Service, pod: &Pod) -> EndpointAddress {
+fn address(service: &Service, pod: &Pod, ip: &str) -> EndpointAddress {
     let mut target = reference_to(pod);
     target.api_version = None;
     target.resource_version = None;
     EndpointAddress {
-        ip: addresses(pod).first().copied().unwrap_or_default().to_owned(),
+        ip: ip.to_owned(),
         hostname: hostname(service, pod),
         node_name: Some(node_name(pod).to_owned()).filter(|node| !node.is_empty()),
         target_ref: Some(target),

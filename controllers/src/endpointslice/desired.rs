@@ -7,8 +7,9 @@ use k8s_openapi::api::discovery::v1::{
     Endpoint, EndpointConditions, EndpointHints, EndpointPort, ForNode, ForZone,
 };
 
+use super::topology;
 use crate::endpoint_ports::{
-    ResolvedPort, addresses, hostname, publishes_not_ready, resolve, selected_pods, zone,
+    ResolvedPort, address_of, families, hostname, publishes_not_ready, resolve, selected_pods, zone,
 };
 use crate::object::{is_deleting, reference_to};
 use crate::pod::{is_ready, node_name};
@@ -28,7 +29,7 @@ pub fn groups(world: &World, service: &Service) -> BTreeMap<Group, Members> {
     let mut groups: BTreeMap<Group, Members> = BTreeMap::new();
     for address_type in families(service) {
         for pod in selected_pods(world, service) {
-            let Some(address) = addresses(&pod).into_iter().find(|ip| family_of(ip) == address_type) else {
+            let Some(address) = address_of(&pod, address_type) else {
                 continue;
             };
             let uid = pod.metadata.uid.clone().unwrap_or_default();
@@ -57,7 +58,7 @@ fn endpoint(world: &World, service: &Service, pod: &Pod, address: &str) -> Endpo
             serving: Some(serving),
             terminating: Some(terminating),
         }),
-        hints: hints(world, service, node_name(pod)).filter(|_| ready),
+        hints: hints(world, service, node_name(pod)).filter(|_| ready && !topology::is_asked(service)),
         hostname: hostname(service, pod),
         node_name: Some(node_name(pod).to_owned()).filter(|node| !node.is_empty()),
         target_ref: Some(target),
@@ -75,18 +76,6 @@ fn hints(world: &World, service: &Service, node: &str) -> Option<EndpointHints> 
     };
     let for_zones = zone(world, node).filter(|zone| !zone.is_empty()).map(|name| vec![ForZone { name }]);
     (for_nodes.is_some() || for_zones.is_some()).then_some(EndpointHints { for_nodes, for_zones })
-}
-
-fn families(service: &Service) -> Vec<&'static str> {
-    let families = service.spec.as_ref().and_then(|spec| spec.ip_families.clone()).unwrap_or_default();
-    if families.is_empty() {
-        return vec!["IPv4"];
-    }
-    families.iter().map(|family| if family == "IPv6" { "IPv6" } else { "IPv4" }).collect()
-}
-
-fn family_of(address: &str) -> &'static str {
-    if address.contains(':') { "IPv6" } else { "IPv4" }
 }
 
 /// The ports as a slice lists them.

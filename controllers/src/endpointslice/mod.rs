@@ -6,6 +6,7 @@
 mod desired;
 mod plan;
 mod reconcile;
+mod topology;
 
 pub use desired::{Group, slice_ports};
 pub use plan::{is_of, plan};
@@ -29,6 +30,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
         Change::Service(delta) => vec![key_of(&delta.latest().metadata)],
         Change::Pod(delta) => services_of(world, delta),
+        Change::Node(delta) => topology::services_of(world, delta),
         Change::EndpointSlice(delta) => service_key(delta.latest(), MANAGER).into_iter().collect(),
         _ => Vec::new(),
     }

@@ -10,7 +10,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 
 use super::desired::{Group, groups, slice_ports};
 use super::reconcile::reconcile;
-use super::{HEADLESS, MANAGED_BY, MANAGER, SERVICE_NAME};
+use super::{HEADLESS, MANAGED_BY, MANAGER, SERVICE_NAME, topology};
 use crate::action::Action;
 use crate::endpoint_ports::{is_headless, is_selecting};
 use crate::object::{is_deleting, label, name_of};
@@ -27,7 +27,11 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
         .retain(|slice| label(&slice.metadata, MANAGED_BY) == Some(MANAGER) && !is_deleting(&slice.metadata));
     let labels = labels(&service);
     let mut actions = Vec::new();
-    for (group, members) in groups(world, &service) {
+    let mut groups = groups(world, &service);
+    if topology::is_asked(&service) {
+        actions = topology::add_hints(world, &service, &mut groups, &present);
+    }
+    for (group, members) in groups {
         let (mine, others): (Vec<_>, Vec<_>) = present.into_iter().partition(|slice| is_of(slice, &group));
         present = others;
         actions.extend(reconcile(world, &service, &labels, &group, members, mine));

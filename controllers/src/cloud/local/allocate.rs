@@ -31,9 +31,8 @@ fn requested_address(service: &Service) -> Result<Option<Ipv4Addr>, String> {
     let Some(spec) = &service.spec else { return Ok(None) };
     let is_ipv6_only = spec.ip_families.as_ref().is_some_and(|families| families == &["IPv6"]);
     if is_ipv6_only || spec.ip_family_policy.as_deref() == Some("RequireDualStack") {
-        return Err(
-            "the nodes' service proxy has no IPv6: make this an IPv4 or a PreferDualStack Service".to_owned()
-        );
+        return Err("load balancers get only IPv4 addresses: make this an IPv4 or a PreferDualStack Service"
+            .to_owned());
     }
     let requested = spec.load_balancer_ip.as_deref().filter(|text| !text.is_empty());
     let parsed = requested.map(str::parse).transpose();
