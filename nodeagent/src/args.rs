@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::Taint;
 use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
 use crate::node::cloud::CloudFlags;
+use crate::node::info;
 use crate::node::thresholds::Thresholds;
 use crate::pod::sysctls;
 use crate::{cgroup, kubelet_config, services};
@@ -130,7 +131,8 @@ impl Args {
             config.hostname.clone_from(name);
         }
         if !self.node_ip.is_empty() {
-            config.node_ips.clone_from(&self.node_ip);
+            config.node_ips = info::chosen_addresses(&self.node_ip)
+                .map_err(|why| Error::Flag(format!("--node-ip: {why}")))?;
         }
         for label in &self.node_labels {
             let (key, value) = label.split_once('=').unwrap_or((label, ""));
@@ -188,7 +190,7 @@ impl Args {
         if let Some(path) = &self.pod_manifest_path {
             config.static_pod_dir = Some(path.clone());
         }
-        let address = self.address.unwrap_or(config.listen.ip());
+        let address = info::listening_address(self.address.unwrap_or(config.listen.ip()), &config.node_ips);
         config.listen = SocketAddr::new(address, self.port.unwrap_or(config.listen.port()));
         if let (Some(cert), Some(key)) = (&self.tls_cert_file, &self.tls_private_key_file) {
             config.serving_files = Some((cert.clone(), key.clone()));

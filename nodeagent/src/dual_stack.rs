@@ -13,6 +13,10 @@ pub trait OfFamily: Copy + Display + FromStr {
     const EXPECTED: &str;
 
     fn is_v6(self) -> bool;
+
+    fn family(self) -> &'static str {
+        if self.is_v6() { "IPv6" } else { "IPv4" }
+    }
 }
 
 impl OfFamily for IpAddr {
@@ -41,6 +45,28 @@ pub struct PerFamily<T> {
 impl<T: OfFamily> PerFamily<T> {
     pub fn iter(self) -> impl Iterator<Item = T> {
         std::iter::once(self.primary).chain(self.secondary)
+    }
+
+    pub fn has_v6(self) -> bool {
+        self.iter().any(T::is_v6)
+    }
+
+    /// The value that has the family of `other`.
+    pub fn like(self, other: impl OfFamily) -> Option<T> {
+        self.iter().find(|value| value.is_v6() == other.is_v6())
+    }
+
+    /// Puts the value that has the family of `other` first, if there is one.
+    pub fn led_by(self, other: impl OfFamily) -> Self {
+        match self.secondary.filter(|secondary| secondary.is_v6() == other.is_v6()) {
+            Some(primary) => Self { primary, secondary: Some(self.primary) },
+            None => self,
+        }
+    }
+
+    /// `change` must keep the family.
+    pub fn map(self, change: impl Fn(T) -> T) -> Self {
+        Self { primary: change(self.primary), secondary: self.secondary.map(change) }
     }
 }
 

@@ -138,7 +138,7 @@ async fn bind_dns(config: &Config, address: Ipv4Addr, feed: &mut Feed) -> Result
     network::ensure_local_address(address).await?;
     let zone = Zone {
         domain: config.cluster_domain.clone(),
-        address,
+        address: address.into(),
         services: feed.services.store(),
         slices: feed.slices.store(),
     };

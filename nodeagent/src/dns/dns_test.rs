@@ -29,6 +29,11 @@ fn zone() -> Zone {
     let services: Vec<(ObjectKey, Service)> = vec![
         object(
             "default",
+            "both",
+            json!({"spec": {"clusterIP": "fd00::a1", "clusterIPs": ["fd00::a1", "10.96.1.2"], "ports": [{"port": 80}]}}),
+        ),
+        object(
+            "default",
             "web",
             json!({"spec": {"clusterIP": "10.96.1.1", "ports": [{"name": "http", "port": 80}]}}),
         ),
@@ -52,7 +57,7 @@ fn zone() -> Zone {
         json!({"metadata": {"labels": {"kubernetes.io/service-name": service}}, "addressType": "IPv4",
                "ports": [port], "endpoints": endpoints})
     };
-    let slices: Vec<(ObjectKey, EndpointSlice)> = vec![object(
+    let mut slices: Vec<(ObjectKey, EndpointSlice)> = vec![object(
         "default",
         "db-1",
         slice(
@@ -65,6 +70,13 @@ fn zone() -> Zone {
             ]),
         ),
     )];
+    let mut ipv6 = slice(
+        "db",
+        json!({"name": "sql", "port": 5432}),
+        json!([{"addresses": ["fd01::5"], "hostname": "db-0"}]),
+    );
+    ipv6["addressType"] = json!("IPv6");
+    slices.push(object("default", "db-2", ipv6));
     let by_address = |service: &Service| {
         service.spec.iter().filter_map(|spec| spec.cluster_ip.clone()).filter(|ip| ip != "None").collect()
     };
@@ -73,7 +85,7 @@ fn zone() -> Zone {
     };
     Zone {
         domain: "cluster.local".into(),
-        address: Ipv4Addr::new(10, 96, 0, 10),
+        address: Ipv4Addr::new(10, 96, 0, 10).into(),
         services: Store::fixed(services, vec![(BY_ADDRESS, Arc::new(by_address))]),
         slices: Store::fixed(
             slices,
@@ -129,10 +141,19 @@ async fn names_of_the_cluster() {
     use RecordType::{A, AAAA, NS, PTR, SOA, SRV, TXT};
     let shutdown = CancellationToken::new();
     let server = serve(zone(), Vec::new(), &shutdown).await;
+    let reversed = format!("1.a.{}d.f.ip6.arpa.", "0.".repeat(28));
     let table = [
         ("web.default.svc.cluster.local.", A, "A 10.96.1.1"),
         ("WEB.default.SVC.cluster.local.", A, "A 10.96.1.1"),
         ("web.default.svc.cluster.local.", AAAA, "soa"),
+        ("both.default.svc.cluster.local.", A, "A 10.96.1.2"),
+        ("both.default.svc.cluster.local.", AAAA, "AAAA fd00::a1"),
+        ("both.default.svc.cluster.local.", SRV, "SRV 0 100 80 both.default.svc.cluster.local."),
+        (&reversed, PTR, "PTR both.default.svc.cluster.local."),
+        ("db.default.svc.cluster.local.", AAAA, "AAAA fd01::5"),
+        ("db-0.db.default.svc.cluster.local.", AAAA, "AAAA fd01::5"),
+        ("fd01--7.default.pod.cluster.local.", AAAA, "AAAA fd01::7"),
+        ("fd01--7.default.pod.cluster.local.", A, "soa"),
         ("web.other.svc.cluster.local.", A, "NXDOMAIN soa"),
         ("web.svc.cluster.local.", A, "NXDOMAIN soa"),
         ("default.svc.cluster.local.", A, "soa"),

@@ -1,6 +1,6 @@
 //! What a name below the cluster domain asks for. Pure: text in, words out.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv6Addr};
 
 /// Labels are lower-case.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub enum Question {
     },
     /// `<a-b-c-d>.<namespace>.pod`
     Pod {
-        address: Ipv4Addr,
+        address: IpAddr,
     },
     Unknown,
 }
@@ -85,12 +85,12 @@ fn in_service(namespace: &str, service: &str, rest: &[&str]) -> Question {
     }
 }
 
-/// `10-244-0-5`
-pub fn dashed_address(label: &str) -> Option<Ipv4Addr> {
+/// `10-244-0-5` or `fd00--5`
+pub fn dashed_address(label: &str) -> Option<IpAddr> {
     if label.contains('.') {
         return None;
     }
-    label.replace('-', ".").parse().ok()
+    label.replace('-', ".").parse().or_else(|_| label.replace('-', ":").parse()).ok()
 }
 
 pub fn to_dashed(address: &str) -> String {
@@ -98,8 +98,14 @@ pub fn to_dashed(address: &str) -> String {
 }
 
 /// The address behind a name of the reverse tree.
-pub fn reversed_address(name: &str) -> Option<Ipv4Addr> {
+pub fn reversed_address(name: &str) -> Option<IpAddr> {
+    if let Some(nibbles) = name.strip_suffix(".ip6.arpa") {
+        let digit = |label: &str| label.parse::<char>().ok()?.to_digit(16);
+        let digits: Vec<u32> = nibbles.rsplit('.').map(digit).collect::<Option<_>>()?;
+        let bits = digits.iter().fold(0, |bits, digit| (bits << 4) | u128::from(*digit));
+        return (digits.len() == 32).then(|| Ipv6Addr::from_bits(bits).into());
+    }
     let labels: Vec<&str> = name.strip_suffix(".in-addr.arpa")?.split('.').collect();
     let [d, c, b, a] = labels.as_slice() else { return None };
-    format!("{a}.{b}.{c}.{d}").parse().ok()
+    format!("{a}.{b}.{c}.{d}").parse().map(IpAddr::V4).ok()
 }

@@ -1,8 +1,8 @@
 //! Resource records with our time to live. Texts that cannot be a name give none.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use hickory_proto::rr::rdata::{A, CNAME, NS, PTR, SOA, SRV, TXT};
+use hickory_proto::rr::rdata::{A, AAAA, CNAME, NS, PTR, SOA, SRV, TXT};
 use hickory_proto::rr::{Name, RData, Record};
 
 use super::TTL_SECONDS;
@@ -18,8 +18,11 @@ pub fn fully_qualified(text: &str) -> Option<Name> {
     Some(name)
 }
 
-pub fn a(owner: &Name, address: Ipv4Addr) -> Record {
-    record(owner, RData::A(A(address)))
+pub fn address(owner: &Name, address: IpAddr) -> Record {
+    match address {
+        IpAddr::V4(address) => record(owner, RData::A(A(address))),
+        IpAddr::V6(address) => record(owner, RData::AAAA(AAAA(address))),
+    }
 }
 
 pub fn cname(owner: &Name, target: &str) -> Option<Record> {

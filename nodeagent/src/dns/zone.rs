@@ -3,7 +3,8 @@
 //! A name that exists without a record of the asked type is NODATA (no error, no answers, SOA); one that does not
 //! exist is NXDOMAIN with SOA. Resolvers walk their search path on both, but cache and report them differently.
 
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use balsa_proto::client::{ObjectKey, Store};
@@ -39,8 +40,8 @@ pub enum Answer {
 pub struct Zone {
     /// `cluster.local`
     pub domain: String,
-    /// Where this server answers, for its own `A` record.
-    pub address: Ipv4Addr,
+    /// Where this server answers, for its own address record.
+    pub address: IpAddr,
     pub services: Store<Service>,
     pub slices: Store<EndpointSlice>,
 }
@@ -48,7 +49,7 @@ pub struct Zone {
 /// A pod behind a service port, as far as DNS tells of it.
 struct Host {
     name: String,
-    address: Ipv4Addr,
+    address: IpAddr,
     ports: Vec<(String, String, u16)>,
 }
 
@@ -66,17 +67,11 @@ impl Zone {
         }
         match question {
             Question::Apex => self.apex(&owner, record_type),
-            Question::NameServer => {
-                self.some(record_type, RecordType::A, vec![records::a(&owner, self.address)])
-            }
-            Question::Version => {
-                self.some(record_type, RecordType::TXT, vec![records::txt(&owner, SCHEMA_VERSION)])
-            }
+            Question::NameServer => self.addresses(&owner, record_type, [self.address].into()),
+            Question::Version => self.some(record_type, vec![records::txt(&owner, SCHEMA_VERSION)]),
             Question::Branch { namespace: None } => self.no_data(),
             Question::Branch { namespace: Some(namespace) } => self.branch(&namespace),
-            Question::Pod { address } => {
-                self.some(record_type, RecordType::A, vec![records::a(&owner, address)])
-            }
+            Question::Pod { address } => self.addresses(&owner, record_type, [address].into()),
             Question::Service { namespace, service } => match self.service(&namespace, &service) {
                 Some(found) => self.service_records(&owner, &found, record_type),
                 None => self.no_name(),
@@ -104,15 +99,11 @@ impl Zone {
         if record_type == RecordType::SRV {
             return self.port_records(owner, service, "", None, record_type);
         }
-        let addresses: Vec<Ipv4Addr> = match cluster_ip(service) {
-            Some(address) => vec![address],
-            None => distinct(self.hosts(service).iter().map(|host| host.address).collect()),
-        };
-        self.some(
-            record_type,
-            RecordType::A,
-            addresses.iter().map(|address| records::a(owner, *address)).collect(),
-        )
+        let mut addresses = cluster_ips(service);
+        if addresses.is_empty() {
+            addresses.extend(self.hosts(service).iter().map(|host| host.address));
+        }
+        self.addresses(owner, record_type, addresses)
     }
 
     fn endpoint_records(
@@ -124,7 +115,7 @@ impl Zone {
         record_type: RecordType,
     ) -> Answer {
         let Some(found) = self.service(namespace, service) else { return self.no_name() };
-        let addresses: Vec<Ipv4Addr> = self
+        let addresses: BTreeSet<IpAddr> = self
             .hosts(&found)
             .into_iter()
             .filter(|known| known.name == host)
@@ -133,8 +124,7 @@ impl Zone {
         if addresses.is_empty() {
             return self.no_name();
         }
-        let records = distinct(addresses).iter().map(|address| records::a(owner, *address)).collect();
-        self.some(record_type, RecordType::A, records)
+        self.addresses(owner, record_type, addresses)
     }
 
     /// An empty `protocol` or no `port` means all of them.
@@ -151,23 +141,21 @@ impl Zone {
                 && port.is_none_or(|asked| asked == name)
         };
         let base = self.name_of(service);
-        // Owner of the target's address, address, port.
-        let mut targets: Vec<(String, Ipv4Addr, u16)> = Vec::new();
-        match cluster_ip(service) {
-            Some(address) => targets.extend(
-                service_ports(service)
-                    .filter(|port| is_asked(port_name(port), protocol_of(port)))
-                    .filter_map(|port| Some((base.clone(), address, u16::try_from(port.port).ok()?))),
-            ),
-            None => {
-                for host in self.hosts(service) {
-                    let ports =
-                        host.ports.iter().filter(|(name, of_protocol, _)| is_asked(name, of_protocol));
-                    targets.extend(
-                        ports.map(|(_, _, port)| (format!("{}.{base}", host.name), host.address, *port)),
-                    );
+        // The addresses of each name and port: a target of two families has one SRV record.
+        let mut targets: BTreeMap<(String, u16), BTreeSet<IpAddr>> = BTreeMap::new();
+        let own = cluster_ips(service);
+        if own.is_empty() {
+            for host in self.hosts(service) {
+                for (_, _, port) in host.ports.iter().filter(|(name, protocol, _)| is_asked(name, protocol)) {
+                    targets.entry((format!("{}.{base}", host.name), *port)).or_default().insert(host.address);
                 }
             }
+        } else {
+            targets.extend(
+                service_ports(service)
+                    .filter(|port| is_asked(port_name(port), protocol_of(port)))
+                    .filter_map(|port| Some(((base.clone(), u16::try_from(port.port).ok()?), own.clone()))),
+            );
         }
         if targets.is_empty() {
             return self.no_name();
@@ -178,11 +166,12 @@ impl Zone {
         let count = targets.len();
         let mut answers = Vec::new();
         let mut additionals = Vec::new();
-        for (target, address, port) in targets {
+        for ((target, port), addresses) in targets {
             let Some(target) = records::fully_qualified(&target) else { continue };
-            let additional = records::a(&target, address);
-            if !additionals.contains(&additional) {
-                additionals.push(additional);
+            for additional in addresses.into_iter().map(|address| records::address(&target, address)) {
+                if !additionals.contains(&additional) {
+                    additionals.push(additional);
+                }
             }
             answers.push(records::srv(owner, target, port, count));
         }
@@ -190,7 +179,7 @@ impl Zone {
     }
 
     /// Addresses that we do not know may well be known upstream.
-    fn reverse(&self, owner: &Name, address: Ipv4Addr, record_type: RecordType) -> Answer {
+    fn reverse(&self, owner: &Name, address: IpAddr, record_type: RecordType) -> Answer {
         let text = address.to_string();
         let mut names: Vec<String> =
             self.services.by_index(BY_ADDRESS, &text).iter().map(|service| self.name_of(service)).collect();
@@ -210,19 +199,15 @@ impl Zone {
         }
         names.sort();
         names.dedup();
-        self.some(
-            record_type,
-            RecordType::PTR,
-            names.iter().filter_map(|name| records::ptr(owner, name)).collect(),
-        )
+        self.some(record_type, names.iter().filter_map(|name| records::ptr(owner, name)).collect())
     }
 
     fn apex(&self, owner: &Name, record_type: RecordType) -> Answer {
         match record_type {
-            RecordType::SOA => self.some(record_type, RecordType::SOA, self.soa().into_iter().collect()),
+            RecordType::SOA => self.some(record_type, self.soa().into_iter().collect()),
             RecordType::NS => {
                 let server = records::fully_qualified(&format!("ns.dns.{}", self.domain));
-                let additionals = server.iter().map(|name| records::a(name, self.address)).collect();
+                let additionals = server.iter().map(|name| records::address(name, self.address)).collect();
                 let records = server.into_iter().map(|name| records::ns(owner, name)).collect();
                 Answer::Ours { code: ResponseCode::NoError, records, additionals, authorities: Vec::new() }
             }
@@ -249,7 +234,7 @@ impl Zone {
         );
         let slices = self.slices.by_index(BY_SERVICE, &key);
         let mut hosts = Vec::new();
-        for slice in slices.iter().filter(|slice| slice.address_type == "IPv4") {
+        for slice in slices.iter().filter(|slice| slice.address_type != "FQDN") {
             let ports: Vec<(String, String, u16)> = slice
                 .ports
                 .iter()
@@ -284,9 +269,14 @@ impl Zone {
         )
     }
 
-    /// The records if they are of the asked type and there are any; otherwise NODATA.
-    fn some(&self, asked: RecordType, held: RecordType, records: Vec<Record>) -> Answer {
-        if (asked != held && asked != RecordType::ANY) || records.is_empty() {
+    fn addresses(&self, owner: &Name, asked: RecordType, addresses: BTreeSet<IpAddr>) -> Answer {
+        self.some(asked, addresses.into_iter().map(|address| records::address(owner, address)).collect())
+    }
+
+    /// The records of the asked type, or NODATA if there are none.
+    fn some(&self, asked: RecordType, mut records: Vec<Record>) -> Answer {
+        records.retain(|record| asked == record.record_type() || asked == RecordType::ANY);
+        if records.is_empty() {
             return self.no_data();
         }
         Answer::Ours {
@@ -346,10 +336,11 @@ fn external_name(service: &Service) -> Option<&str> {
     spec.external_name.as_deref()
 }
 
-/// None for headless services.
-fn cluster_ip(service: &Service) -> Option<Ipv4Addr> {
-    let spec = service.spec.as_ref()?;
-    spec.cluster_ips.iter().flatten().chain(&spec.cluster_ip).find_map(|text| text.parse().ok())
+/// Empty for headless services.
+fn cluster_ips(service: &Service) -> BTreeSet<IpAddr> {
+    let texts =
+        service.spec.iter().flat_map(|spec| spec.cluster_ips.iter().flatten().chain(&spec.cluster_ip));
+    texts.filter_map(|text| text.parse().ok()).collect()
 }
 
 fn service_ports(service: &Service) -> impl Iterator<Item = &ServicePort> {
@@ -374,10 +365,4 @@ fn host_name(endpoint: &Endpoint, address: &str) -> String {
         Some(name) if !name.is_empty() => name.to_lowercase(),
         _ => to_dashed(address),
     }
-}
-
-fn distinct(mut addresses: Vec<Ipv4Addr>) -> Vec<Ipv4Addr> {
-    addresses.sort();
-    addresses.dedup();
-    addresses
 }

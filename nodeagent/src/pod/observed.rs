@@ -56,6 +56,16 @@ impl Observed {
         self.sandboxes.iter().find(|sandbox| sandbox.is_ready)
     }
 
+    /// Keeps one address per family for each sandbox, and puts the node's primary family first.
+    pub(super) fn ordered_like(mut self, host_ips: &[String]) -> Self {
+        let prefers_v6 = host_ips.first().is_some_and(|ip| ip.contains(':'));
+        for sandbox in &mut self.sandboxes {
+            sandbox.ips.sort_by_key(|ip| ip.contains(':') != prefers_v6);
+            sandbox.ips.dedup_by_key(|ip| ip.contains(':'));
+        }
+        self
+    }
+
     /// The newest attempt of this name.
     pub fn container(&self, name: &str) -> Option<&Container> {
         self.containers.iter().find(|container| container.name == name)

@@ -307,7 +307,7 @@ impl Worker {
             let looked = observe(self.shared.runtime.as_ref(), facts::uid(&self.pod), self.ends()).await;
             let was_blind = std::mem::replace(&mut self.is_blind, looked.is_err());
             let observed = match looked {
-                Ok(observed) => observed,
+                Ok(observed) => observed.ordered_like(&self.shared.node.host_ips),
                 Err(error) => {
                     if !was_blind {
                         warn!(%error, "the runtime does not show the pod; tried again each second");
