@@ -63,7 +63,7 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
     let node = balsa_nodeagent::Config {
         root_dir: layout.node_dir(),
         pod_logs_dir: POD_LOGS_DIR.into(),
-        cluster_dns: vec![cluster.dns_address().into()],
+        cluster_dns: vec![cluster.dns_address()],
         ..node
     };
     // Ours last: with it go the network and the mounts that the other's pods still use.

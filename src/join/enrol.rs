@@ -42,6 +42,8 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     }
     state.backup = former.as_ref().map(|former| former.backup.clone()).unwrap_or_default();
     let settings = Settings::new(args.up.clone(), layout.clone(), state)?;
+    // The second address depends on the families of the cluster.
+    applicant.place = settings.state.place.clone();
     check(&settings)?;
     preflight::check_joining(&settings, clock_ahead)?;
 
@@ -76,7 +78,8 @@ fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&St
         (None, None) => (random_word(SECRET_LETTERS), None, Place::at(session.discovered.own_address)),
     };
     let remembered = Some(place.address).filter(|address| address::is_held(*address));
-    let address = args.up.node_ip.or(remembered).unwrap_or(session.discovered.own_address);
+    let address =
+        args.up.node_ip.map(|given| given.primary).or(remembered).unwrap_or(session.discovered.own_address);
     Ok(Applicant {
         name: settings::machine_name(&args.up, layout, former)?,
         secret,

@@ -53,12 +53,14 @@ pub fn sign_own(layout: &Layout) -> Result<()> {
     Ok(())
 }
 
-/// Whether the serving certificates name the machine's present address.
+/// Whether the serving certificates name the machine's present addresses.
 pub fn fit_address(layout: &Layout, state: &State) -> bool {
-    let address = state.place.address.to_string();
-    leaves_of(state).iter().filter(|leaf| !matches!(leaf.usage, Usage::Client { .. })).all(|leaf| {
+    let addresses: Vec<_> = state.place.addresses().iter().map(|address| address.to_string()).collect();
+    leaves_of(state).iter().all(|leaf| {
+        let (Usage::Server { sans, .. } | Usage::Peer { sans, .. }) = &leaf.usage else { return true };
+        let mut wanted = addresses.iter().filter(|address| sans.contains(address));
         let held = read(&layout.certificate(leaf.stem)).ok().and_then(|pem| CertInfo::read(&pem));
-        held.is_some_and(|held| held.sans.contains(&address))
+        held.is_some_and(|held| wanted.all(|address| held.sans.contains(address)))
     })
 }
 

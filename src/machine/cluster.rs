@@ -1,10 +1,11 @@
 //! The settings that the first machine chooses, and that each machine receives when it joins.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use balsa_apiserver::pki::DEFAULT_LIFETIME;
-use ipnet::Ipv4Net;
+use balsa_nodeagent::dual_stack::PerFamily;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,8 +15,8 @@ pub struct ClusterSettings {
     pub id: String,
     /// Each restore raises it.
     pub epoch: u64,
-    pub pod_range: Ipv4Net,
-    pub service_range: Ipv4Net,
+    pub pod_range: PerFamily<IpNet>,
+    pub service_range: PerFamily<IpNet>,
     pub domain: String,
     /// `HOST:PORT` of a balancer or a DNS name in front of the apiservers.
     pub control_plane_endpoint: Option<String>,
@@ -38,8 +39,8 @@ impl Default for ClusterSettings {
         Self {
             id: String::new(),
             epoch: 0,
-            pod_range: Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16),
-            service_range: Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 16),
+            pod_range: IpNet::new_assert(Ipv4Addr::new(10, 244, 0, 0).into(), 16).into(),
+            service_range: IpNet::new_assert(Ipv4Addr::new(10, 96, 0, 0).into(), 16).into(),
             domain: "cluster.local".to_owned(),
             control_plane_endpoint: None,
             tls_sans: Vec::new(),
@@ -60,13 +61,22 @@ impl ClusterSettings {
         !self.etcd_servers.is_empty()
     }
 
+    pub fn has_ipv6(&self) -> bool {
+        self.pod_range.has_v6()
+    }
+
+    /// The networks of pods and Services.
+    pub fn ranges(&self) -> impl Iterator<Item = IpNet> {
+        self.pod_range.iter().chain(self.service_range.iter())
+    }
+
     /// The address of the Service `kubernetes`.
-    pub fn first_service(&self) -> Ipv4Addr {
+    pub fn first_service(&self) -> IpAddr {
         self.service_address(1)
     }
 
     /// Every stock cluster has its DNS at the tenth address.
-    pub fn dns_address(&self) -> Ipv4Addr {
+    pub fn dns_address(&self) -> IpAddr {
         self.service_address(10)
     }
 
@@ -79,8 +89,11 @@ impl ClusterSettings {
         Some(host.trim_matches(['[', ']']))
     }
 
-    fn service_address(&self, index: u32) -> Ipv4Addr {
-        Ipv4Addr::from_bits(self.service_range.network().to_bits() | index)
+    fn service_address(&self, index: u32) -> IpAddr {
+        match self.service_range.primary.network() {
+            IpAddr::V4(base) => Ipv4Addr::from_bits(base.to_bits() | index).into(),
+            IpAddr::V6(base) => Ipv6Addr::from_bits(base.to_bits() | u128::from(index)).into(),
+        }
     }
 }
 

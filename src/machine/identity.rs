@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use balsa_apiserver::request::User;
+use balsa_nodeagent::dual_stack::PerFamily;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -49,6 +50,9 @@ pub fn random_word(length: usize) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     pub address: IpAddr,
+    /// Of the other family. Only clusters with IPv6 have it, so a release without IPv6 never meets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub second_address: Option<IpAddr>,
     pub secure_port: u16,
     pub store_client_port: u16,
     pub store_peer_port: u16,
@@ -61,11 +65,16 @@ impl Place {
     pub fn at(address: IpAddr) -> Self {
         Self {
             address,
+            second_address: None,
             secure_port: 6443,
             store_client_port: 2379,
             store_peer_port: 2380,
             tls_sans: Vec::new(),
         }
+    }
+
+    pub fn addresses(&self) -> PerFamily<IpAddr> {
+        PerFamily { primary: self.address, secondary: self.second_address }
     }
 
     /// The same ports, as the machine itself reaches them.

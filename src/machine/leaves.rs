@@ -61,6 +61,7 @@ pub fn of(identity: &Identity, place: &Place, cluster: &ClusterSettings) -> Vec<
     if role.has_node() {
         let user = format!("system:node:{name}");
         let mut sans = vec![name.clone(), place.address.to_string()];
+        sans.extend(place.second_address.map(|address| address.to_string()));
         // Loopback is a name of the apiservers, so a worker must not have it.
         sans.extend(role.is_control_plane().then(|| "127.0.0.1".to_owned()));
         leaves.push(Leaf {
@@ -85,10 +86,11 @@ pub fn of(identity: &Identity, place: &Place, cluster: &ClusterSettings) -> Vec<
 
 pub fn apiserver_options(name: &str, place: &Place, cluster: &ClusterSettings) -> PkiOptions {
     let given = cluster.tls_sans.iter().chain(&place.tls_sans).cloned();
+    let given = given.chain(place.second_address.map(|address| address.to_string()));
     PkiOptions {
         host_name: name.to_owned(),
         advertise_address: place.address,
-        service_address: cluster.first_service().into(),
+        service_address: cluster.first_service(),
         cluster_domain: cluster.domain.clone(),
         extra_sans: given.chain(cluster.endpoint_host().map(str::to_owned)).collect(),
     }

@@ -63,7 +63,7 @@ fn first_machine(args: &Args, layout: &Layout, former: Option<&State>) -> Result
         }
         None => args.cluster.found(&mut state.cluster),
     }
-    let address = args.node_ip.map_or_else(|| address::find(&state), Ok)?;
+    let address = args.node_ip.map_or_else(|| address::find(&state), |given| Ok(given.primary))?;
     state.place = settings::place(args, state.place, address);
     // After --no-start, the output of the first start goes to a log.
     state.restore = Some(Stage::Written { prints_tokens: !args.no_start });

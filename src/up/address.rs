@@ -2,12 +2,16 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use balsa_nodeagent::dual_stack::{OfFamily, PerFamily};
 
 use crate::machine::State;
 
-/// TEST-NET-1, which only the default route covers.
-const THE_WORLD: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+/// Documentation addresses, which only a default route covers.
+const THE_WORLD: PerFamily<IpAddr> = PerFamily {
+    primary: IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
+    secondary: Some(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))),
+};
 
 /// Keeps the remembered address while the machine has it. Otherwise it takes that of the route to the cluster.
 pub fn find(state: &State) -> Result<IpAddr> {
@@ -17,18 +21,71 @@ pub fn find(state: &State) -> Result<IpAddr> {
     }
     let urls = state.view.apiservers.iter().chain(&state.view.store_endpoints);
     let known = urls.filter_map(|url| Some(url.strip_prefix("https://")?.parse::<SocketAddr>().ok()?.ip()));
-    let found = known.chain([THE_WORLD]).find_map(source_towards);
+    let world = THE_WORLD.led_by(state.cluster.service_range.primary).iter();
+    let world = world.filter(|far| far.is_ipv4() || state.cluster.has_ipv6());
+    let found = known
+        .chain(world)
+        .filter_map(source_towards)
+        .find(|source| source.is_ipv4() || is_usable(state, *source));
     found.or(state.is_sole().then_some(Ipv4Addr::LOCALHOST.into())).with_context(|| {
         format!("this machine has lost its address {former} and has no route to its cluster: bring the network up, or give --node-ip")
     })
 }
 
+/// Sets the address of the other family: the given one, else the remembered one, else one of the same interface.
+pub fn settle_second(state: &mut State, given: Option<IpAddr>) -> Result<()> {
+    let remembered = state.place.second_address.take();
+    if !state.cluster.has_ipv6() {
+        ensure!(given.is_none(), "the cluster's --cluster-cidr has no IPv6: give --node-ip one address");
+        return Ok(());
+    }
+    let first = state.place.address;
+    let is_wanted = |other: &IpAddr| {
+        other.is_ipv6() != first.is_ipv6()
+            && state.cluster.pod_range.like(*other).is_some()
+            && is_usable(state, *other)
+    };
+    let remembered = remembered.filter(|former| former.is_ipv6() != first.is_ipv6());
+    state.place.second_address = given.or(remembered).or_else(|| beside(first).into_iter().find(is_wanted));
+    let services = state.cluster.service_range.primary;
+    ensure!(
+        !state.identity.role.is_control_plane() || state.place.addresses().like(services).is_some(),
+        "the API server needs an {} address to serve in --service-cidr {services}: give one with --node-ip",
+        services.family()
+    );
+    Ok(())
+}
+
 pub fn is_held(address: IpAddr) -> bool {
-    let mut held = nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| interface.address);
-    held.any(|held| {
-        held.as_sockaddr_in().is_some_and(|v4| v4.ip() == address)
-            || held.as_sockaddr_in6().is_some_and(|v6| v6.ip() == address)
+    held().any(|(_, held)| held == address)
+}
+
+/// The addresses of the interface that has `first`.
+fn beside(first: IpAddr) -> Vec<IpAddr> {
+    let Some((link, _)) = held().find(|(_, address)| *address == first) else { return Vec::new() };
+    let mut found: Vec<_> = held().filter(|(name, _)| *name == link).map(|(_, address)| address).collect();
+    // The kernel lists the newest IPv6 address first, which is often a temporary one.
+    if first.is_ipv4() {
+        found.reverse();
+    }
+    found
+}
+
+/// Each address of this machine, after the name of its interface.
+fn held() -> impl Iterator<Item = (String, IpAddr)> {
+    nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| {
+        let held = interface.address?;
+        let v4 = held.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));
+        Some((interface.interface_name, v4.or(held.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))?))
     })
+}
+
+fn is_usable(state: &State, address: IpAddr) -> bool {
+    let is_link_local = match address {
+        IpAddr::V4(v4) => v4.is_link_local(),
+        IpAddr::V6(v6) => v6.is_unicast_link_local(),
+    };
+    !is_link_local && !address.is_loopback() && !state.cluster.ranges().any(|range| range.contains(&address))
 }
 
 fn source_towards(target: IpAddr) -> Option<IpAddr> {

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use balsa_nodeagent::dual_stack::PerFamily;
+
 use super::cluster_flags::ClusterFlags;
 use super::part::Part;
 use super::preflight::Check;
@@ -45,8 +47,9 @@ pub struct Args {
     pub node_name: Option<String>,
 
     /// Address that other machines reach this one at; that of the route to them if not given. It may change.
-    #[arg(long, help_heading = REMEMBERED)]
-    pub node_ip: Option<IpAddr>,
+    /// In a dual-stack cluster, one of the other family may follow; by default one of the same interface.
+    #[arg(long, value_name = "IP[,IP]", help_heading = REMEMBERED)]
+    pub node_ip: Option<PerFamily<IpAddr>>,
 
     /// Port of the API server, on all addresses [default: 6443]
     #[arg(long, help_heading = REMEMBERED)]

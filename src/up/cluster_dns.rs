@@ -2,7 +2,7 @@
 //!
 //! Every node's agent answers on the address itself, so the Service selects no pods and has no endpoints.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use anyhow::{Context, Result};
 use balsa_proto::client::{Client, Error};
@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Service;
 use serde_json::json;
 
 /// Creates it where it is missing; one that is there already is left as it is.
-pub async fn ensure(client: &Client, address: Ipv4Addr) -> Result<()> {
+pub async fn ensure(client: &Client, address: IpAddr) -> Result<()> {
     // A create would also pass the webhooks, whose pods may have yet to start.
     if client.get::<Service>("kube-system", "kube-dns").await.is_ok() {
         return Ok(());
@@ -28,7 +28,7 @@ pub async fn ensure(client: &Client, address: Ipv4Addr) -> Result<()> {
     }
 }
 
-fn service(address: Ipv4Addr) -> Service {
+fn service(address: IpAddr) -> Service {
     let object = json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {

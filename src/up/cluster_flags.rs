@@ -8,8 +8,9 @@ use anyhow::{Result, ensure};
 use balsa_controllers::cloud::AddressRange;
 use balsa_proto::flags::duration;
 use balsa_proto::flags::kubernetes::gates;
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
+use super::ranges::{self, Ranges};
 use crate::machine::cluster::parse_endpoint;
 use crate::machine::{ClusterSettings, Role, State};
 
@@ -21,13 +22,13 @@ const LONGEST_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "The cluster (remembered, and passed to machines when they join)")]
 pub struct ClusterFlags {
-    /// Addresses of pods; fixed at the first start [default: 10.244.0.0/16]
-    #[arg(long, value_name = "CIDR", value_parser = network)]
-    cluster_cidr: Option<Ipv4Net>,
+    /// Addresses of pods: IPv4, IPv6 or one network of each; fixed at the first start [default: 10.244.0.0/16]
+    #[arg(long, value_name = "CIDR[,CIDR]", value_parser = ranges::parse_pods)]
+    cluster_cidr: Option<Ranges>,
 
-    /// Addresses of Services; fixed at the first start [default: 10.96.0.0/16]
-    #[arg(long, value_name = "CIDR", value_parser = network)]
-    service_cidr: Option<Ipv4Net>,
+    /// Addresses of Services, their default family first; fixed at the first start [default: 10.96.0.0/16]
+    #[arg(long, value_name = "CIDR[,CIDR]", value_parser = ranges::parse_services)]
+    service_cidr: Option<Ranges>,
 
     /// DNS domain of Services; fixed at the first start [default: cluster.local]
     #[arg(long, value_name = "DOMAIN")]
@@ -81,8 +82,7 @@ pub struct ClusterFlags {
 impl ClusterFlags {
     /// Sets the values that only a new cluster can choose.
     pub fn found(&self, cluster: &mut ClusterSettings) {
-        cluster.pod_range = self.cluster_cidr.unwrap_or(cluster.pod_range);
-        cluster.service_range = self.service_cidr.unwrap_or(cluster.service_range);
+        ranges::choose(cluster, self.cluster_cidr, self.service_cidr);
         if let Some(domain) = &self.cluster_domain {
             cluster.domain.clone_from(domain);
         }
@@ -109,13 +109,14 @@ impl ClusterFlags {
     }
 
     fn apply_ranges(&self, cluster: &mut ClusterSettings) -> Result<()> {
-        let (pods, services) = (cluster.pod_range, cluster.service_range);
-        ensure!(
-            !pods.contains(&services) && !services.contains(&pods),
-            "--cluster-cidr {pods} and --service-cidr {services} overlap: give separate networks"
-        );
+        ranges::check(cluster)?;
         let Some(ranges) = &self.load_balancer_range else { return Ok(()) };
-        for inner in [pods, services] {
+        ensure!(
+            ranges.is_empty() || cluster.service_range.iter().any(|range| range.addr().is_ipv4()),
+            "--load-balancer-range gives IPv4 addresses, and this cluster's Services have only IPv6: leave the flag out"
+        );
+        for inner in cluster.ranges() {
+            let IpNet::V4(inner) = inner else { continue };
             ensure!(
                 !ranges.iter().any(|range| range.overlaps(inner)),
                 "--load-balancer-range: the cluster uses {inner}: give unused addresses of this machine's network"
@@ -166,11 +167,6 @@ fn unchanged<T: PartialEq + Display>(flag: &str, given: Option<T>, kept: T) -> R
         "the cluster was made with --{flag} {kept}, which cannot change: leave the flag out"
     );
     Ok(())
-}
-
-fn network(text: &str) -> Result<Ipv4Net, String> {
-    let parsed = text.parse::<Ipv4Net>().ok().filter(|network| (8..=24).contains(&network.prefix_len()));
-    parsed.map(|network| network.trunc()).ok_or_else(|| "give one IPv4 network between /8 and /24".to_owned())
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {

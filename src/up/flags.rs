@@ -153,8 +153,11 @@ impl<'a> Line<'a> {
             self.optional(name, file.as_ref().map(|file| file.display()));
         }
         self.flag("secure-port", state.place.secure_port);
-        self.flag("advertise-address", state.place.address);
-        self.optional("bind-address", state.place.address.is_ipv6().then_some("::"));
+        self.flag(
+            "advertise-address",
+            state.place.addresses().led_by(state.cluster.service_range.primary).primary,
+        );
+        self.optional("bind-address", state.place.addresses().has_v6().then_some("::"));
         self.flag("cert-dir", layout.pki_dir().display());
         self.files(pki::Part::Apiserver);
         self.flag("authorization-mode", "Node,RBAC");
@@ -182,7 +185,7 @@ impl<'a> Line<'a> {
         let cluster = &self.settings.state.cluster;
         self.component(CLOUD_COMPONENT);
         self.flag("use-service-account-credentials", true);
-        self.flag("cluster-cidr", cluster.pod_range);
+        self.optional("cluster-cidr", cluster.pod_range.iter().find(|range| range.addr().is_ipv4()));
         for range in &cluster.load_balancer_ranges {
             self.flag("load-balancer-range", range);
         }
@@ -195,7 +198,7 @@ impl<'a> Line<'a> {
             self.flag(name, layout.component_kubeconfig(component).display());
         }
         if state.cluster.exposes_metrics {
-            self.flag("bind-address", if state.place.address.is_ipv6() { "::" } else { "0.0.0.0" });
+            self.flag("bind-address", if state.place.addresses().has_v6() { "::" } else { "0.0.0.0" });
             // The node's certificate names this machine's address.
             self.flag("tls-cert-file", layout.certificate("kubelet").display());
             self.flag("tls-private-key-file", layout.key("kubelet").display());
@@ -210,7 +213,7 @@ impl<'a> Line<'a> {
         let Settings { layout, state, args } = self.settings;
         self.flag("kubeconfig", layout.component_kubeconfig("kubelet").display());
         self.flag("hostname-override", &state.identity.name);
-        self.flag("node-ip", state.place.address);
+        self.flag("node-ip", state.place.addresses().led_by(state.cluster.pod_range.primary));
         self.optional("cloud-provider", state.cluster.has_cloud.then_some("external"));
         self.flag("root-dir", layout.node_dir().display());
         self.flag("pod-manifest-path", layout.manifests_dir().display());

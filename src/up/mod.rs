@@ -16,6 +16,7 @@ pub mod lock;
 mod member;
 pub mod part;
 pub mod preflight;
+mod ranges;
 pub mod settings;
 #[cfg(test)]
 mod settings_test;

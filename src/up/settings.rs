@@ -38,7 +38,7 @@ impl Settings {
         if state.is_removed {
             return Err(state.removal());
         }
-        let address = args.node_ip.map_or_else(|| address::find(&state), Ok)?;
+        let address = args.node_ip.map_or_else(|| address::find(&state), |given| Ok(given.primary))?;
         state.place = place(&args, state.place.clone(), address);
         if state.token_id.is_none() && args.tls_san.is_some() {
             state.cluster.tls_sans.clone_from(&state.place.tls_sans);
@@ -49,6 +49,7 @@ impl Settings {
     /// Applies the cluster's flags to `state`, and checks the other flags against its role.
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
         args.cluster.apply(&mut state)?;
+        address::settle_second(&mut state, args.node_ip.and_then(|given| given.secondary))?;
         args.backup.apply(&layout, &mut state)?;
         let role = state.identity.role;
         ensure!(
@@ -106,6 +107,7 @@ pub fn place(args: &Args, former: Place, address: IpAddr) -> Place {
     };
     Place {
         address,
+        second_address: former.second_address.filter(|second| address::is_held(*second)),
         secure_port: args.secure_port.unwrap_or(former.secure_port),
         store_client_port: args.store_client_port.unwrap_or(former.store_client_port),
         store_peer_port: args.store_peer_port.unwrap_or(former.store_peer_port),

@@ -12,8 +12,8 @@ use super::{Args, flags};
 
 fn resolve(folder: &Path, line: &str) -> Result<Settings> {
     let line = format!("up --node-ip 10.0.0.1 --data-dir {} {line}", folder.display());
-    let matches =
-        Args::augment_args(clap::Command::new("up")).try_get_matches_from(line.split_whitespace())?;
+    let matches = Args::augment_args(clap::Command::new("up").args_override_self(true))
+        .try_get_matches_from(line.split_whitespace())?;
     let settings = Settings::resolve(Args::from_arg_matches(&matches)?)?;
     flags::check(&settings)?;
     Ok(settings)
@@ -71,4 +71,38 @@ fn each_part_runs_once() {
         let _first = DataDirLock::acquire(&layout, first).unwrap();
         assert_eq!(DataDirLock::acquire(&layout, second).is_ok(), may_run, "{second:?} beside {first:?}");
     }
+}
+
+#[test]
+fn address_families() {
+    let folder = tempfile::tempdir().unwrap();
+    let dual = "--cluster-cidr fd01::/56,10.8.0.0/16 --node-ip 10.0.0.1,fd02::1";
+    for (line, expected) in [
+        (dual, "--service-cluster-ip-range=fd00:10:96::/112,10.96.0.0/16"),
+        (dual, "--advertise-address=fd02::1 --bind-address=::"),
+        (dual, "--node-ip=fd02::1,10.0.0.1"),
+        (dual, "--cluster-dns=fd00:10:96::a"),
+        ("--service-cidr fd01::/108 --node-ip fd02::1", "--cluster-cidr=fd00:10:244::/56 "),
+        ("--service-cidr fd01::/108 --node-ip 127.0.0.9", "the API server needs an IPv6 address"),
+        ("--service-cidr fd01::/108 --cluster-cidr 10.8.0.0/16", "add an IPv6 network to --cluster-cidr"),
+        ("--service-cidr fd01::/108 --cluster-cidr fd01::/56", "overlap"),
+        ("--cluster-cidr fd01::/80", "between /32 and /64"),
+        ("--cluster-cidr 10.8.0.0/16,10.9.0.0/16", "at most one IPv4 and one IPv6"),
+        ("--node-ip 10.0.0.1,fd02::1", "give --node-ip one address"),
+    ] {
+        let said = match resolve(folder.path(), line) {
+            Ok(settings) => Part::ALL.map(|part| flags::words(&settings, part)).concat().join(" "),
+            Err(error) => format!("{error:#}"),
+        };
+        assert!(said.contains(expected), "{line}: {said}");
+    }
+}
+
+#[test]
+fn the_state_of_an_ipv4_cluster_reads_as_in_earlier_releases() {
+    let folder = tempfile::tempdir().unwrap();
+    let state = serde_json::to_value(resolve(folder.path(), "").unwrap().state).unwrap();
+    assert_eq!(state["cluster"]["pod_range"], "10.244.0.0/16");
+    assert_eq!(state["cluster"]["service_range"], "10.96.0.0/16");
+    assert_eq!(state["place"].get("second_address"), None);
 }

@@ -6,6 +6,7 @@
 mod address;
 mod backup;
 mod certs;
+mod dual_stack;
 mod external_etcd;
 mod growth;
 mod haproxy;

@@ -20,8 +20,17 @@ pub fn check_name(name: &str) -> Result<(), String> {
 
 /// `others` are the machines of the cluster, and may include the one that asks.
 pub fn check(record: &Record, others: &[Record], cluster: &ClusterSettings) -> Result<(), String> {
-    let (name, address) = (&record.identity.name, record.place.address);
-    let is_inner = matches!(address, IpAddr::V4(v4) if cluster.service_range.contains(&v4) || cluster.pod_range.contains(&v4));
+    record.place.addresses().iter().try_for_each(|address| check_at(record, address, others, cluster))
+}
+
+fn check_at(
+    record: &Record,
+    address: IpAddr,
+    others: &[Record],
+    cluster: &ClusterSettings,
+) -> Result<(), String> {
+    let name = &record.identity.name;
+    let is_inner = cluster.ranges().any(|range| range.contains(&address));
     let is_special = address.is_loopback() || address.is_unspecified() || address.is_multicast();
     if is_inner || is_special || address != address.to_canonical() {
         return Err(format!(
@@ -29,17 +38,27 @@ pub fn check(record: &Record, others: &[Record], cluster: &ClusterSettings) -> R
         ));
     }
     let is_same = |other: &Record| other.identity.name == *name && other.identity.uid == record.identity.uid;
-    others.iter().filter(|other| !is_same(other)).try_for_each(|other| check_beside(record, other, cluster))
+    others
+        .iter()
+        .filter(|other| !is_same(other))
+        .try_for_each(|other| check_beside(record, address, other, cluster))
 }
 
-fn check_beside(record: &Record, other: &Record, cluster: &ClusterSettings) -> Result<(), String> {
-    let (name, address, role) = (&record.identity.name, record.place.address, record.identity.role);
+fn check_beside(
+    record: &Record,
+    address: IpAddr,
+    other: &Record,
+    cluster: &ClusterSettings,
+) -> Result<(), String> {
+    let (name, role) = (&record.identity.name, record.identity.role);
     let holder = &other.identity.name;
     if holder == name {
         return Err(taken(name));
     }
     // Two workers may swap their addresses, as with DHCP, and neither could go first.
-    if other.place.address == address && (role.is_privileged() || other.identity.role.is_privileged()) {
+    if other.place.addresses().iter().any(|held| held == address)
+        && (role.is_privileged() || other.identity.role.is_privileged())
+    {
         return Err(format!(
             "the address {address} belongs to the machine {holder}: give another with --node-ip, or run balsa node remove {holder} on a control plane if that machine is gone"
         ));

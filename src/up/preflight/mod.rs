@@ -4,6 +4,7 @@
 
 mod clock;
 mod disk;
+mod families;
 mod findings;
 mod kernel;
 mod limits;
@@ -69,6 +70,7 @@ fn examine(settings: &Settings, findings: &mut Findings) {
     if settings.runs(Part::NodeAgent) {
         programs::check(settings, findings);
         kernel::check(findings);
+        families::check(settings, findings);
         remains::check(settings, findings);
     }
     limits::check(settings, findings);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
 use super::{Findings, Settings, programs};
 
@@ -40,10 +40,11 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
             "another pod network has left the interface {link}: remove it with ip link delete {link}"
         ));
     }
-    let (cluster, routes) = (&settings.state.cluster, listed("ip", &["-4", "route"]));
+    let (cluster, routes) =
+        (&settings.state.cluster, listed("ip", &["-4", "route"]) + &listed("ip", &["-6", "route"]));
     for (range, flag) in [(cluster.pod_range, "--cluster-cidr"), (cluster.service_range, "--service-cidr")] {
-        let mut networks = routes.lines().filter_map(|line| line.split(' ').next()?.parse::<Ipv4Net>().ok());
-        if let Some(route) = networks.find(|network| range.contains(network)) {
+        let mut networks = routes.lines().filter_map(|line| line.split(' ').next()?.parse::<IpNet>().ok());
+        if let Some(route) = networks.find(|network| range.iter().any(|own| own.contains(network))) {
             findings.warning(format!(
                 "the route to {route} lies in the cluster's {range}: remove it, or choose another {flag}"
             ));
