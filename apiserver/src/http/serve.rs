@@ -1,5 +1,6 @@
 //! The accept loop: TCP, TLS, HTTP/1.1 or 2, one task per connection, and an end that waits for open requests.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_proto::client_cert::log_failed_handshake;
