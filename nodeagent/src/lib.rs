@@ -46,6 +46,7 @@ pub mod volume;
 
 pub mod announce;
 pub mod dns;
+pub mod dual_stack;
 pub mod network;
 pub mod policy;
 pub mod proxy;

@@ -1,5 +1,6 @@
 //! The accept loop: TCP, TLS, HTTP/1.1 or 2, one task per connection, and an end that waits for open requests.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_proto::client_cert::log_failed_handshake;
@@ -30,7 +31,8 @@ pub async fn serve(
     loop {
         let (stream, client) = tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok(accepted) => accepted,
+                // A listener on :: shows IPv4 clients as ::ffff:A.B.C.D.
+                Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
                 Err(error) => {
                     // Out of file descriptors, mostly: others must first be closed.
                     tracing::warn!(%error, "cannot accept a connection");
