@@ -32,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::limits;
 use crate::pod::status::{PASSING_CONDITIONS, TERMINATION_BY_KUBELET, is_own_condition};
+use crate::proxy::Packed;
 
 /// What changed for this node.
 #[derive(Debug, Clone)]
@@ -177,7 +178,7 @@ impl ApiLink for Offline {}
 /// The link over the component client.
 pub struct Link {
     client: Client,
-    services: Store<Service>,
+    services: Store<Packed<Service>>,
     config_maps: Following<ConfigMap>,
     secrets: Following<Secret>,
     nodes: Following<Node>,
@@ -186,7 +187,7 @@ pub struct Link {
 /// The reflectors behind a link; runs until shutdown.
 pub struct LinkTasks {
     pods: Reflector<Pod>,
-    services: Reflector<Service>,
+    services: Reflector<Packed<Service>>,
     changes: mpsc::Sender<Change>,
 }
 
@@ -195,8 +196,8 @@ pub fn connect(client: Client, node_name: &str) -> (Link, LinkTasks, mpsc::Recei
     let (changes, feed) = mpsc::channel(limits::WORKER_INBOX);
     let mine = Scope { field_selector: format!("spec.nodeName={node_name}"), ..Default::default() };
     let pods = Reflector::<Pod>::new(client.clone(), mine);
-    let mut services = Reflector::<Service>::new(client.clone(), Scope::default())
-        .index("namespace", |service| vec![service.metadata.namespace.clone().unwrap_or_default()]);
+    let mut services = Reflector::digesting(client.clone(), Scope::default(), Packed::service)
+        .index("namespace", |service| vec![service.namespace().to_owned()]);
     let link = Link {
         services: services.store(),
         config_maps: Following::new(client.clone(), changes.clone()),
@@ -386,7 +387,7 @@ impl ApiLink for Link {
         if namespace != "default" {
             services.extend(self.services.get(&ObjectKey::new("default", "kubernetes")));
         }
-        services
+        services.iter().filter_map(|service| service.unpack()).collect()
     }
 
     async fn service_account_token(

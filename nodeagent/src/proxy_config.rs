@@ -3,10 +3,12 @@
 use std::path::PathBuf;
 
 use balsa_proto::client::ClientConfig;
+use balsa_proto::flags::duration;
 use serde_json::Value;
 
 use crate::config::Config;
 use crate::config_file::{Document, is_default, typed, unsupported};
+use crate::proxy::{ProxyMode, ipvs_scheduler};
 
 const USER_AGENT: &str = concat!("kube-proxy/balsa-", env!("CARGO_PKG_VERSION"));
 /// kubeadm prints this path, which exists only inside of kube-proxy's pod.
@@ -16,18 +18,18 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(),
     match name {
         "apiVersion" | "kind" => {}
         _ if is_default(value) => {}
-        "mode" => match value.as_str() {
-            Some("nftables") => {}
-            Some(mode @ ("iptables" | "ipvs")) => {
-                config
-                    .notes
-                    .push(format!("proxy mode {mode} is not available; nftables serves the Services"));
+        "mode" => {
+            let mode =
+                typed::<String>(name, value)?.parse().map_err(|error| format!("field mode: {error}"))?;
+            if config.services.proxy_mode == ProxyMode::Auto {
+                config.services.proxy_mode = mode;
             }
-            _ => return Err(format!("field mode: {value} is none of nftables, iptables and ipvs")),
-        },
-        // These only tune a mode that is not in use. masqueradeAll would change the addresses that pods see.
-        "iptables" | "ipvs" if value["masqueradeAll"] != true => {
-            config.notes.push(format!("the proxy's section {name} has no effect on nftables"));
+        }
+        "nftables" | "iptables" | "ipvs" => apply_section(name, &typed(name, value)?, config)?,
+        "nodePortAddresses" => {
+            let list = typed::<Vec<String>>(name, value)?.join(",");
+            let addresses = list.parse().map_err(|error| format!("field {name}: {error}"))?;
+            config.services.proxy.nodeport_addresses.get_or_insert(addresses);
         }
         "clusterCIDR" => {
             let range = typed(name, value)?;
@@ -36,9 +38,42 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(),
             }
         }
         "clientConnection" => apply_connection(&typed(name, value)?, config)?,
-        "bindAddress" if value == "0.0.0.0" => {}
+        "bindAddress" if value == "0.0.0.0" || value == "::" => {}
         "detectLocalMode" if value == "ClusterCIDR" => {}
         _ => return Err(unsupported(name)),
+    }
+    Ok(())
+}
+
+fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Result<(), String> {
+    let settings = &mut config.services.proxy;
+    let tuning = match section {
+        "iptables" => &mut settings.iptables,
+        "ipvs" => &mut settings.ipvs,
+        _ => &mut settings.nftables,
+    };
+    for (field, value) in fields.iter().filter(|(_, value)| !is_default(value)) {
+        let name = format!("{section}.{field}");
+        let period = || {
+            duration::parse(&typed::<String>(&name, value)?).map_err(|error| format!("field {name}: {error}"))
+        };
+        match (section, field.as_str()) {
+            (_, "masqueradeAll") => tuning.masquerade_all = typed(&name, value)?,
+            (_, "masqueradeBit") if value == 14 => {}
+            (_, "minSyncPeriod") => tuning.min_sync_period = period()?,
+            (_, "syncPeriod") => tuning.sync_period = Some(period()?),
+            ("ipvs", "scheduler") => {
+                let scheduler = ipvs_scheduler(&typed::<String>(&name, value)?);
+                settings
+                    .ipvs_scheduler
+                    .get_or_insert(scheduler.map_err(|error| format!("field {name}: {error}"))?);
+            }
+            // Both hold always: external addresses never become local, and foreign virtual servers are left alone.
+            ("ipvs", "strictARP" | "excludeCIDRs") => {}
+            ("nftables", _) => return Err(unsupported(&name)),
+            // Released agents start with any field in the other two sections.
+            _ => config.notes.push(format!("the proxy's field {name} is not supported and has no effect")),
+        }
     }
     Ok(())
 }
@@ -80,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_proxy_gets_its_own_server_and_names_a_mode_that_it_lacks() {
+    fn the_proxy_gets_its_own_server_and_mode_and_names_a_field_that_it_lacks() {
         let folder = tempfile::tempdir().unwrap();
         let mut config = Config::in_data_dir(folder.path());
         let path = folder.path().join("proxy.conf");
@@ -95,8 +130,13 @@ mod tests {
         apply_field("clientConnection", &connection, &mut config).unwrap();
         apply_field("mode", &json!("ipvs"), &mut config).unwrap();
         assert!(apply_field("mode", &json!("ipsv"), &mut config).is_err());
-        assert!(apply_field("iptables", &json!({ "masqueradeAll": true }), &mut config).is_err());
-        assert_eq!(config.notes, ["proxy mode ipvs is not available; nftables serves the Services"]);
+        apply_field("mode", &json!("iptables"), &mut config).unwrap();
+        assert_eq!(config.services.proxy_mode, ProxyMode::Ipvs, "a mode that is set wins");
+        apply_field("ipvs", &json!({ "scheduler": "lc", "tcpTimeout": "9s" }), &mut config).unwrap();
+        assert_eq!(config.services.proxy.ipvs_scheduler.as_deref(), Some("lc"));
+        assert!(apply_field("ipvs", &json!({ "scheduler": "best" }), &mut config).is_err());
+        assert!(apply_field("nodePortAddresses", &json!(["primary", "10.0.0.0/8"]), &mut config).is_err());
+        assert_eq!(config.notes, ["the proxy's field ipvs.tcpTimeout is not supported and has no effect"]);
         assert_eq!(config.proxy_client.unwrap().server, "https://api.test");
     }
 }

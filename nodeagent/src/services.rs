@@ -26,9 +26,11 @@ const STOCK_CNI_DIRECTORY: &str = "/etc/cni/net.d";
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// nftables, or none where another proxy runs
-    #[arg(long, default_value = "nftables", value_name = "MODE")]
+    /// nftables, iptables, ipvs, or none where another proxy runs; auto is the mode in --config, or else nftables
+    #[arg(long, default_value = "auto", value_name = "MODE")]
     pub proxy_mode: ProxyMode,
+    #[command(flatten)]
+    pub proxy: proxy::ProxySettings,
     /// Range of all pods, one per family; other sources are masqueraded on their way to a ClusterIP
     #[arg(long, value_name = "CIDR[,CIDR]")]
     pub cluster_cidr: Option<PerFamily<IpNet>>,
@@ -60,7 +62,8 @@ impl Args {
 impl Default for Args {
     fn default() -> Self {
         Self {
-            proxy_mode: ProxyMode::Nftables,
+            proxy_mode: ProxyMode::Auto,
+            proxy: proxy::ProxySettings::default(),
             cluster_cidr: None,
             serve_dns: true,
             pod_network: true,
@@ -91,8 +94,13 @@ pub async fn start(
     let own = config.proxy_client.clone().map(Client::new).transpose()?;
     let mut feed = Feed::new(own.as_ref().unwrap_or(client));
     let proxy = match config.services.proxy_mode {
-        ProxyMode::Nftables => Some(Proxy::open(node_view(config), &mut feed).await?),
-        ProxyMode::None => None,
+        ProxyMode::None => {
+            if let Err(error) = proxy::remove().await {
+                error!(%error, "the service rules of an earlier start were not removed");
+            }
+            None
+        }
+        mode => Some(Proxy::open_in(mode, &config.services.proxy, node_view(config), &mut feed).await?),
     };
     let dns = match dns_address(config) {
         Some(address) => Some(bind_dns(config, address, &mut feed).await?),
@@ -139,8 +147,8 @@ async fn bind_dns(config: &Config, address: Ipv4Addr, feed: &mut Feed) -> Result
     let zone = Zone {
         domain: config.cluster_domain.clone(),
         address,
-        services: feed.services.store(),
-        slices: feed.slices.store(),
+        services: feed.services.store().into(),
+        slices: feed.slices.store().into(),
     };
     let upstreams = Upstreams::from_resolv_conf(config.resolv_conf.clone(), vec![IpAddr::V4(address)]);
     let listen = SocketAddr::from((address, DNS_PORT));
@@ -150,8 +158,10 @@ async fn bind_dns(config: &Config, address: Ipv4Addr, feed: &mut Feed) -> Result
 fn node_view(config: &Config) -> NodeView {
     NodeView {
         name: config.node_name.clone(),
-        cluster_cidr: config.services.ipv4_range(),
-        own_service_addresses: dns_address(config).into_iter().collect(),
+        zone: None,
+        addresses: config.node_ips.clone(),
+        cluster_ranges: config.services.cluster_ranges(),
+        own_service_addresses: dns_address(config).map(IpAddr::from).into_iter().collect(),
     }
 }
 

@@ -1,14 +1,16 @@
 //! This node's part in each Service of type LoadBalancer, for health checks and for ARP. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use balsa_proto::client::ObjectKey;
+use ipnet::IpNet;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use sha2::{Digest, Sha256};
 
-use super::plan::{is_ready, load_balancer_addresses};
+use super::endpoints::is_ready;
+use super::plan::load_balancer_addresses;
 
 /// The local provider of `balsa cloud-controllers` sets this condition. Addresses of other providers are not announced.
 const LOCAL_PROVIDER: &str = "LocalLoadBalancer";
@@ -18,6 +20,8 @@ const LOCAL_PROVIDER: &str = "LocalLoadBalancer";
 pub struct Balanced {
     pub services: BTreeMap<ObjectKey, Share>,
     pub are_rules_applied: bool,
+    /// Health checks are answered on the same addresses as node ports.
+    pub node_port_ranges: Vec<IpNet>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,8 +51,11 @@ impl Share {
     ) -> Option<Self> {
         let spec = service.spec.as_ref().filter(|spec| spec.type_.as_deref() == Some("LoadBalancer"))?;
         let is_local = spec.external_traffic_policy.as_deref() == Some("Local");
+        // A pod with two addresses counts once.
+        let family =
+            if spec.ip_families.as_ref().is_some_and(|all| all == &["IPv6"]) { "IPv6" } else { "IPv4" };
         let endpoints = slices
-            .filter(|slice| slice.address_type == "IPv4")
+            .filter(|slice| slice.address_type == family)
             .flat_map(|slice| slice.endpoints.iter().flatten());
         // A pod may be in two slices.
         let ready: BTreeSet<_> = endpoints
@@ -60,11 +67,15 @@ impl Share {
         let is_candidate = nodes.contains(node) || (!is_local && nodes.is_empty() && !ready.is_empty());
         let addresses =
             if is_candidate && is_announced(service) { load_balancer_addresses(service) } else { Vec::new() };
+        let addresses = addresses.into_iter().filter_map(|address| match address {
+            IpAddr::V4(address) => Some(address),
+            IpAddr::V6(_) => None,
+        });
         let health_port = spec.health_check_node_port.and_then(|port| u16::try_from(port).ok());
         Some(Self {
             health_port: health_port.filter(|port| is_local && *port != 0),
             local_endpoints: ready.iter().filter(|(name, _)| *name == Some(node)).count(),
-            ranks: addresses.into_iter().map(|address| (address, rank(address, node, &nodes))).collect(),
+            ranks: addresses.map(|address| (address, rank(address, node, &nodes))).collect(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Serves each Service's `healthCheckNodePort` in plain HTTP: 200 while this node has a ready pod, else 503, as kube-proxy does.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use balsa_proto::client::ObjectKey;
@@ -10,7 +10,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use serde_json::json;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -24,6 +24,7 @@ const RETRY: Duration = Duration::from_secs(5);
 const CONNECTION_LIFETIME: Duration = Duration::from_secs(5);
 /// For each port. Further ones wait in the kernel's backlog.
 const CONNECTIONS: usize = 64;
+const BACKLOG: u32 = 128;
 
 /// Opens and closes the ports until the proxy ends.
 pub async fn serve_health_ports(mut balanced: watch::Receiver<Balanced>) {
@@ -62,15 +63,30 @@ async fn listen(
     service: &ObjectKey,
     balanced: &watch::Receiver<Balanced>,
 ) -> std::io::Result<std::convert::Infallible> {
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
+    let listener = bind(port).await?;
     let mut connections = JoinSet::new();
     loop {
         if connections.len() >= CONNECTIONS {
             connections.join_next().await;
         }
         let (stream, _) = listener.accept().await?;
-        connections.spawn(timeout(CONNECTION_LIFETIME, answer(stream, service.clone(), balanced.clone())));
+        let address = stream.local_addr()?.ip().to_canonical();
+        if balanced.borrow().node_port_ranges.iter().any(|range| range.contains(&address)) {
+            connections
+                .spawn(timeout(CONNECTION_LIFETIME, answer(stream, service.clone(), balanced.clone())));
+        }
     }
+}
+
+/// Listens on both families, or on IPv4 if the kernel has no IPv6.
+async fn bind(port: u16) -> std::io::Result<TcpListener> {
+    let Ok(socket) = TcpSocket::new_v6() else {
+        return TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await;
+    };
+    socket2::SockRef::from(&socket).set_only_v6(false)?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
+    socket.listen(BACKLOG)
 }
 
 async fn answer(stream: TcpStream, service: ObjectKey, balanced: watch::Receiver<Balanced>) {

@@ -1,50 +1,56 @@
-//! The service proxy: ClusterIPs, NodePorts, external and load balancer addresses in nftables.
+//! The service proxy: ClusterIPs, NodePorts, external and load balancer addresses, in nftables, iptables or IPVS.
 //!
 //! ```text
-//!  Service, EndpointSlice events ──► dirty services ──► plan (pure) ──► Model ──diff──► text ──► nft -f -
+//!  events ──► dirty Services ──► plan (pure) ──► Ledger ──Change──► Dataplane ──► nft, iptables-restore, ipvsadm
 //! ```
-//! We own the table `ip kube-proxy` and keep its whole content in memory: the kernel is written, never listed.
-//! At the start, and after a transaction that failed, the table is rewritten in one transaction; everything else is
-//! a transaction of differences. Promised: the table is at every moment the complete answer to some recent state.
-//! Not promised: that established connections move when an endpoint goes, except for UDP flows, which are flushed.
-//! Not yet: topology hints, IPv6.
+//! Each family has its own ledger and rules. At the start, after a failure and after a foreign flush the rules are rewritten.
+//! Every other transaction holds only the fronts that changed. Promised in nftables: the table is at every moment the complete
+//! answer to some recent state. Not promised: that established connections move when an endpoint goes, except for UDP flows.
+//! The manual is `docs/services.md`.
 
 mod balanced;
 mod conntrack;
-mod diff;
+mod dataplane;
+mod endpoints;
 mod feed;
 mod health;
+mod iptables;
+mod ipvs;
+mod ledger;
 mod model;
 mod nft;
+mod nftables;
+mod packed;
 mod plan;
 #[cfg(test)]
 mod proxy_test;
+mod ruleset_watch;
 mod run;
+mod settings;
+mod tally;
+#[cfg(test)]
+mod test_net;
+mod tool;
 #[cfg(test)]
 mod traffic_test;
+mod zone;
 
 pub use self::balanced::Balanced;
-pub use self::feed::{BY_ADDRESS, BY_SERVICE, Feed, service_of};
+pub use self::dataplane::remove;
+pub use self::feed::{Feed, service_of};
 pub use self::health::serve_health_ports;
 pub use self::model::{Model, Protocol};
 pub use self::nft::apply as apply_rules;
+pub use self::packed::{BY_ADDRESS, BY_SERVICE, Packed, PackedStore};
 pub use self::plan::{NodeView, plan};
+pub(crate) use self::ruleset_watch::RulesetWatch;
 pub use self::run::Proxy;
-
-use std::str::FromStr;
-
-/// `--proxy-mode`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ProxyMode {
-    #[default]
-    Nftables,
-    /// Somebody else's proxy runs on this node.
-    None,
-}
+pub(crate) use self::settings::ipvs_scheduler;
+pub use self::settings::{ProxyMode, ProxySettings};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("proxy mode {0:?} is not available: this node agent programs services with nftables only")]
+    #[error("proxy mode {0:?} is none of nftables, iptables, ipvs and none")]
     Mode(String),
     #[error("nft is not installed: the service proxy needs the nftables package")]
     NftMissing,
@@ -52,21 +58,8 @@ pub enum Error {
     NftRun(#[source] std::io::Error),
     #[error("nft refused a transaction: {0}")]
     NftRefused(String),
-}
-
-impl FromStr for ProxyMode {
-    type Err = Error;
-
-    fn from_str(text: &str) -> Result<Self, Error> {
-        match text {
-            "" | "nftables" => Ok(Self::Nftables),
-            "none" => Ok(Self::None),
-            other => Err(Error::Mode(other.to_owned())),
-        }
-    }
-}
-
-/// Takes the table away: services stop working on this node.
-pub async fn remove() -> Result<(), Error> {
-    apply_rules(&nft::removal()).await
+    #[error("{0} is not installed")]
+    ToolMissing(&'static str),
+    #[error("{0} failed: {1}")]
+    Tool(&'static str, String),
 }

@@ -1,8 +1,11 @@
-//! The rule model: what the table holds that depends on services, as ordered data that can be compared.
+//! Where the traffic of Services goes, as data that is the same for every mode and family.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+
+use ipnet::IpNet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
@@ -33,104 +36,98 @@ impl fmt::Display for Protocol {
     }
 }
 
-/// An address and port that clients use. Prints as a key of `service-ips`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FrontIp {
-    pub address: Ipv4Addr,
-    pub protocol: Protocol,
-    pub port: u16,
-}
-
-impl fmt::Display for FrontIp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} . {} . {}", self.address, self.protocol, self.port)
-    }
-}
-
-/// A port on the node's own addresses. Prints as a key of `service-nodeports`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FrontPort {
-    pub protocol: Protocol,
-    pub port: u16,
-}
-
-impl fmt::Display for FrontPort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} . {}", self.protocol, self.port)
-    }
-}
-
-/// What happens to traffic for a front that has no endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    Reject,
-    /// Only this node has none (`externalTrafficPolicy: Local`): load balancers must not take it for a failure.
-    Drop,
+pub enum Family {
+    V4,
+    V6,
 }
 
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Reject => "goto reject-chain",
-            Self::Drop => "drop",
-        })
+impl Family {
+    pub const ALL: [Self; 2] = [Self::V4, Self::V6];
+
+    pub fn of(address: IpAddr) -> Self {
+        if address.is_ipv4() { Self::V4 } else { Self::V6 }
+    }
+
+    pub fn has(self, address: IpAddr) -> bool {
+        Self::of(address) == self
+    }
+
+    pub fn pick<T>(self, v4: T, v6: T) -> T {
+        match self {
+            Self::V4 => v4,
+            Self::V6 => v6,
+        }
+    }
+
+    pub fn unspecified(self) -> IpAddr {
+        self.pick(Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into())
+    }
+
+    pub fn loopback(self) -> &'static str {
+        self.pick("127.0.0.0/8", "::1")
     }
 }
 
-/// Everything of the table that services decide. Chain values are rules, one per line.
+/// An address and port that clients use. A node port has the unspecified address of its family.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Front {
+    pub address: IpAddr,
+    pub protocol: Protocol,
+    pub port: u16,
+}
+
+impl Front {
+    pub fn is_node_port(&self) -> bool {
+        self.address.is_unspecified()
+    }
+}
+
+/// All that the rules need to know about one front.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Route {
+    pub front: Front,
+    /// `namespace/name`
+    pub service: Arc<str>,
+    /// False for the ClusterIP.
+    pub is_external: bool,
+    /// These get new connections.
+    pub endpoints: Box<[SocketAddr]>,
+    /// Under `externalTrafficPolicy: Local`, these take the place of `endpoints` for clients outside of the cluster.
+    pub local_endpoints: Option<Box<[SocketAddr]>>,
+    /// These are not in `endpoints`, but keep the connections that they have.
+    pub lingering: Box<[SocketAddr]>,
+    /// No node has an endpoint, so clients are rejected. If only this node has none, their packets are dropped.
+    pub is_deserted: bool,
+    pub affinity_seconds: Option<u32>,
+    /// The clients that may use the front; all may if it is `None`.
+    pub sources: Option<Box<[IpNet]>>,
+}
+
+impl Route {
+    pub fn keeps(&self, endpoint: &SocketAddr) -> bool {
+        self.endpoints.contains(endpoint) || self.lingering.contains(endpoint)
+    }
+}
+
+/// Routes with distinct fronts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Model {
-    pub cluster_ips: BTreeSet<Ipv4Addr>,
-    /// Front → chain.
-    pub service_ips: BTreeMap<FrontIp, String>,
-    pub service_node_ports: BTreeMap<FrontPort, String>,
-    pub no_endpoint_ips: BTreeMap<FrontIp, Refusal>,
-    pub no_endpoint_node_ports: BTreeMap<FrontPort, Refusal>,
-    /// Load balancer front → chain that drops foreign sources.
-    pub firewall_ips: BTreeMap<FrontIp, String>,
-    pub chains: BTreeMap<String, Vec<String>>,
-    /// Name of a dynamic set of client addresses → how long a client stays, in seconds.
-    pub affinity_seconds: BTreeMap<String, u32>,
-    /// Front → endpoint addresses of UDP services, whose conntrack entries must go when an endpoint does.
-    pub udp_backs: BTreeMap<FrontIp, BTreeSet<Ipv4Addr>>,
-    pub udp_node_port_backs: BTreeMap<FrontPort, BTreeSet<Ipv4Addr>>,
+    pub(super) routes: BTreeMap<Front, Arc<Route>>,
 }
 
 impl Model {
-    /// Adds the model of another service. A front that two services claim stays with the first.
+    /// Adds another model. A front that both have stays as it is.
     pub fn merge(&mut self, other: &Model) {
-        self.cluster_ips.extend(&other.cluster_ips);
-        for (front, chain) in &other.service_ips {
-            if !self.no_endpoint_ips.contains_key(front) {
-                self.service_ips.entry(*front).or_insert_with(|| chain.clone());
-            }
-        }
-        for (front, refusal) in &other.no_endpoint_ips {
-            if !self.service_ips.contains_key(front) {
-                self.no_endpoint_ips.entry(*front).or_insert(*refusal);
-            }
-        }
-        for (front, chain) in &other.service_node_ports {
-            if !self.no_endpoint_node_ports.contains_key(front) {
-                self.service_node_ports.entry(*front).or_insert_with(|| chain.clone());
-            }
-        }
-        for (front, refusal) in &other.no_endpoint_node_ports {
-            if !self.service_node_ports.contains_key(front) {
-                self.no_endpoint_node_ports.entry(*front).or_insert(*refusal);
-            }
-        }
-        for (front, chain) in &other.firewall_ips {
-            self.firewall_ips.entry(*front).or_insert_with(|| chain.clone());
-        }
-        // Chains and sets carry the service's name, so they never meet.
-        self.chains.extend(other.chains.iter().map(|(name, rules)| (name.clone(), rules.clone())));
-        self.affinity_seconds.extend(other.affinity_seconds.iter().map(|(name, secs)| (name.clone(), *secs)));
-        for (front, backs) in &other.udp_backs {
-            self.udp_backs.entry(*front).or_default().extend(backs);
-        }
-        for (front, backs) in &other.udp_node_port_backs {
-            self.udp_node_port_backs.entry(*front).or_default().extend(backs);
+        for (front, route) in &other.routes {
+            self.routes.entry(*front).or_insert_with(|| route.clone());
         }
     }
+}
+
+/// The routes that leave the kernel and those that enter it. A route that changes is in both lists.
+#[derive(Debug, Default)]
+pub struct Change {
+    pub old: Vec<Arc<Route>>,
+    pub new: Vec<Arc<Route>>,
 }

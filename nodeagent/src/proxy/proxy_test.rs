@@ -1,35 +1,30 @@
-//! Golden rule texts, and what the kernel says to them.
-//!
-//! Each file in `testdata/` is the transaction that leads to one of [`worlds`] from the world before it;
-//! `UPDATE_EXPECT=1` rewrites them. As root, the texts are also loaded in a fresh network namespace.
+//! The pure parts: the choice of endpoints, contested fronts, and the size of a transaction.
 
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::sync::Arc;
 
-use expect_test::expect_file;
+use expect_test::expect;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use serde_json::{Value, json};
+use serde_json::{Value, from_value, json};
 
-use super::feed::service_of;
-use super::model::Model;
-use super::plan::{NodeView, plan};
-use super::{ProxyMode, conntrack, diff, nft};
+use super::ledger::Ledger;
+use super::model::{Family, Route};
+use super::nftables::{Layout, write_change};
+use super::settings::RuleConfig;
+use super::tally::Tally;
+use super::{NodeView, Packed, ProxyMode, ProxySettings, plan};
 
-pub fn service(name: &str, spec: Value) -> Service {
-    let value = json!({"metadata": {"name": name, "namespace": "default"}, "spec": spec});
-    serde_json::from_value(value).expect("service")
-}
-
-fn balanced(name: &str, spec: Value, ingress: &[&str]) -> Service {
-    let mut service = serde_json::to_value(service(name, spec)).expect("JSON");
-    let points: Vec<Value> = ingress.iter().map(|ip| json!({"ip": ip})).collect();
-    service["status"] = json!({"loadBalancer": {"ingress": points}});
-    serde_json::from_value(service).expect("service")
+/// A `loadBalancerIP` is granted.
+pub fn service(name: &str, mut spec: Value, extra: Value) -> Service {
+    spec.as_object_mut().unwrap().extend(extra.as_object().unwrap().clone());
+    let status = json!({"loadBalancer": {"ingress": [{"ip": spec["loadBalancerIP"]}]}});
+    from_value(json!({"metadata": {"name": name, "namespace": "default"}, "spec": spec, "status": status}))
+        .unwrap()
 }
 
 /// Endpoints as `address[@node][!]`; `!` means terminating but serving.
 pub fn slice(service: &str, ports: Value, endpoints: &[&str]) -> EndpointSlice {
+    let family = if endpoints.iter().any(|text| text.contains(':')) { "IPv6" } else { "IPv4" };
     let endpoints: Vec<Value> = endpoints
         .iter()
         .map(|text| {
@@ -41,265 +36,113 @@ pub fn slice(service: &str, ports: Value, endpoints: &[&str]) -> EndpointSlice {
         .collect();
     let value = json!({
         "metadata": {"name": format!("{service}-1"), "namespace": "default", "labels": {"kubernetes.io/service-name": service}},
-        "addressType": "IPv4", "ports": ports, "endpoints": endpoints,
+        "addressType": family, "ports": ports, "endpoints": endpoints,
     });
     serde_json::from_value(value).expect("slice")
 }
 
 fn node() -> NodeView {
-    NodeView {
-        name: "n1".into(),
-        cluster_cidr: Some("10.244.0.0/16".parse().expect("range")),
-        own_service_addresses: vec!["10.96.0.10".parse().expect("address")],
-    }
+    NodeView { name: "n1".into(), zone: Some("a".into()), ..NodeView::default() }
 }
 
-pub fn world(services: &[Service], slices: &[EndpointSlice]) -> Model {
-    let mut model = Model::default();
-    for service in services {
-        let name = format!("default/{}", service.metadata.name.as_deref().expect("name"));
-        let own = slices.iter().filter(|slice| service_of(slice).as_deref() == Some(name.as_str()));
-        model.merge(&plan(service, own, &node()));
-    }
-    model
+pub fn config() -> RuleConfig {
+    ProxySettings::default().rule_config(ProxyMode::Nftables, &node(), Family::V4)
 }
 
-fn web(extra: Value) -> Value {
-    let mut spec = json!({"clusterIP": "10.96.1.1", "clusterIPs": ["10.96.1.1"],
-                          "ports": [{"name": "http", "port": 80, "protocol": "TCP", "nodePort": 30080}]});
-    for (key, value) in extra.as_object().expect("map") {
-        spec[key] = value.clone();
-    }
-    spec
+fn http(name: &str, extra: Value) -> Service {
+    service(name, json!({"clusterIP": "10.96.1.1", "ports": [{"port": 80}]}), extra)
 }
 
-fn http() -> Value {
-    json!([{"name": "http", "port": 8080, "protocol": "TCP"}])
+fn pods(endpoints: &[&str]) -> EndpointSlice {
+    slice("web", json!([{"port": 8080}]), endpoints)
 }
 
-/// Name and model of every golden file, in an order in which each follows from the one before.
-fn worlds() -> Vec<(&'static str, Model)> {
-    let pods = ["10.244.0.5", "10.244.0.6", "10.244.1.7@n2"];
-    let dns_spec =
-        json!({"clusterIP": "10.96.2.2", "ports": [{"name": "q", "port": 5353, "protocol": "UDP"}]});
-    let dns_ports = json!([{"name": "q", "port": 53, "protocol": "UDP"}]);
-    let own = json!({"clusterIP": "10.96.0.10", "ports": [{"name": "dns", "port": 53, "protocol": "UDP"}]});
-    vec![
-        ("node_port", world(&[service("web", web(json!({})))], &[slice("web", http(), &pods)])),
-        ("one_endpoint_less", world(&[service("web", web(json!({})))], &[slice("web", http(), &pods[1..])])),
-        (
-            "affinity",
-            world(
-                &[service(
-                    "web",
-                    web(
-                        json!({"sessionAffinity": "ClientIP", "sessionAffinityConfig": {"clientIP": {"timeoutSeconds": 60}}}),
-                    ),
-                )],
-                &[slice("web", http(), &pods[..2])],
-            ),
-        ),
-        (
-            "no_endpoints",
-            world(
-                &[service("web", web(json!({}))), service("kube-dns", own.clone())],
-                &[slice("web", http(), &[])],
-            ),
-        ),
-        (
-            "draining_endpoints_serve_when_no_other_does",
-            world(
-                &[service("web", web(json!({})))],
-                &[slice("web", http(), &["10.244.0.5!", "10.244.0.6!"])],
-            ),
-        ),
-        (
-            "local_traffic_policies",
-            world(
-                &[service(
-                    "web",
-                    web(json!({"externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"})),
-                )],
-                &[slice("web", http(), &pods)],
-            ),
-        ),
-        (
-            "local_policies_without_local_endpoints",
-            world(
-                &[service(
-                    "web",
-                    web(json!({"externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"})),
-                )],
-                &[slice("web", http(), &["10.244.1.7@n2"])],
-            ),
-        ),
-        (
-            "load_balancer_and_external_ips",
-            world(
-                &[balanced(
-                    "web",
-                    web(
-                        json!({"externalIPs": ["192.0.2.80"], "loadBalancerSourceRanges": ["198.51.100.0/24"]}),
-                    ),
-                    &["203.0.113.9"],
-                )],
-                &[slice("web", http(), &pods)],
-            ),
-        ),
-        ("udp", world(&[service("names", dns_spec)], &[slice("names", dns_ports, &pods[..2])])),
-        ("nothing", Model::default()),
-    ]
+/// Plans the objects as the feed keeps them.
+fn routes(service: Service, slice: EndpointSlice) -> Vec<Arc<Route>> {
+    let (service, slice) =
+        (Packed::service(service).unpack().unwrap(), Packed::slice(slice).unpack().unwrap());
+    plan(&service, [&*slice].into_iter(), &node()).routes.into_values().collect()
 }
 
-fn testdata(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/proxy/testdata").join(format!("{name}.nft"))
+pub fn web(extra: Value, endpoints: &[&str]) -> Vec<Arc<Route>> {
+    routes(http("web", extra), pods(endpoints))
 }
 
 #[test]
-fn each_world_is_a_golden_transaction() {
-    let mut before = Model::default();
-    for (name, model) in worlds() {
-        let transaction = diff::transaction(&before, &model);
-        let text =
-            format!("{}# then, when nothing refers to them:\n{}", transaction.change, transaction.cleanup);
-        expect_file![testdata(name)].assert_eq(&text);
-        before = model;
-    }
-}
-
-#[test]
-fn equal_worlds_need_no_transaction() {
-    for (name, model) in worlds() {
-        assert_eq!(diff::transaction(&model, &model), diff::Transaction::default(), "{name}");
-        assert!(conntrack::flushes(&model, &model).is_empty(), "{name}");
-    }
-}
-
-#[test]
-fn vanished_udp_endpoints_are_forgotten() {
-    let spec = json!({"clusterIP": "10.96.2.2", "ports": [{"name": "q", "port": 53, "protocol": "UDP", "nodePort": 30053}]});
-    let ports = json!([{"name": "q", "port": 53, "protocol": "UDP"}]);
-    let at = |endpoints: &[&str]| {
-        world(&[service("names", spec.clone())], &[slice("names", ports.clone(), endpoints)])
-    };
-    let flushes = conntrack::flushes(&at(&["10.244.0.5", "10.244.0.6"]), &at(&["10.244.0.6"]));
-    let lines: Vec<String> = flushes.iter().map(|flush| flush.0.join(" ")).collect();
-    assert_eq!(
-        lines,
-        [
-            "-D -p udp --orig-dst 10.96.2.2 --dport 53 --dst-nat 10.244.0.5",
-            "-D -p udp --dport 30053 --dst-nat 10.244.0.5"
-        ]
-    );
-    let first = conntrack::flushes(&at(&[]), &at(&["10.244.0.6"]));
-    assert_eq!(first.len(), 1, "flows from before the first endpoint");
-}
-
-#[test]
-fn a_front_claimed_twice_stays_with_the_first() {
-    let spec = web(json!({}));
-    let model = world(
-        &[service("a", spec.clone()), service("b", spec)],
-        &[slice("a", http(), &["10.244.0.5"]), slice("b", http(), &["10.244.0.6"])],
-    );
-    assert_eq!(model.service_ips.len(), 1);
-    assert!(model.service_ips.values().all(|chain| chain.ends_with("default/a/tcp/http")));
-}
-
-#[test]
-fn other_modes_are_refused_in_one_sentence() {
-    let error = "iptables".parse::<ProxyMode>().expect_err("not available");
-    assert_eq!(
-        error.to_string(),
-        "proxy mode \"iptables\" is not available: this node agent programs services with nftables only"
-    );
-    assert_eq!("nftables".parse::<ProxyMode>().expect("default"), ProxyMode::Nftables);
-}
-
-/// Runs nft in its own network namespace; None where that is not possible.
-struct Kernel {
-    namespace: String,
-}
-
-impl Kernel {
-    fn new() -> Option<Self> {
-        let namespace = format!("balsa-proxy-test-{}", std::process::id());
-        let made = Command::new("ip").args(["netns", "add", &namespace]).stderr(Stdio::null()).status();
-        made.is_ok_and(|status| status.success()).then_some(Self { namespace })
-    }
-
-    fn load(&self, text: &str) -> String {
-        use std::io::Write;
-        let mut child = Command::new("ip")
-            .args(["netns", "exec", &self.namespace, "nft", "-f", "-"])
-            .stdin(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("ip runs");
-        child.stdin.take().expect("piped").write_all(text.as_bytes()).expect("written");
-        String::from_utf8(child.wait_with_output().expect("ends").stderr).expect("UTF-8")
-    }
-
-    fn list(&self) -> String {
-        let output = Command::new("ip")
-            .args(["netns", "exec", &self.namespace, "nft", "list", "ruleset"])
-            .output()
-            .expect("ip runs");
-        String::from_utf8(output.stdout).expect("UTF-8")
-    }
-}
-
-impl Drop for Kernel {
-    fn drop(&mut self) {
-        // A namespace that stays behind does no harm, and a drop cannot report.
-        let _ = Command::new("ip").args(["netns", "del", &self.namespace]).status();
-    }
-}
-
-#[test]
-fn the_kernel_takes_every_transaction_and_ends_up_the_same() {
-    let Some(kernel) = Kernel::new() else {
-        eprintln!("no network namespace (not root): the kernel was not asked");
-        return;
-    };
-    let mut before = Model::default();
-    assert_eq!(kernel.load(&nft::rewrite(&before)), "");
-    for (name, model) in worlds() {
-        if diff::needs_rewrite(&before, &model) {
-            assert_eq!(kernel.load(&nft::rewrite(&model)), "", "{name}");
-        } else {
-            let transaction = diff::transaction(&before, &model);
-            assert_eq!(kernel.load(&transaction.change), "", "{name}");
-            assert_eq!(kernel.load(&transaction.cleanup), "", "cleanup after {name}");
+fn endpoints_are_chosen_by_policy_hints_and_readiness() {
+    // The policy, endpoints as `number@node[!]/zone hint/node hint`, and the choice of node n1 in zone a.
+    for (policy, given, expected) in [
+        ("Cluster", "1@n1/a/ 2@n2/a/ 3@n3/b/", "1 2"),
+        ("Cluster", "1@n1/a/n1 2@n2/a/n2 3@n3/b/n3", "1"),
+        ("Cluster", "1@n1!/a/n1 2@n2/a/n2 3@n3/b/n3", "2"),
+        ("Cluster", "1@n1/a/n1 2@n2/a/ 3@n3/b/n3", "1 2"),
+        ("Cluster", "1@n1/a/ 2@n2// 3@n3/b/", "1 2 3"),
+        ("Cluster", "1@n1/a/ 2@n2!// 3@n3/b/", "1"),
+        ("Cluster", "2@n2/c/ 3@n3/b/", "2 3"),
+        ("Cluster", "1@n1!/a/ 3@n3!/b/", "1 3"),
+        ("Local", "1@n1/b/ 2@n2/a/", "1"),
+        ("Local", "1@n1!// 2@n2//", "1"),
+        ("Local", "2@n2//", ""),
+    ] {
+        let mut slice = pods(&[]);
+        for parts in given.split(' ').map(|text| text.split('/').collect::<Vec<_>>()) {
+            let hint = |name: &str| (!name.is_empty()).then(|| json!([{"name": name}]));
+            let mut endpoint = pods(&[&format!("10.0.0.{}", parts[0])]).endpoints.unwrap().remove(0);
+            endpoint.hints =
+                from_value(json!({"forZones": hint(parts[1]), "forNodes": hint(parts[2])})).unwrap();
+            slice.endpoints.get_or_insert_default().push(endpoint);
         }
-        let incremental = sorted(&kernel.list());
-        assert_eq!(kernel.load(&nft::rewrite(&model)), "", "rewrite of {name}");
-        assert_eq!(incremental, sorted(&kernel.list()), "{name}: differences and rewrite must agree");
-        before = model;
+        let routes = routes(http("web", json!({"internalTrafficPolicy": policy})), slice);
+        let chosen: Vec<_> = routes[0].endpoints.iter().map(|endpoint| endpoint.ip().to_string()).collect();
+        assert_eq!(chosen.join(" ").replace("10.0.0.", ""), expected, "{policy} {given}");
     }
-    assert_eq!(kernel.load(&nft::removal()), "");
-    assert_eq!(kernel.list(), "");
 }
 
-/// Chains are listed in the order in which they were made, which does not matter.
-fn sorted(ruleset: &str) -> Vec<String> {
-    let inside = ruleset.trim_end().trim_end_matches('}');
-    let mut blocks: Vec<String> = inside.split("\n\n").map(|block| block.trim().to_owned()).collect();
-    blocks.sort();
-    blocks
+#[test]
+fn a_transaction_holds_only_the_difference() {
+    let (config, mut ledger, mut tally) = (config(), Ledger::default(), Tally::default());
+    let mut step = |endpoints: &[&str]| {
+        let mut script = String::new();
+        ledger.set(&"default/web".into(), web(json!({}), endpoints));
+        write_change(
+            &mut script,
+            Layout { config: &config, has_ipvs: false },
+            &mut tally,
+            &ledger.take_change(),
+        );
+        script
+    };
+    expect![[""]].assert_eq(&step(&["10.244.0.5", "10.244.0.6"]));
+    assert_eq!(step(&["10.244.0.6", "10.244.0.5", "10.244.0.9!"]), "");
+    expect![[""]].assert_eq(&step(&["10.244.0.5", "10.244.0.7"]));
+}
+
+#[test]
+fn a_contested_front_goes_to_its_cluster_ip_and_then_to_the_first_name() {
+    let mut ledger = Ledger::default();
+    for (name, own) in [("b", "10.96.1.3"), ("c", "10.96.1.1"), ("a", "10.96.1.2")] {
+        let service = http(name, json!({"clusterIP": own, "externalIPs": ["10.96.1.1", "0.0.0.0"]}));
+        ledger.set(&format!("default/{name}").into(), routes(service, pods(&[])));
+    }
+    for winner in ["default/c", "default/a", "default/b"] {
+        assert_eq!(&*ledger.take_change().new[0].service, winner);
+        ledger.set(&winner.into(), Vec::new());
+    }
+    assert_eq!(ledger.routes(), []);
 }
 
 #[test]
 fn source_ranges_never_admit_more_than_they_name() {
-    for (ranges, rule) in [
-        (json!([" 10.0.0.9/8", "10.1.0.0/16", "fd00::/8"]), "ip saddr != { 10.0.0.0/8 } drop"),
-        (json!(["fd00::/8", "nonsense"]), "drop"),
-        (json!([]), "ip saddr != { 192.0.2.0/24 } drop"),
+    for (ranges, admitted) in [
+        (json!([" 10.0.0.9/8", "10.1.0.0/16", "fd00::/8"]), "Some([10.0.0.0/8])"),
+        (json!(["fd00::/8", "nonsense"]), "Some([])"),
+        (json!([]), "Some([192.0.2.0/24])"),
     ] {
-        let mut service = balanced("web", web(json!({"loadBalancerSourceRanges": ranges})), &["203.0.113.9"]);
-        let annotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
-        service.metadata.annotations = Some([(annotation.into(), "192.0.2.0/24".into())].into());
-        let model = world(&[service], &[]);
-        assert_eq!(model.chains[model.firewall_ips.values().next().unwrap()], [rule]);
+        let address = "203.0.113.9";
+        let spec =
+            json!({"loadBalancerSourceRanges": ranges, "loadBalancerIP": address, "externalIPs": [address]});
+        let mut service = http("web", spec);
+        service.metadata.annotations = Some([(plan::SOURCE_RANGES.into(), "192.0.2.0/24".into())].into());
+        assert_eq!(format!("{:?}", routes(service, pods(&[]))[1].sources), admitted);
     }
 }

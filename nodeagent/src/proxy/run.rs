@@ -1,64 +1,88 @@
-//! The one task that owns the table: events in, transactions out.
+//! The one task that owns the rules: events in, transactions out.
 //!
-//! Waits for both stores, rewrites the table, then turns bursts of events into one transaction each. A failed
-//! transaction is followed by a rewrite, with growing pauses while that fails, too.
+//! It waits for both stores. Then a lone event is applied at once, and the events that come during a transaction or the pause
+//! after it share the next one. A family whose transaction fails is rewritten, with growing pauses, while the other goes on.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{Event, ObjectKey, Store};
+use balsa_proto::client::{Event, ObjectKey};
+use futures::future::OptionFuture;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
-use tracing::{info, warn};
+use tracing::warn;
 
 use super::balanced::{Balanced, Share};
-use super::feed::{BY_SERVICE, Feed, service_of};
-use super::model::Model;
-use super::plan::{NodeView, plan};
-use super::{Error, conntrack, diff, nft};
+use super::dataplane::{Backend, Dataplane};
+use super::endpoints::has_zone_hints;
+use super::model::{Family, Model};
+use super::plan::{NodeView, is_for_another_proxy, plan};
+use super::zone::ZoneWatch;
+use super::{BY_SERVICE, Error, Feed, Packed, PackedStore, ProxyMode, ProxySettings, RulesetWatch};
 
-/// Events that come this soon after the first share its transaction.
-const GATHER: Duration = Duration::from_millis(50);
+/// The least pause between two transactions.
+const PAUSE: Duration = Duration::from_millis(25);
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LAST_RETRY: Duration = Duration::from_secs(30);
+/// The rules are checked this long after a deletion, and never more often.
+const CHECK_DELAY: Duration = Duration::from_secs(1);
+/// Legacy iptables and IPVS report no deletions, so their modes are checked this often.
+const CHECK_PERIOD: Duration = Duration::from_secs(30);
 
 pub struct Proxy {
     node: NodeView,
-    services: Store<Service>,
-    slices: Store<EndpointSlice>,
-    service_events: Receiver<Event<Service>>,
-    slice_events: Receiver<Event<EndpointSlice>>,
-    /// The plan of each service, by `namespace/name`.
-    plans: BTreeMap<String, Model>,
-    dirty: BTreeSet<String>,
-    /// What the kernel holds; None when that is not sure.
-    applied: Option<Model>,
-    /// Deletions that have not succeeded yet.
-    cleanup: String,
+    services: PackedStore<Service>,
+    slices: PackedStore<EndpointSlice>,
+    service_events: Receiver<Event<Packed<Service>>>,
+    slice_events: Receiver<Event<Packed<EndpointSlice>>>,
+    zone: ZoneWatch,
+    /// The Services to plan again, by `namespace/name`.
+    dirty: BTreeSet<Arc<str>>,
+    /// The Services whose plan depends on the zone.
+    hinted: BTreeSet<Arc<str>>,
+    dataplanes: [Dataplane; 2],
+    pause: Duration,
+    check_period: Option<Duration>,
+    /// After a failure: when a rewrite may be tried, and the pause that led there.
+    retry: Option<(Instant, Duration)>,
     balanced: Balanced,
     published: watch::Sender<Balanced>,
 }
 
 impl Proxy {
-    /// Fails if nft is missing or not permitted.
+    /// Opens the proxy with its default settings. Fails if this machine supports no mode.
     pub async fn open(node: NodeView, feed: &mut Feed) -> Result<Self, Error> {
-        // A transaction that changes nothing shows whether nft works at all.
-        nft::apply(nft::PROBE).await?;
+        Self::open_in(ProxyMode::Nftables, &ProxySettings::default(), node, feed).await
+    }
+
+    pub(crate) async fn open_in(
+        mode: ProxyMode,
+        settings: &ProxySettings,
+        node: NodeView,
+        feed: &mut Feed,
+    ) -> Result<Self, Error> {
+        let (backend, tuning) = (Backend::choose(mode).await?, settings.tuning(mode));
+        let configs = Family::ALL.map(|family| settings.rule_config(mode, &node, family));
+        let node_port_ranges = configs.iter().flat_map(|config| config.node_port_ranges.clone()).collect();
         Ok(Self {
-            node,
-            services: feed.services.store(),
-            slices: feed.slices.store(),
+            services: feed.services.store().into(),
+            slices: feed.slices.store().into(),
             service_events: feed.services.subscribe(),
             slice_events: feed.slices.subscribe(),
-            plans: BTreeMap::new(),
+            zone: ZoneWatch::new(feed.client.clone(), &node.name),
+            node,
             dirty: BTreeSet::new(),
-            applied: None,
-            cleanup: String::new(),
-            balanced: Balanced::default(),
+            hinted: BTreeSet::new(),
+            dataplanes: configs.map(|config| Dataplane::new(backend, config)),
+            pause: tuning.min_sync_period.max(PAUSE),
+            check_period: tuning.sync_period.or((backend != Backend::Nftables).then_some(CHECK_PERIOD)),
+            retry: None,
+            balanced: Balanced { node_port_ranges, ..Balanced::default() },
             published: watch::Sender::default(),
         })
     }
@@ -68,154 +92,119 @@ impl Proxy {
         self.published.subscribe()
     }
 
-    /// Runs until shutdown and leaves the table in place, so that services keep working while the agent restarts.
+    /// Runs until shutdown and leaves the rules in place, so that services keep working while the agent restarts.
     pub async fn run(mut self, shutdown: CancellationToken) {
-        tokio::select! {
-            () = shutdown.cancelled() => {}
-            () = self.follow() => {}
-        }
+        shutdown.run_until_cancelled(self.follow()).await;
     }
 
     /// Ends only when a reflector did.
-    async fn follow(&mut self) {
-        let mut retry = FIRST_RETRY;
+    async fn follow(&mut self) -> Option<()> {
+        while !(self.services.is_synced() && self.slices.is_synced()) {
+            self.take_event().await?;
+        }
+        // Events of the first listing may still be queued, and the first rewrite must lack no Service.
+        self.dirty.extend(self.services.service_names());
+        let ruleset = RulesetWatch::open().ok();
+        let period = self.check_period.or(ruleset.is_none().then_some(CHECK_PERIOD));
+        let next_check = || period.map(|period| Instant::now() + period.max(CHECK_DELAY));
+        let (mut check_at, mut has_heard, mut pause_end) = (next_check(), false, Instant::now());
         loop {
-            if self.services.is_synced() && self.slices.is_synced() {
-                let began = Instant::now();
-                let result = self.sync().await;
-                crate::metrics::proxy_synced(began.elapsed(), result.is_err());
-                self.balanced.are_rules_applied = result.is_ok();
-                if *self.published.borrow() != self.balanced {
-                    self.published.send_replace(self.balanced.clone());
+            let sync_at = self.sync_time(pause_end);
+            tokio::select! {
+                alive = self.take_event() => alive?,
+                Some(()) = OptionFuture::from(sync_at.map(sleep_until)) => {
+                    self.sync().await;
+                    pause_end = Instant::now() + self.pause;
                 }
-                if let Err(error) = result {
-                    warn!(%error, retry_in = ?retry, "service rules were not applied");
-                    self.applied = None;
-                    // An event may bring the cure, and the reflectors wait while their events are not taken.
-                    if !self.gather_for(retry).await {
-                        return;
+                Some(()) = OptionFuture::from(ruleset.as_ref().map(RulesetWatch::deletion)), if !has_heard => {
+                    (check_at, has_heard) = (Some(Instant::now() + CHECK_DELAY), true);
+                }
+                Some(()) = OptionFuture::from(check_at.map(sleep_until)) => {
+                    for dataplane in &mut self.dataplanes {
+                        dataplane.check().await;
                     }
-                    retry = (retry * 2).min(LAST_RETRY);
-                    continue;
+                    (check_at, has_heard) = (next_check(), false);
                 }
-                retry = FIRST_RETRY;
-            }
-            if !self.gather().await {
-                return;
             }
         }
     }
 
-    /// Waits for an event, then for those right behind it; false when no more can come.
-    async fn gather(&mut self) -> bool {
-        let Some(names) = self.next_event().await else { return false };
-        self.dirty.extend(names);
-        self.gather_for(GATHER).await
-    }
-
-    async fn gather_for(&mut self, time: Duration) -> bool {
-        let until = Instant::now() + time;
-        while let Ok(event) = timeout_at(until, self.next_event()).await {
-            let Some(names) = event else { return false };
-            self.dirty.extend(names);
+    fn sync_time(&self, pause_end: Instant) -> Option<Instant> {
+        if !self.dirty.is_empty() {
+            return Some(pause_end);
         }
-        true
+        self.dataplanes
+            .iter()
+            .any(Dataplane::needs_rewrite)
+            .then(|| self.retry.map_or(pause_end, |(at, _)| at))
     }
 
-    /// The services that the next event is about.
-    async fn next_event(&mut self) -> Option<Vec<String>> {
+    /// Marks the Services that the next event is about. Returns `None` when no more can come. Safe to cancel.
+    async fn take_event(&mut self) -> Option<()> {
         tokio::select! {
-            event = self.service_events.recv() => event.as_ref().map(dirty_by_service),
-            event = self.slice_events.recv() => event.as_ref().map(dirty_by_slice),
+            event = self.service_events.recv() => self.dirty.extend(services_of(event?)),
+            event = self.slice_events.recv() => self.dirty.extend(services_of(event?)),
+            zone = self.zone.other_than(&self.node.zone) => {
+                self.node.zone = zone;
+                self.dirty.append(&mut self.hinted);
+            }
         }
+        Some(())
     }
 
-    async fn sync(&mut self) -> Result<(), Error> {
+    async fn sync(&mut self) {
+        let began = Instant::now();
         for name in std::mem::take(&mut self.dirty) {
-            self.replan(name);
+            self.replan(&name);
+            tokio::task::consume_budget().await;
         }
-        let mut model = Model::default();
-        self.plans.values().for_each(|plan| model.merge(plan));
-        let Some(applied) = self.applied.take_if(|applied| !diff::needs_rewrite(applied, &model)) else {
-            nft::apply(&nft::rewrite(&model)).await?;
-            info!(services = self.plans.len(), "service rules written");
-            self.cleanup.clear();
-            self.applied = Some(model);
-            return Ok(());
-        };
-        let transaction = diff::transaction(&applied, &model);
-        if !transaction.change.is_empty() {
-            // Deletions of an earlier round are moot if this one uses the chain again.
-            let pending = std::mem::take(&mut self.cleanup);
-            self.cleanup = pending
-                .lines()
-                .filter(|line| !revives(line, &model))
-                .map(|line| format!("{line}\n"))
-                .collect();
-            nft::apply(&transaction.change).await?;
+        let may_rewrite = self.retry.is_none_or(|(at, _)| at <= began);
+        let retry_in = self.retry.map_or(FIRST_RETRY, |(_, pause)| (pause * 2).min(LAST_RETRY));
+        let mut has_failed = false;
+        for dataplane in &mut self.dataplanes {
+            if (may_rewrite || !dataplane.needs_rewrite())
+                && let Err(error) = dataplane.sync().await
+            {
+                warn!(%error, ?retry_in, "service rules were not applied");
+                (self.retry, has_failed) = (Some((Instant::now() + retry_in, retry_in)), true);
+            }
         }
-        self.cleanup.push_str(&transaction.cleanup);
-        self.clean().await;
-        for flush in conntrack::flushes(&applied, &model) {
-            conntrack::run(&flush).await;
+        crate::metrics::proxy_synced(began.elapsed(), has_failed);
+        self.balanced.are_rules_applied = !self.dataplanes.iter().any(Dataplane::needs_rewrite);
+        if self.balanced.are_rules_applied {
+            self.retry = None;
         }
-        self.applied = Some(model);
-        Ok(())
-    }
-
-    async fn clean(&mut self) {
-        if !self.cleanup.is_empty() && nft::apply(&self.cleanup).await.is_ok() {
-            self.cleanup.clear();
+        if *self.published.borrow() != self.balanced {
+            self.published.send_replace(self.balanced.clone());
         }
     }
 
-    fn replan(&mut self, name: String) {
+    fn replan(&mut self, name: &Arc<str>) {
         let Some((namespace, service_name)) = name.split_once('/') else { return };
-        let key = ObjectKey { namespace: namespace.to_owned(), name: service_name.to_owned() };
+        let key = ObjectKey::new(namespace, service_name);
         self.balanced.services.remove(&key);
-        let Some(service) = self.services.get(&key) else {
-            self.plans.remove(&name);
-            return;
-        };
-        let slices = self.slices.by_index(BY_SERVICE, &name);
-        let share = Share::of(&service, slices.iter().map(AsRef::as_ref), &self.node.name);
-        self.balanced.services.extend(share.map(|share| (key, share)));
-        let model = plan(&service, slices.iter().map(AsRef::as_ref), &self.node);
-        if model == Model::default() {
-            self.plans.remove(&name);
-        } else {
-            self.plans.insert(name, model);
+        self.hinted.remove(name);
+        let mut model = Model::default();
+        if let Some(service) = self.services.get(&key).filter(|service| !is_for_another_proxy(service)) {
+            let slices = self.slices.by_index(BY_SERVICE, name);
+            let slices = slices.iter().map(AsRef::as_ref);
+            if slices.clone().any(has_zone_hints) {
+                self.hinted.insert(name.clone());
+                self.zone.start();
+            }
+            let share = Share::of(&service, slices.clone(), &self.node.name);
+            self.balanced.services.extend(share.map(|share| (key, share)));
+            model = plan(&service, slices, &self.node);
         }
+        self.dataplanes.iter_mut().for_each(|dataplane| dataplane.set(name, &model));
     }
 }
 
-/// Whether a pending `delete chain|set ip kube-proxy NAME` names something that is in use again.
-fn revives(line: &str, model: &Model) -> bool {
-    let name = line.rsplit(' ').next().unwrap_or_default();
-    model.chains.contains_key(name) || model.affinity_seconds.contains_key(name)
-}
-
-fn dirty_by_service(event: &Event<Service>) -> Vec<String> {
-    match event {
-        Event::Applied { new: service, .. } | Event::Deleted(service) => {
-            let meta = &service.metadata;
-            vec![format!(
-                "{}/{}",
-                meta.namespace.as_deref().unwrap_or_default(),
-                meta.name.as_deref().unwrap_or_default()
-            )]
-        }
-        Event::Restarted | Event::Synced(_) => Vec::new(),
-    }
-}
-
-fn dirty_by_slice(event: &Event<EndpointSlice>) -> Vec<String> {
-    match event {
-        Event::Applied { old, new } => {
-            let old = old.as_ref().and_then(|slice| service_of(slice));
-            old.into_iter().chain(service_of(new)).collect()
-        }
-        Event::Deleted(slice) => service_of(slice).into_iter().collect(),
-        Event::Restarted | Event::Synced(_) => Vec::new(),
-    }
+fn services_of<K>(event: Event<Packed<K>>) -> impl Iterator<Item = Arc<str>> {
+    let objects = match event {
+        Event::Applied { old, new } => [old, Some(new)],
+        Event::Deleted(old) => [Some(old), None],
+        Event::Restarted | Event::Synced(_) => [None, None],
+    };
+    objects.into_iter().flatten().map(|packed| packed.service.clone())
 }

@@ -1,198 +1,218 @@
-//! Real connections through real rules: a node, two pods on its bridge and a client outside, as network namespaces.
+//! Real connections through real rules: the same steps for every mode and family.
 //!
-//! Needs root and a kernel with bridge netfilter; elsewhere it says so and passes.
+//! Without root, or for a mode that the machine lacks, a test says so and passes.
 
-use std::fs::File;
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::Path;
-use std::process::{Command, Stdio};
-use std::thread;
-use std::time::Duration;
-
-use nix::sched::{CloneFlags, setns};
 use serde_json::{Value, json};
 
-use super::nft;
-use super::proxy_test::{service, slice, world};
+use super::dataplane::{Backend, Dataplane};
+use super::model::Family;
+use super::proxy_test::{service, slice};
+use super::test_net::{DROPPED, Net, POD_PORT, ask, ask_flow};
+use super::{Model, NodeView, ProxyMode, ProxySettings, RulesetWatch, iptables, ipvs, plan};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-const POD_PORT: u16 = 8080;
+const POD1: &str = "10.244.0.5";
+const POD2: &str = "10.244.0.6";
+const BOTH: &str = "10.244.0.5 10.244.0.6";
+const MASQUERADED: &[&str] = &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.1"];
+const FROM_POD1: &[&str] = &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.5"];
+const REFUSED: &[&str] = &["connection refused"];
 
-/// The namespaces of one test; deleted when it ends.
-struct Net {
-    prefix: String,
+struct Agent<'a> {
+    net: &'a Net,
+    node: NodeView,
+    dataplane: Dataplane,
 }
 
-impl Net {
-    fn new() -> Option<Self> {
-        if !Path::new("/proc/sys/net/bridge/bridge-nf-call-iptables").exists() {
-            return None;
-        }
-        let net = Self { prefix: format!("balsa-traffic-{}", std::process::id()) };
-        let made =
-            ["node", "pod1", "pod2", "outside"].map(|host| ip(&format!("netns add {}", net.name(host))));
-        made.iter().all(|is_made| *is_made).then_some(net)
+impl<'a> Agent<'a> {
+    fn start(net: &'a Net, backend: Backend) -> Self {
+        Self::start_with(net, backend, &ProxySettings::default())
     }
 
-    fn name(&self, host: &str) -> String {
-        format!("{}-{host}", self.prefix)
+    fn start_with(net: &'a Net, backend: Backend, settings: &ProxySettings) -> Self {
+        let node = NodeView {
+            name: "n1".into(),
+            addresses: vec![net.text("192.0.2.2").parse().unwrap()],
+            cluster_ranges: vec![net.text("10.244.0.0/24").parse().unwrap()],
+            ..NodeView::default()
+        };
+        let config = settings.rule_config(ProxyMode::Auto, &node, net.family);
+        Self { net, node, dataplane: Dataplane::new(backend, config) }
     }
 
-    fn wire(&self) {
-        let (node, outside) = (self.name("node"), self.name("outside"));
-        self.ip("node", "link set lo up");
-        self.ip("node", "link add balsa0 type bridge");
-        self.ip("node", "addr add 10.244.0.1/24 dev balsa0");
-        self.ip("node", "link set balsa0 up");
-        for (pod, address) in [("pod1", "10.244.0.5"), ("pod2", "10.244.0.6")] {
-            self.ip("node", &format!("link add {pod} type veth peer name eth0 netns {}", self.name(pod)));
-            self.ip("node", &format!("link set {pod} master balsa0 up"));
-            self.ip("node", &format!("link set {pod} type bridge_slave hairpin on"));
-            self.ip(pod, &format!("addr add {address}/24 dev eth0"));
-            self.ip(pod, "link set eth0 up");
-            self.ip(pod, "route add default via 10.244.0.1");
-        }
-        assert!(ip(&format!("-n {node} link add eth0 type veth peer name eth0 netns {outside}")));
-        for (host, address) in [("node", "192.0.2.2"), ("outside", "192.0.2.9")] {
-            self.ip(host, &format!("addr add {address}/24 dev eth0"));
-            self.ip(host, "link set eth0 up");
-        }
-        self.ip("node", "route add default via 192.0.2.9");
-        self.within("node", || std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").expect("forwarding"));
+    /// Service N has the fronts 10.96.1.N:80, 203.0.113.N:80 and node port 3000N, for TCP and UDP.
+    fn set(&mut self, number: u16, extra: Value, endpoints: &str) -> &mut Self {
+        let ports = |port| {
+            json!(["TCP", "UDP"].map(
+                |name| json!({"name": name, "protocol": name, "port": port, "nodePort": 30_000 + number})
+            ))
+        };
+        let spec = json!({"clusterIP": format!("10.96.1.{number}"), "loadBalancerIP": format!("203.0.113.{number}"), "ports": ports(80)});
+        let [spec, extra] = [spec, extra].map(|value| self.net.text(&value.to_string()).parse().unwrap());
+        let (name, endpoints) = (format!("s{number}"), self.net.text(endpoints));
+        let slice = slice(&name, ports(POD_PORT), &endpoints.split_whitespace().collect::<Vec<_>>());
+        let model = plan(&service(&name, spec, extra), [&slice].into_iter(), &self.node);
+        self.dataplane.set(&format!("default/{name}").into(), &model);
+        self
     }
 
-    fn ip(&self, host: &str, arguments: &str) {
-        assert!(ip(&format!("-n {} {arguments}", self.name(host))), "ip {arguments} in {host}");
+    async fn sync(&mut self) {
+        self.dataplane.sync().await.unwrap();
     }
 
-    /// Runs `work` on a thread of its own in the namespace of `host`.
-    fn within<R: Send>(&self, host: &str, work: impl FnOnce() -> R + Send) -> R {
-        let namespace = File::open(Path::new("/run/netns").join(self.name(host))).expect("namespace");
-        thread::scope(|scope| {
-            let worker = scope.spawn(move || {
-                setns(namespace, CloneFlags::CLONE_NEWNET).expect("entered");
-                work()
-            });
-            worker.join().expect("worker")
-        })
-    }
-
-    /// A pod that tells each client its name and where the client seems to come from.
-    fn serve(&self, pod: &'static str) {
-        let listener =
-            self.within(pod, || TcpListener::bind((Ipv4Addr::UNSPECIFIED, POD_PORT)).expect("bound"));
-        thread::spawn(move || {
-            while let Ok((mut stream, peer)) = listener.accept() {
-                // A client that went away is not the server's trouble.
-                let _ = stream.write_all(format!("{pod} saw {}", peer.ip()).as_bytes());
-            }
-        });
-    }
-
-    fn load(&self, text: &str) {
-        let mut child = Command::new("ip")
-            .args(["netns", "exec", &self.name("node"), "nft", "-f", "-"])
-            .stdin(Stdio::piped())
-            .spawn()
-            .expect("ip runs");
-        child.stdin.take().expect("piped").write_all(text.as_bytes()).expect("written");
-        assert!(child.wait().expect("ends").success());
-    }
-
-    /// The distinct answers to `count` connections, sorted.
-    fn ask(&self, host: &str, address: &str, count: usize) -> Vec<String> {
-        let address: SocketAddr = address.parse().expect("address");
-        let mut answers = self.within(host, || (0..count).map(|_| fetch(address)).collect::<Vec<_>>());
-        answers.sort();
-        answers.dedup();
-        answers
+    async fn serve(&mut self, endpoints: &str) {
+        self.set(1, json!({}), endpoints).sync().await;
     }
 }
 
-impl Drop for Net {
-    fn drop(&mut self) {
-        for host in ["node", "pod1", "pod2", "outside"] {
-            ip(&format!("netns del {}", self.name(host)));
-        }
+async fn fronts_lead_where_the_service_says(net: &Net, backend: Backend) {
+    let mut agent = Agent::start(net, backend);
+    agent.serve(BOTH).await;
+    let size = || net.sh("nft list ruleset; ip route show table all proto 181").split_whitespace().count();
+    let before = size();
+    let local = json!({"externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"});
+    agent.set(2, json!({}), "").set(3, local.clone(), "10.244.0.5@n2 10.244.0.6").set(
+        4,
+        local,
+        "10.244.0.6@n2",
+    );
+    agent.set(5, json!({"loadBalancerSourceRanges": ["192.0.2.0/24"]}), BOTH);
+    agent.set(6, json!({"sessionAffinity": "ClientIP"}), POD2).sync().await;
+    for (from, to, expected) in [
+        ("pod1", "10.96.1.1:80", FROM_POD1),
+        ("node", "10.96.1.1:80", MASQUERADED),
+        ("outside", "192.0.2.2:30001", MASQUERADED),
+        ("outside", "10.244.0.1:30001", MASQUERADED),
+        ("outside", "203.0.113.1:80", MASQUERADED),
+        ("node", "192.0.2.2:30001", MASQUERADED),
+        ("pod1", "10.244.0.6:8080", &["pod2 saw 10.244.0.5"]),
+        ("pod1", "10.96.1.1:30001", REFUSED),
+        ("node", "10.96.1.1:81", REFUSED),
+        ("pod1", "10.96.1.2:80", REFUSED),
+        ("node", "10.96.1.2:80", REFUSED),
+        ("outside", "192.0.2.2:30002", REFUSED),
+        ("outside", "203.0.113.2:80", REFUSED),
+        ("pod1", "10.96.1.3:80", &["pod2 saw 10.244.0.5"]),
+        ("outside", "192.0.2.2:30003", &["pod2 saw 192.0.2.9"]),
+        ("outside", "203.0.113.3:80", &["pod2 saw 192.0.2.9"]),
+        ("pod1", "203.0.113.3:80", FROM_POD1),
+        ("node", "203.0.113.3:80", MASQUERADED),
+        ("pod1", "10.96.1.4:80", &[DROPPED]),
+        ("outside", "192.0.2.2:30004", &[DROPPED]),
+        ("outside", "203.0.113.5:80", MASQUERADED),
+        ("pod1", "203.0.113.5:80", &[DROPPED]),
+    ] {
+        net.expect(from, to, expected);
     }
+    // A client with affinity stays while other endpoints come, and moves when its own drains.
+    for (endpoints, pod) in [(POD2, 1), (BOTH, 1), ("10.244.0.5 10.244.0.6!", 0), (BOTH, 0)] {
+        agent.set(6, json!({"sessionAffinity": "ClientIP"}), endpoints).sync().await;
+        net.expect("pod1", "10.96.1.6:80", &[FROM_POD1[pod]]);
+    }
+    (2..=6).for_each(|number| agent.dataplane.set(&format!("default/s{number}").into(), &Model::default()));
+    agent.sync().await;
+    assert_eq!(size(), before, "deleted Services leave nothing behind");
 }
 
-fn ip(arguments: &str) -> bool {
-    let status = Command::new("ip").args(arguments.split_whitespace()).stderr(Stdio::null()).status();
-    status.is_ok_and(|status| status.success())
+async fn endpoints_drain_and_flows_move(net: &Net, backend: Backend) {
+    let mut agent = Agent::start(net, backend);
+    agent.serve(POD1).await;
+    let connection = net.connect("outside", "10.96.1.1:80");
+    let flows = ["10.96.1.1:80", "192.0.2.2:30001"].map(|to| net.flow("outside", to));
+    let answers = || flows.each_ref().map(ask_flow);
+    assert_eq!(answers(), ["pod1"; 2]);
+    agent.serve("10.244.0.5! 10.244.0.6").await;
+    net.expect("node", "10.96.1.1:80", &MASQUERADED[1..]);
+    let mut agent = Agent::start(net, backend);
+    agent.serve("10.244.0.5! 10.244.0.6").await;
+    assert!(ask(&connection).starts_with("pod1"));
+    assert_eq!(answers(), ["pod1"; 2], "an endpoint that drains keeps its flows, also over a restart");
+    agent.serve(POD2).await;
+    assert_eq!(answers(), ["pod2"; 2]);
+
+    let early = net.flow("pod2", "10.96.1.7:80");
+    early.send(b"?").unwrap();
+    Agent::start(net, backend).set(7, json!({}), POD1).serve(POD1).await;
+    assert_eq!(answers(), ["pod1"; 2], "the endpoint went while no agent ran");
+    assert_eq!(ask_flow(&early), "pod1", "the flow is older than its Service");
 }
 
-fn fetch(address: SocketAddr) -> String {
-    match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
-        Ok(mut stream) => {
-            stream.set_read_timeout(Some(CONNECT_TIMEOUT)).expect("timeout set");
-            let mut text = String::new();
-            stream.read_to_string(&mut text).map_or_else(|error| error.kind().to_string(), |_| text)
-        }
-        Err(error) => error.kind().to_string(),
-    }
+async fn settings_hold_after_a_flush(net: &Net, backend: Backend) {
+    let nodeport_addresses = "primary".parse().ok();
+    let settings =
+        ProxySettings { nodeport_addresses, masquerade_all: Some(true), ..ProxySettings::default() };
+    let mut agent = Agent::start_with(net, backend, &settings);
+    agent.serve(BOTH).await;
+    agent.dataplane.check().await;
+    assert!(!agent.dataplane.needs_rewrite());
+    let ruleset = RulesetWatch::open().unwrap();
+    net.sh("nft add table other; nft flush ruleset");
+    ruleset.deletion().await;
+    agent.dataplane.check().await;
+    agent.sync().await;
+    net.expect("pod1", "10.96.1.1:80", MASQUERADED);
+    net.expect("outside", "192.0.2.2:30001", MASQUERADED);
+    net.expect("outside", "10.244.0.1:30001", REFUSED);
 }
 
-fn spec(cluster_ip: &str, node_port: u16, extra: Value) -> Value {
-    let mut spec =
-        json!({"clusterIP": cluster_ip, "ports": [{"name": "http", "port": 80, "nodePort": node_port}]});
-    for (key, value) in extra.as_object().expect("map") {
-        spec[key] = value.clone();
+async fn only_our_rules_are_removed(net: &Net, backend: Backend) {
+    let has = |text| net.sh("nft list ruleset; ip route show table all").contains(text);
+    let (other, trace) = match backend {
+        Backend::Nftables => (Backend::Iptables, "kube-proxy"),
+        Backend::Iptables => (Backend::Nftables, "BALSA"),
+        Backend::Ipvs => (Backend::Nftables, "proto 181"),
+    };
+    if iptables::probe().await.is_ok() {
+        Agent::start(net, other).serve(POD2).await;
+        net.expect("pod1", "10.96.1.1:80", &FROM_POD1[1..]);
+        assert!(!has(trace));
     }
-    spec
+    super::remove().await.unwrap();
+    assert!(!has("kube-proxy") && !has("BALSA"));
+    net.sh("nft add table ip kube-proxy");
+    super::remove().await.unwrap();
+    assert!(has("kube-proxy"), "the table of a stock kube-proxy stays");
+}
+
+async fn steps(backend: Backend, family: Family) {
+    let Some(net) = Net::enter(family) else {
+        return eprintln!("no network namespaces or no bridge netfilter: nothing was sent");
+    };
+    let mode = match backend {
+        Backend::Nftables => Ok(ProxyMode::Auto),
+        Backend::Iptables => iptables::probe().await.map(|()| ProxyMode::Iptables),
+        Backend::Ipvs => ipvs::prepare().await.map(|()| ProxyMode::Ipvs),
+    };
+    match mode {
+        Ok(mode) => assert_eq!(Backend::choose(mode).await.unwrap(), backend),
+        Err(error) => return eprintln!("{error}: nothing was sent"),
+    }
+    fronts_lead_where_the_service_says(&net, backend).await;
+    endpoints_drain_and_flows_move(&net, backend).await;
+    settings_hold_after_a_flush(&net, backend).await;
+    only_our_rules_are_removed(&net, backend).await;
+}
+
+/// Each family has a thread, since the thread moves to another namespace.
+fn check(backend: Backend) {
+    let runs = Family::ALL.map(|family| {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let thread = std::thread::Builder::new().name(format!("{backend:?} {family:?}"));
+        thread.spawn(move || runtime.block_on(steps(backend, family))).unwrap()
+    });
+    assert_eq!(runs.map(|run| run.join().is_ok()), [true; 2]);
 }
 
 #[test]
-fn connections_reach_the_pods_that_the_rules_say() {
-    let Some(net) = Net::new() else {
-        eprintln!("no network namespaces or no bridge netfilter: nothing was sent");
-        return;
-    };
-    net.wire();
-    net.serve("pod1");
-    net.serve("pod2");
-    let ports = json!([{"name": "http", "port": POD_PORT}]);
-    let both = ["10.244.0.5", "10.244.0.6"];
-    let services = [
-        service("web", spec("10.96.1.1", 30080, json!({}))),
-        service("sticky", spec("10.96.1.3", 30083, json!({"sessionAffinity": "ClientIP"}))),
-        service("empty", spec("10.96.1.2", 30081, json!({}))),
-        service("far", spec("10.96.1.4", 30084, json!({"externalTrafficPolicy": "Local"}))),
-    ];
-    let slices = [
-        slice("web", ports.clone(), &both),
-        slice("sticky", ports.clone(), &both),
-        slice("far", ports, &["10.244.0.5@n2", "10.244.0.6@n1"]),
-    ];
-    net.load(&nft::rewrite(&world(&services, &slices)));
+fn in_nftables() {
+    check(Backend::Nftables);
+}
 
-    // From, to, connections, who answers and whom it sees. Sixteen connections miss one of two pods once in 32768 runs.
-    let refused = ["connection refused"];
-    let table: [(&str, &str, usize, &[&str]); 10] = [
-        ("pod1", "10.96.1.1:80", 16, &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.5"]),
-        ("node", "10.96.1.1:80", 16, &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.1"]),
-        ("outside", "192.0.2.2:30080", 16, &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.1"]),
-        ("outside", "192.0.2.2:30084", 8, &["pod2 saw 192.0.2.9"]),
-        ("pod1", "10.244.0.6:8080", 1, &["pod2 saw 10.244.0.5"]),
-        ("pod1", "10.96.1.2:80", 1, &refused),
-        ("node", "10.96.1.2:80", 1, &refused),
-        ("outside", "192.0.2.2:30081", 1, &refused),
-        ("pod1", "10.96.1.1:81", 1, &refused),
-        ("node", "10.96.1.1:81", 1, &refused),
-    ];
-    for (from, to, count, expected) in table {
-        assert_eq!(net.ask(from, to, count), expected, "{from} to {to}");
-    }
-    assert_eq!(net.ask("pod1", "10.96.1.3:80", 12).len(), 1, "a client with affinity stays with one pod");
+#[test]
+fn in_iptables() {
+    check(Backend::Iptables);
+}
 
-    // One endpoint goes: new connections find the other, by a transaction of differences alone.
-    let fewer = [
-        slice("web", json!([{"name": "http", "port": POD_PORT}]), &both[1..]),
-        slices[1].clone(),
-        slices[2].clone(),
-    ];
-    let (before, after) = (world(&services, &slices), world(&services, &fewer));
-    net.load(&super::diff::transaction(&before, &after).change);
-    assert_eq!(net.ask("pod1", "10.96.1.1:80", 8), ["pod2 saw 10.244.0.5"]);
+#[test]
+fn in_ipvs() {
+    check(Backend::Ipvs);
 }
