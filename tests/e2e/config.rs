@@ -39,9 +39,10 @@ pub fn kubeadms_file_starts_and_acts() -> Result<()> {
     move_node_to(&cluster, &disk.0)?;
     cluster.resume()?;
 
+    let has_ipvs = cluster.host().command("ipvsadm").arg("-Ln").output()?.status.success();
     ensure!(
-        cluster.process().log().matches("proxy mode ipvs is not available").count() == 1,
-        "no line about the mode"
+        cluster.process().log().matches("proxy mode ipvs is not available").count() == usize::from(!has_ipvs),
+        "one line must tell if the mode is missing"
     );
     ensure!(manifests.is_dir(), "staticPodPath is not watched");
     let health = cluster

@@ -14,6 +14,7 @@ mod lifecycle;
 mod package;
 mod pods;
 mod probes;
+mod proxy;
 mod resources;
 mod security;
 mod services;
@@ -89,6 +90,10 @@ fn main() -> ExitCode {
         shared.trial("probes_and_hooks_decide", probes::probes_and_hooks_decide),
         shared.trial("streams_reach_containers", streams::streams_reach_containers),
         shared.trial("services_of_every_kind", services::services_of_every_kind),
+        shared.trial(
+            "services_follow_the_zone_and_outlive_a_flush",
+            proxy::services_follow_the_zone_and_outlive_a_flush,
+        ),
         shared.trial("manifests_become_pods", static_pods::manifests_become_pods),
         shared.trial("refused_clients_change_nothing", security::refused_clients),
         shared.trial("malformed_requests_get_stock_answers", security::malformed_requests),

@@ -4,7 +4,7 @@
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
 use anyhow::{Result, bail};
-use balsa_chaos_tests::measure::{api, cluster, controllers, machine, scheduler, store};
+use balsa_chaos_tests::measure::{api, cluster, controllers, machine, proxy, scheduler, store};
 use clap::Parser;
 
 /// Answers of some megabytes come and go; the system's allocator would ask the kernel for each of them.
@@ -24,6 +24,8 @@ bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
 bench controllers [--quick] [--only decisions|binding|rest]
                                    scheduler and controllers on thousands of hollow nodes, beside stock programs that Go
                                    builds; rewrites docs/benchmarks-controllers.md unless it is quick (a tenth) or in part
+bench proxy [--services N] [--stock PATH]
+                                   one change among 10,000 Services, and memory, beside a kube-proxy; more in --help
 bench scheduler                    decisions per second at 5,000 nodes, without a server
 bench cluster                      a one-node cluster: time to Ready, memory, apply to Running";
 
@@ -36,6 +38,7 @@ fn main() -> Result<()> {
         }
         Some("store") => store::run(&store_options(&words[1..])?),
         Some("api") => api::run(&api_options(&words[1..])?),
+        Some("proxy") => proxy::run(&proxy::Options::parse_from(&words)),
         Some("controllers") => controllers::run(&controllers::Options::parse_from(&words)),
         Some("scheduler") if words.len() == 1 => scheduler::run(),
         Some("cluster") if words.len() == 1 => run_cluster(),

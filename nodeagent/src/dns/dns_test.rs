@@ -1,9 +1,8 @@
 //! Questions and answers as a table, against a real server on a loopback port.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Store};
+use balsa_proto::client::ObjectKey;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use k8s_openapi::api::core::v1::Service;
@@ -16,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::upstream::servers_of;
 use super::{DnsConfig, Server, Upstreams, Zone};
-use crate::proxy::{BY_ADDRESS, BY_SERVICE, service_of};
+use crate::proxy::{Packed, PackedStore};
 
 fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) -> (ObjectKey, K) {
     value["metadata"]["name"] = name.into();
@@ -27,6 +26,11 @@ fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) ->
 
 fn zone() -> Zone {
     let services: Vec<(ObjectKey, Service)> = vec![
+        object(
+            "default",
+            "both",
+            json!({"spec": {"clusterIP": "fd00::a1", "clusterIPs": ["fd00::a1", "10.96.1.2"], "ports": [{"port": 80}]}}),
+        ),
         object(
             "default",
             "web",
@@ -52,7 +56,7 @@ fn zone() -> Zone {
         json!({"metadata": {"labels": {"kubernetes.io/service-name": service}}, "addressType": "IPv4",
                "ports": [port], "endpoints": endpoints})
     };
-    let slices: Vec<(ObjectKey, EndpointSlice)> = vec![object(
+    let mut slices: Vec<(ObjectKey, EndpointSlice)> = vec![object(
         "default",
         "db-1",
         slice(
@@ -65,23 +69,18 @@ fn zone() -> Zone {
             ]),
         ),
     )];
-    let by_address = |service: &Service| {
-        service.spec.iter().filter_map(|spec| spec.cluster_ip.clone()).filter(|ip| ip != "None").collect()
-    };
-    let endpoint_addresses = |slice: &EndpointSlice| {
-        slice.endpoints.iter().flatten().flat_map(|endpoint| endpoint.addresses.clone()).collect()
-    };
+    let mut ipv6 = slice(
+        "db",
+        json!({"name": "sql", "port": 5432}),
+        json!([{"addresses": ["fd01::5"], "hostname": "db-0"}]),
+    );
+    ipv6["addressType"] = json!("IPv6");
+    slices.push(object("default", "db-2", ipv6));
     Zone {
         domain: "cluster.local".into(),
-        address: Ipv4Addr::new(10, 96, 0, 10),
-        services: Store::fixed(services, vec![(BY_ADDRESS, Arc::new(by_address))]),
-        slices: Store::fixed(
-            slices,
-            vec![
-                (BY_SERVICE, Arc::new(|slice: &EndpointSlice| service_of(slice).into_iter().collect())),
-                (BY_ADDRESS, Arc::new(endpoint_addresses)),
-            ],
-        ),
+        address: Ipv4Addr::new(10, 96, 0, 10).into(),
+        services: PackedStore::fixed(services, Packed::service),
+        slices: PackedStore::fixed(slices, Packed::slice),
     }
 }
 
@@ -129,10 +128,19 @@ async fn names_of_the_cluster() {
     use RecordType::{A, AAAA, NS, PTR, SOA, SRV, TXT};
     let shutdown = CancellationToken::new();
     let server = serve(zone(), Vec::new(), &shutdown).await;
+    let reversed = format!("1.a.{}d.f.ip6.arpa.", "0.".repeat(28));
     let table = [
         ("web.default.svc.cluster.local.", A, "A 10.96.1.1"),
         ("WEB.default.SVC.cluster.local.", A, "A 10.96.1.1"),
         ("web.default.svc.cluster.local.", AAAA, "soa"),
+        ("both.default.svc.cluster.local.", A, "A 10.96.1.2"),
+        ("both.default.svc.cluster.local.", AAAA, "AAAA fd00::a1"),
+        ("both.default.svc.cluster.local.", SRV, "SRV 0 100 80 both.default.svc.cluster.local."),
+        (&reversed, PTR, "PTR both.default.svc.cluster.local."),
+        ("db.default.svc.cluster.local.", AAAA, "AAAA fd01::5"),
+        ("db-0.db.default.svc.cluster.local.", AAAA, "AAAA fd01::5"),
+        ("fd01--7.default.pod.cluster.local.", AAAA, "AAAA fd01::7"),
+        ("fd01--7.default.pod.cluster.local.", A, "soa"),
         ("web.other.svc.cluster.local.", A, "NXDOMAIN soa"),
         ("web.svc.cluster.local.", A, "NXDOMAIN soa"),
         ("default.svc.cluster.local.", A, "soa"),
@@ -183,7 +191,7 @@ async fn foreign_names_and_external_names_come_from_upstream() {
         "outside",
         json!({"spec": {"type": "ExternalName", "externalName": "192-0-2-7.x.pod.test"}}),
     );
-    own.services = Store::fixed(vec![outside], vec![(BY_ADDRESS, Arc::new(|_: &Service| Vec::new()))]);
+    own.services = PackedStore::fixed(vec![outside], Packed::service);
     let servers = vec![silent.local_addr().expect("address"), upstream];
     let server = serve(own, servers, &shutdown).await;
     assert_eq!(text(&ask(server, "192-0-2-8.x.pod.test.", RecordType::A).await), "A 192.0.2.8");
