@@ -195,6 +195,11 @@ mod tests {
             -A -t 192.0.2.50:443 -s wlc
             -a -t 192.0.2.50:443 -r 192.0.2.51:443 -g -w 1";
         let wanted = servers(&config(), &web(json!({}), &["10.244.0.5!", "10.244.0.6"]));
-        expect_test::expect![[""]].assert_eq(&commands(&parse(listed, Family::V4, &wanted), &wanted));
+        expect_test::expect![[r#"
+            -a -t 10.96.1.1:80 -r 10.244.0.6:8080 -m -w 1
+            -e -t 10.96.1.1:80 -r 10.244.0.5:8080 -m -w 0
+            -d -t 10.96.1.1:80 -r 10.244.0.4:8080
+            -D -u 10.96.9.9:53
+        "#]].assert_eq(&commands(&parse(listed, Family::V4, &wanted), &wanted));
     }
 }

@@ -112,9 +112,42 @@ fn a_transaction_holds_only_the_difference() {
         );
         script
     };
-    expect![[""]].assert_eq(&step(&["10.244.0.5", "10.244.0.6"]));
+    expect![[r#"
+        add map ip kube-proxy service-ips-2 { typeof ip daddr . meta l4proto . th dport . numgen random mod 2 : ip daddr . th dport; }
+        table ip kube-proxy { chain service-ips-2 {
+          dnat ip addr . port to ip daddr . meta l4proto . th dport . numgen random mod 2 map @service-ips-2
+          drop
+        }; }
+        add element ip kube-proxy cluster-ips {
+          10.96.1.1,
+        }
+        add element ip kube-proxy hairpins {
+          10.244.0.5 . 10.244.0.5,
+          10.244.0.6 . 10.244.0.6,
+        }
+        add element ip kube-proxy service-ips {
+          10.96.1.1 . tcp . 80 : goto service-ips-2,
+        }
+        add element ip kube-proxy service-ips-2 {
+          10.96.1.1 . tcp . 80 . 0 : 10.244.0.5 . 8080,
+          10.96.1.1 . tcp . 80 . 1 : 10.244.0.6 . 8080,
+        }
+    "#]].assert_eq(&step(&["10.244.0.5", "10.244.0.6"]));
     assert_eq!(step(&["10.244.0.6", "10.244.0.5", "10.244.0.9!"]), "");
-    expect![[""]].assert_eq(&step(&["10.244.0.5", "10.244.0.7"]));
+    expect![[r#"
+        delete element ip kube-proxy hairpins {
+          10.244.0.6 . 10.244.0.6,
+        }
+        delete element ip kube-proxy service-ips-2 {
+          10.96.1.1 . tcp . 80 . 1,
+        }
+        add element ip kube-proxy hairpins {
+          10.244.0.7 . 10.244.0.7,
+        }
+        add element ip kube-proxy service-ips-2 {
+          10.96.1.1 . tcp . 80 . 1 : 10.244.0.7 . 8080,
+        }
+    "#]].assert_eq(&step(&["10.244.0.5", "10.244.0.7"]));
 }
 
 #[test]
