@@ -15,6 +15,7 @@ mod package;
 mod pods;
 mod policy;
 mod probes;
+mod proxy;
 mod resources;
 mod security;
 mod services;
@@ -91,6 +92,10 @@ fn main() -> ExitCode {
         shared.trial("policies_are_enforced", policy::policies_are_enforced),
         shared.trial("streams_reach_containers", streams::streams_reach_containers),
         shared.trial("services_of_every_kind", services::services_of_every_kind),
+        shared.trial(
+            "services_follow_the_zone_and_outlive_a_flush",
+            proxy::services_follow_the_zone_and_outlive_a_flush,
+        ),
         shared.trial("manifests_become_pods", static_pods::manifests_become_pods),
         shared.trial("refused_clients_change_nothing", security::refused_clients),
         shared.trial("malformed_requests_get_stock_answers", security::malformed_requests),

@@ -127,16 +127,22 @@ impl Side {
         Ok(side)
     }
 
-    /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
-    pub fn start_component(&self, name: &str, command: &mut Command) -> Result<Process> {
+    /// Writes a kubeconfig for the user `system:NAME`.
+    pub fn kubeconfig(&self, name: &str, groups: &[&str]) -> Result<PathBuf> {
         let (user, kubeconfig) = (format!("system:{name}"), self.dir.join(format!("{name}.kubeconfig")));
-        let credential = self.pki.issue_client(&user, &[]).context("issue a certificate")?;
+        let credential = self.pki.issue_client(&user, groups).context("issue a certificate")?;
         self.pki.write_kubeconfig(
             &kubeconfig,
             &format!("https://127.0.0.1:{}", self.port),
             &user,
             &credential,
         )?;
+        Ok(kubeconfig)
+    }
+
+    /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
+    pub fn start_component(&self, name: &str, command: &mut Command) -> Result<Process> {
+        let kubeconfig = self.kubeconfig(name, &[])?;
         command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
         command.arg("--kube-api-qps=-1");
         Process::start(command, &self.dir.join(format!("{name}.log")))

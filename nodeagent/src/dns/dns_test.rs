@@ -1,9 +1,8 @@
 //! Questions and answers as a table, against a real server on a loopback port.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Store};
+use balsa_proto::client::ObjectKey;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use k8s_openapi::api::core::v1::Service;
@@ -16,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::upstream::servers_of;
 use super::{DnsConfig, Server, Upstreams, Zone};
-use crate::proxy::{BY_ADDRESS, BY_SERVICE, service_of};
+use crate::proxy::{Packed, PackedStore};
 
 fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) -> (ObjectKey, K) {
     value["metadata"]["name"] = name.into();
@@ -77,23 +76,11 @@ fn zone() -> Zone {
     );
     ipv6["addressType"] = json!("IPv6");
     slices.push(object("default", "db-2", ipv6));
-    let by_address = |service: &Service| {
-        service.spec.iter().filter_map(|spec| spec.cluster_ip.clone()).filter(|ip| ip != "None").collect()
-    };
-    let endpoint_addresses = |slice: &EndpointSlice| {
-        slice.endpoints.iter().flatten().flat_map(|endpoint| endpoint.addresses.clone()).collect()
-    };
     Zone {
         domain: "cluster.local".into(),
         address: Ipv4Addr::new(10, 96, 0, 10).into(),
-        services: Store::fixed(services, vec![(BY_ADDRESS, Arc::new(by_address))]),
-        slices: Store::fixed(
-            slices,
-            vec![
-                (BY_SERVICE, Arc::new(|slice: &EndpointSlice| service_of(slice).into_iter().collect())),
-                (BY_ADDRESS, Arc::new(endpoint_addresses)),
-            ],
-        ),
+        services: PackedStore::fixed(services, Packed::service),
+        slices: PackedStore::fixed(slices, Packed::slice),
     }
 }
 
@@ -204,7 +191,7 @@ async fn foreign_names_and_external_names_come_from_upstream() {
         "outside",
         json!({"spec": {"type": "ExternalName", "externalName": "192-0-2-7.x.pod.test"}}),
     );
-    own.services = Store::fixed(vec![outside], vec![(BY_ADDRESS, Arc::new(|_: &Service| Vec::new()))]);
+    own.services = PackedStore::fixed(vec![outside], Packed::service);
     let servers = vec![silent.local_addr().expect("address"), upstream];
     let server = serve(own, servers, &shutdown).await;
     assert_eq!(text(&ask(server, "192-0-2-8.x.pod.test.", RecordType::A).await), "A 192.0.2.8");

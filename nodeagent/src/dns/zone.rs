@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Store};
+use balsa_proto::client::ObjectKey;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, Record, RecordType};
 use k8s_openapi::api::core::v1::{Service, ServicePort};
@@ -15,7 +15,7 @@ use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 
 use super::name::{Question, parse, reversed_address, to_dashed};
 use super::records;
-use crate::proxy::{BY_ADDRESS, BY_SERVICE};
+use crate::proxy::{BY_ADDRESS, BY_SERVICE, PackedStore};
 
 /// Version of the schema, as `dns-version` tells it.
 const SCHEMA_VERSION: &str = "1.1.0";
@@ -42,8 +42,8 @@ pub struct Zone {
     pub domain: String,
     /// Where this server answers, for its own address record.
     pub address: IpAddr,
-    pub services: Store<Service>,
-    pub slices: Store<EndpointSlice>,
+    pub services: PackedStore<Service>,
+    pub slices: PackedStore<EndpointSlice>,
 }
 
 /// A pod behind a service port, as far as DNS tells of it.
@@ -216,12 +216,7 @@ impl Zone {
     }
 
     fn branch(&self, namespace: &str) -> Answer {
-        let is_known = self
-            .services
-            .list()
-            .iter()
-            .any(|service| service.metadata.namespace.as_deref() == Some(namespace));
-        if is_known { self.no_data() } else { self.no_name() }
+        if self.services.has_namespace(namespace) { self.no_data() } else { self.no_name() }
     }
 
     /// Ready endpoints of a service, in a stable order.
