@@ -1,9 +1,11 @@
 //! What else is left on links: the cluster DNS address, which lives on `lo`, and the bridge.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
-use rtnetlink::{AddressMessageBuilder, Handle};
+use ipnet::IpNet;
+use rtnetlink::Handle;
+use rtnetlink::packet_route::address::AddressHeaderFlags;
 
 use super::Error;
 use super::cni::BRIDGE;
@@ -14,21 +16,27 @@ const EXISTS: i32 = -17;
 const NO_DEVICE: i32 = -19;
 const NO_ADDRESS: i32 = -99;
 
-/// Makes `address` local, as a /32. Does nothing if it is already there.
-pub async fn ensure_local_address(address: Ipv4Addr) -> Result<(), Error> {
+/// Makes `address` local, as a /32 or /128. Does nothing if it is already there.
+pub async fn ensure_local_address(address: impl Into<IpAddr>) -> Result<(), Error> {
+    let address = address.into();
     if is_local(address).await {
         return Ok(());
     }
     let result = with_netlink(async |handle| {
-        handle.address().add(LOOPBACK_INDEX, IpAddr::V4(address), 32).execute().await
+        let mut request = handle.address().add(LOOPBACK_INDEX, address, IpNet::from(address).prefix_len());
+        request.message_mut().header.flags = AddressHeaderFlags::Nodad;
+        request.execute().await
     });
     unless(result.await?, EXISTS).map_err(|source| Error::AddAddress(address, source))
 }
 
 /// Undoes [`ensure_local_address`].
-pub async fn remove_local_address(address: Ipv4Addr) -> Result<(), Error> {
-    let message = AddressMessageBuilder::<Ipv4Addr>::new().index(LOOPBACK_INDEX).address(address, 32).build();
-    let result = with_netlink(async |handle| handle.address().del(message).execute().await).await?;
+pub async fn remove_local_address(address: IpAddr) -> Result<(), Error> {
+    let result = with_netlink(async |handle| {
+        let mut request = handle.address().add(LOOPBACK_INDEX, address, IpNet::from(address).prefix_len());
+        handle.address().del(request.message_mut().clone()).execute().await
+    })
+    .await?;
     unless(result, NO_ADDRESS).map_err(|source| Error::RemoveAddress(address, source))
 }
 
@@ -58,7 +66,7 @@ fn unless(result: Result<(), rtnetlink::Error>, code: i32) -> Result<(), rtnetli
 }
 
 /// Binding is only possible to addresses of this host.
-async fn is_local(address: Ipv4Addr) -> bool {
+async fn is_local(address: IpAddr) -> bool {
     match tokio::net::UdpSocket::bind((address, 0)).await {
         Ok(_) => true,
         Err(error) => error.kind() != ErrorKind::AddrNotAvailable,

@@ -14,7 +14,7 @@ mod routes;
 mod run;
 mod sysctl;
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
 use ipnet::Ipv4Net;
@@ -33,7 +33,7 @@ pub struct NetworkConfig {
     /// `--cluster-cidr`: traffic inside of it is never masqueraded. None: the node's own pod range.
     pub cluster_cidr: Option<Ipv4Net>,
     /// The address on `lo` that cluster DNS answers on, for [`remove`].
-    pub dns_address: Option<Ipv4Addr>,
+    pub dns_address: Option<IpAddr>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -68,9 +68,9 @@ pub enum Error {
         source: rtnetlink::Error,
     },
     #[error("cannot add the address {0} to the loopback interface")]
-    AddAddress(Ipv4Addr, #[source] rtnetlink::Error),
+    AddAddress(IpAddr, #[source] rtnetlink::Error),
     #[error("cannot remove the address {0} from the loopback interface")]
-    RemoveAddress(Ipv4Addr, #[source] rtnetlink::Error),
+    RemoveAddress(IpAddr, #[source] rtnetlink::Error),
     #[error("cannot remove the bridge of the pod network")]
     RemoveBridge(#[source] rtnetlink::Error),
     #[error("cannot set the rules of the pod network")]

@@ -123,8 +123,8 @@ fn routes_and_the_dns_address_reach_the_kernel() {
             second.look().await.expect("listed");
             let wanted = table(&[("10.244.0.0/24", "192.168.9.9"), ("10.244.1.0/24", "192.168.1.4")]);
             assert!(second.apply(&wanted).await.unwrap_err().to_string().contains("192.168.9.9"));
-            super::ensure_local_address([10, 96, 0, 10].into()).await.expect("address");
-            super::ensure_local_address([10, 96, 0, 10].into()).await.expect("address, again");
+            super::ensure_local_address([10, 96, 0, 10]).await.expect("address");
+            super::ensure_local_address([10, 96, 0, 10]).await.expect("address, again");
         });
         assert_eq!(ip("route show proto 98").trim(), "10.244.1.0/24 via 192.168.1.4 dev eth0");
         assert!(ip("addr show dev lo").contains("inet 10.96.0.10/32"));
