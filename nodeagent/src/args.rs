@@ -104,6 +104,7 @@ impl Args {
         let mut config = Config::in_data_dir(&self.root_dir.join("runtime"));
         config.root_dir.clone_from(&self.root_dir);
         config.services = self.services.clone();
+        config.services.pod_network = self.services.network_mode().is_own();
         config.pod_logs_dir = PathBuf::from(crate::config::POD_LOGS_DIR);
         // This flag comes first, because the clientCAFile that it overrules need not exist.
         config.client_ca_pem = self.client_ca_file.as_deref().map(read).transpose()?;

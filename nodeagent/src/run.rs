@@ -28,6 +28,7 @@ use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
 use crate::event;
 use crate::eviction::{Evictor, Pressure};
+use crate::network::{Mode, cni};
 use crate::node::capacity::Capacity;
 use crate::node::{self, ready};
 use crate::observe::relist::Relist;
@@ -57,7 +58,8 @@ pub async fn run(
     }
     config.notes.iter().for_each(|note| warn!("{note}"));
     check_cgroup_driver(&config)?;
-    let (containerd, runtime) = start_runtime(&config.runtime).await?;
+    let choice = cni::folders::runtime(&config).await.map_err(services::Error::from)?;
+    let (containerd, runtime) = start_runtime(&choice).await?;
     let stop_containerd = CancellationToken::new();
     let supervisor = containerd.map(|containerd| tokio::spawn(containerd.run(stop_containerd.clone())));
     let result = run_on(config, runtime, ready, shutdown).await;
@@ -160,6 +162,7 @@ async fn run_on(
         tasks.spawn(shutdown.clone().run_until_cancelled_owned(async move { shared.volumes.run().await }));
     }
 
+    let readiness = cni::upkeep::start(&config, &shared, readiness, &tasks, &shutdown);
     let (node_ready_in, mut node_ready) = watch::channel(false);
     if config.client.is_some() && config.register_node {
         let container_runtime = format!("{}://{}", version.runtime_name, version.runtime_version);
@@ -171,8 +174,7 @@ async fn run_on(
     }
     tasks.close();
     tokio::select! {
-        // The guard that `wait_for` answers with must not live across an await.
-        Ok(()) = async { node_ready.wait_for(|is_ready| *is_ready).await.map(drop) } => {
+        true = is_up(config.services.network_mode(), &mut node_ready) => {
             info!(node = %config.node_name, "node agent ready");
             // Whoever started us may not want to know.
             ready.send(()).ok();
@@ -182,6 +184,15 @@ async fn run_on(
     }
     tasks.wait().await;
     Ok(())
+}
+
+/// Waits until the Node is Ready. An external network is installed only after the start, so then any status is enough.
+async fn is_up(network: Mode, node_ready: &mut watch::Receiver<bool>) -> bool {
+    if network.is_own() {
+        node_ready.wait_for(|is_ready| *is_ready).await.is_ok()
+    } else {
+        node_ready.changed().await.is_ok()
+    }
 }
 
 struct Parts {

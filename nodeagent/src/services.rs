@@ -7,22 +7,20 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use balsa_proto::client::{Client, Reflector, Scope};
+use balsa_proto::client::Client;
 use ipnet::{IpNet, Ipv4Net};
-use k8s_openapi::api::core::v1::Node;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::error;
 
 use crate::announce::{self, Contact};
-use crate::config::{Config, RuntimeChoice};
+use crate::config::Config;
 use crate::dns::{self, DnsConfig, Upstreams, Zone};
 use crate::dual_stack::PerFamily;
-use crate::network::{self, Network, NetworkConfig};
+use crate::network::{self, NetworkConfig};
 use crate::proxy::{self, Feed, NodeView, Proxy, ProxyMode};
 
 const DNS_PORT: u16 = 53;
-const STOCK_CNI_DIRECTORY: &str = "/etc/cni/net.d";
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -35,15 +33,29 @@ pub struct Args {
     /// Answer DNS on the first IPv4 address of --cluster-dns
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub serve_dns: bool,
-    /// Write the CNI configuration and the routes of the pod network
-    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
+    /// False where the pod network is not the agent's own; `into_config` derives it from `--pod-network`.
+    #[arg(skip = true)]
     pub pod_network: bool,
-    /// Where the container runtime looks for network configuration; by default where ours looks, or /etc/cni/net.d
+    /// How pods reach those of other nodes
+    #[arg(long = "pod-network", value_name = "KIND", default_value_t, num_args = 0..=1, default_missing_value = "auto")]
+    pub pod_network_kind: network::Mode,
+    /// Folders of CNI plugins; by default /usr/lib/cni or /opt/cni/bin, and both for an external network
+    #[arg(long, value_name = "DIRS", value_delimiter = ',')]
+    pub cni_bin_dir: Vec<PathBuf>,
+    /// Folder of CNI configuration; by default /etc/cni/net.d, but a private one if network and containerd are ours
     #[arg(long, value_name = "DIR")]
     pub cni_conf_dir: Option<PathBuf>,
 }
 
 impl Args {
+    pub(crate) fn network_mode(&self) -> network::Mode {
+        if self.pod_network_kind.is_own() && !self.pod_network {
+            network::Mode::Off
+        } else {
+            self.pod_network_kind
+        }
+    }
+
     /// The ranges of `--cluster-cidr`: none, one, or one per family with the primary one first.
     pub fn cluster_ranges(&self) -> Vec<IpNet> {
         self.cluster_cidr.into_iter().flat_map(PerFamily::iter).map(|range| range.trunc()).collect()
@@ -64,6 +76,8 @@ impl Default for Args {
             cluster_cidr: None,
             serve_dns: true,
             pod_network: true,
+            pod_network_kind: network::Mode::Auto,
+            cni_bin_dir: Vec::new(),
             cni_conf_dir: None,
         }
     }
@@ -98,12 +112,7 @@ pub async fn start(
         Some(address) => Some(bind_dns(config, address, &mut feed).await?),
         None => None,
     };
-    if config.services.pod_network {
-        let mut nodes = Reflector::<Node>::new(client.clone(), Scope::default());
-        let network = Network::open(network_config(config), &mut nodes)?;
-        tasks.spawn(nodes.run(shutdown.clone()));
-        tasks.spawn(network.run(shutdown.clone()));
-    }
+    network::start(network_config(config), client, tasks, shutdown).await?;
     if proxy.is_some() || dns.is_some() {
         tasks.spawn(feed.services.run(shutdown.clone()));
         tasks.spawn(feed.slices.run(shutdown.clone()));
@@ -156,15 +165,14 @@ fn node_view(config: &Config) -> NodeView {
 }
 
 pub(crate) fn network_config(config: &Config) -> NetworkConfig {
-    let runtime_directory = match &config.runtime {
-        RuntimeChoice::Endpoint(_) => PathBuf::from(STOCK_CNI_DIRECTORY),
-        RuntimeChoice::Supervised(containerd) => containerd.cni_conf_dir.clone(),
-    };
+    let folders = network::cni::folders::Folders::of(config);
     NetworkConfig {
         node_name: config.node_name.clone(),
-        cni_config_directory: config.services.cni_conf_dir.clone().unwrap_or(runtime_directory),
-        cni_state_directory: config.root_dir.join("pod-addresses"),
-        cluster_cidr: config.services.ipv4_range(),
+        mode: config.services.network_mode(),
+        cni_config_directory: folders.conf_dir,
+        cni_state_directory: folders.state_dir,
+        wireguard_key_file: config.root_dir.join("wireguard.key"),
+        cluster_ranges: config.services.cluster_ranges(),
         dns_address: dns_address(config).map(IpAddr::from),
     }
 }

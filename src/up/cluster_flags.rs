@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use balsa_controllers::cloud::AddressRange;
+use balsa_nodeagent::network::Mode;
 use balsa_proto::flags::duration;
 use balsa_proto::flags::kubernetes::gates;
 use ipnet::Ipv4Net;
@@ -32,6 +33,10 @@ pub struct ClusterFlags {
     /// DNS domain of Services; fixed at the first start [default: cluster.local]
     #[arg(long, value_name = "DOMAIN")]
     cluster_domain: Option<String>,
+
+    /// How pods reach those of other machines; external is fixed at the first start [default: auto]
+    #[arg(long, value_name = "KIND")]
+    pod_network: Option<Mode>,
 
     /// A balancer or DNS name in front of the API servers, for join lines and the administrator's kubeconfig.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
@@ -86,6 +91,7 @@ impl ClusterFlags {
         if let Some(domain) = &self.cluster_domain {
             cluster.domain.clone_from(domain);
         }
+        cluster.pod_network = self.pod_network.unwrap_or(cluster.pod_network);
     }
 
     pub fn apply(&self, state: &mut State) -> Result<()> {
@@ -102,6 +108,10 @@ impl ClusterFlags {
             *kept = given.clone().or(kept.take()).filter(|value| !value.is_empty());
         }
         cluster.certificate_lifetime = self.certificate_lifetime.unwrap_or(cluster.certificate_lifetime);
+        if !(cluster.pod_network.is_own() && self.pod_network.is_some_and(Mode::is_own)) {
+            unchanged("pod-network", self.pod_network, cluster.pod_network)?;
+        }
+        cluster.pod_network = self.pod_network.unwrap_or(cluster.pod_network);
         cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
         cluster.exposes_metrics = self.expose_metrics.unwrap_or(cluster.exposes_metrics);
         self.apply_etcd_servers(state)?;

@@ -213,6 +213,10 @@ impl<'a> Line<'a> {
         self.flag("node-ip", state.place.address);
         self.optional("cloud-provider", state.cluster.has_cloud.then_some("external"));
         self.flag("root-dir", layout.node_dir().display());
+        self.optional(
+            "pod-network",
+            Some(state.cluster.pod_network).filter(|mode| *mode != Default::default()),
+        );
         self.flag("pod-manifest-path", layout.manifests_dir().display());
         self.optional("container-runtime-endpoint", self.settings.runtime_socket());
         self.optional("allowed-unsafe-sysctls", args.allowed_unsafe_sysctls.as_ref());

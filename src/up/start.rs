@@ -127,4 +127,7 @@ fn announce(settings: &Settings, started: Instant) {
     } else {
         println!("the {} {} is up after {seconds:.2} s", identity.role, identity.name);
     }
+    if settings.runs(Part::NodeAgent) && !settings.state.cluster.pod_network.is_own() {
+        println!("the pod network is external: nodes are Ready only after its manifest is applied");
+    }
 }

@@ -11,6 +11,7 @@ mod growth;
 mod haproxy;
 mod harness;
 mod monitoring;
+mod network;
 mod node_verbs;
 mod replacement;
 mod roles;

@@ -1,51 +1,71 @@
-//! The task that follows Node objects: own pod range → CNI file and masquerading, other nodes → routes.
+//! The task that follows Node objects and the kernel's links: it plans, applies, and publishes this node's offer.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::error::Error as _;
+use std::io;
 use std::time::Duration;
 
-use balsa_proto::client::{Event, Reflector, Store};
-use ipnet::Ipv4Net;
+use balsa_proto::client::{Client, Event, ObjectRef, Patch, Reflector, Scope, Store};
 use k8s_openapi::api::core::v1::Node;
+use serde_json::json;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
-use tracing::{info, warn};
+use tokio_util::task::TaskTracker;
+use tracing::warn;
 
-use super::cni::{self, Wiring};
-use super::routes::{self, RouteTable, Routes};
-use super::{Error, NetworkConfig, address, masquerade, sysctl};
-use crate::proxy::apply_rules;
-
-const RETRY: Duration = Duration::from_secs(5);
-/// The kernel drops routes when a link goes down, so they are compared with it this often.
-const REVISIT: Duration = Duration::from_secs(60);
+use super::changes::Changes;
+use super::host::Host;
+use super::peer::{ANNOTATION, Peer};
+use super::plan::plan;
+use super::{Error, Mode, NetworkConfig, limits, sysctl};
 
 pub struct Network {
-    config: NetworkConfig,
+    host: Host,
+    /// Without a client no offer is published, and all routes are direct.
+    client: Option<Client>,
     nodes: Store<Node>,
     events: Receiver<Event<Node>>,
+    changes: Changes,
     /// True once pods can get addresses.
     ready: watch::Sender<bool>,
-    routes: Routes,
-    configured: Option<Ipv4Net>,
-    routed: Option<RouteTable>,
+}
+
+/// Starts what `--pod-network` asks for.
+pub(crate) async fn start(
+    config: NetworkConfig,
+    client: &Client,
+    tasks: &TaskTracker,
+    shutdown: &CancellationToken,
+) -> Result<(), Error> {
+    if config.mode == Mode::External {
+        // Flannel and others expect the installer of the machine to set these.
+        sysctl::ensure()?;
+        if config.cluster_ranges.iter().any(|range| range.addr().is_ipv6()) {
+            sysctl::forward_ipv6()?;
+        }
+    }
+    if config.mode.is_own() {
+        let mut nodes = Reflector::<Node>::new(client.clone(), Scope::default());
+        let mut network = Network { client: Some(client.clone()), ..Network::open(config, &mut nodes)? };
+        network.host.prepare_encryption().await?;
+        tasks.spawn(nodes.run(shutdown.clone()));
+        tasks.spawn(network.run(shutdown.clone()));
+    }
+    Ok(())
 }
 
 impl Network {
     /// Sets the kernel switches.
     pub fn open(config: NetworkConfig, nodes: &mut Reflector<Node>) -> Result<Self, Error> {
-        sysctl::ensure()?;
-        let routes = Routes::open()?;
-        let (ready, _) = watch::channel(false);
         Ok(Self {
-            config,
+            host: Host::open(config)?,
+            client: None,
             nodes: nodes.store(),
             events: nodes.subscribe(),
-            ready,
-            routes,
-            configured: None,
-            routed: None,
+            changes: Changes::open()?,
+            ready: watch::Sender::new(false),
         })
     }
 
@@ -56,95 +76,99 @@ impl Network {
 
     /// Leaves everything in place at shutdown: running pods need it.
     pub async fn run(mut self, shutdown: CancellationToken) {
-        tokio::select! {
-            () = shutdown.cancelled() => {}
-            () = self.follow() => {}
-        }
+        shutdown.run_until_cancelled(self.follow()).await;
     }
 
     async fn follow(&mut self) {
+        let (mut told, mut troubled_since) = (BTreeSet::new(), None);
         loop {
-            if let Err(error) = self.sync().await {
-                warn!(error = &error as &dyn std::error::Error, "pod network is not complete");
-                // The reflector waits while its events are not taken, and later nodes would get no route.
-                let drain = async { while self.events.recv().await.is_some() {} };
-                if timeout(RETRY, drain).await.is_ok() {
-                    return;
-                }
-                continue;
+            let mut problems = BTreeSet::new();
+            let outcome = self.sync(&mut problems).await;
+            if let Err(error) = &outcome {
+                problems.insert(
+                    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")),
+                );
             }
-            match timeout(REVISIT, self.events.recv()).await {
-                Ok(Some(_)) => {}
-                Ok(None) => return,
-                Err(_) => self.routed = None,
+            // A node that joins has no offer for a moment, so only problems that last are logged, each once.
+            told.retain(|problem| problems.contains(problem));
+            troubled_since = (problems != told).then(|| troubled_since.unwrap_or_else(Instant::now));
+            if troubled_since.take_if(|since| since.elapsed() >= limits::RETRY).is_some() {
+                problems
+                    .difference(&told)
+                    .for_each(|problem| warn!("the pod network is not complete: {problem}"));
+                told = problems;
             }
-            // A burst is one sync; anything that comes during it is seen by the next.
-            while self.events.try_recv().is_ok() {}
+            let retry = (outcome.is_err() || troubled_since.is_some()).then_some(limits::RETRY);
+            self.wait(retry.or(self.host.revisit())).await;
         }
     }
 
-    async fn sync(&mut self) -> Result<(), Error> {
-        let nodes = self.nodes.list();
-        let own = nodes.iter().find(|node| node.metadata.name.as_deref() == Some(&self.config.node_name));
-        if let Some(pod_cidr) = own.and_then(|node| routes::pod_cidr(node))
-            && self.configured != Some(pod_cidr)
-        {
-            self.configure(pod_cidr).await?;
+    /// Returns shortly after a change, so that a burst is one sync, or after `longest`.
+    async fn wait(&mut self, longest: Option<Duration>) {
+        timeout(longest.unwrap_or(Duration::MAX), self.change()).await.ok();
+        let mut pause = std::pin::pin!(sleep(limits::SYNC_PAUSE));
+        loop {
+            tokio::select! {
+                () = &mut pause => return,
+                () = self.change() => {}
+            }
         }
+    }
+
+    async fn change(&mut self) {
+        let watched = self.host.watched_links();
+        loop {
+            tokio::select! {
+                () = self.changes.next(&watched) => return,
+                Some(event) = self.events.recv() => if matters(&event) { return },
+            }
+        }
+    }
+
+    async fn sync(&mut self, complaints: &mut BTreeSet<String>) -> Result<(), Error> {
+        let Some((mut own, others)) = self.peers() else { return Ok(()) };
+        let offer = self.host.offer(&own).await?;
+        let offer = Some(offer).filter(|offer| self.client.is_some() || offer.wireguard.is_some());
+        let is_published = own.offer == offer;
+        own.offer = offer;
+        let mut applied = Ok(());
+        // A Node that was deleted and registered again has no range for a moment, while its pods still need the rules.
+        if !own.ranges.is_empty() {
+            let plan = plan(&own, &others);
+            *complaints = plan.complaints();
+            applied = self.host.apply(&plan).await;
+            self.ready.send_replace(self.host.is_configured());
+        }
+        match &self.client {
+            Some(client) if !is_published => applied.and(publish(client, &own).await.map_err(Error::Publish)),
+            Some(_) | None => applied,
+        }
+    }
+
+    /// This node, and the others with the oldest first.
+    fn peers(&self) -> Option<(Peer, Vec<Peer>)> {
         // Before the first listing is complete, a missing node means nothing.
-        if self.nodes.is_synced() {
-            let wanted = routes::wanted(nodes.iter().map(AsRef::as_ref), &self.config.node_name);
-            if self.routed.as_ref() != Some(&wanted) {
-                self.routed = None;
-                self.routes.look().await?;
-                self.routes.apply(&wanted).await?;
-                self.routed = Some(wanted);
-            }
-        }
-        Ok(())
-    }
-
-    async fn configure(&mut self, pod_cidr: Ipv4Net) -> Result<(), Error> {
-        let cluster_cidr = self.config.cluster_cidr.unwrap_or(pod_cidr);
-        apply_rules(&masquerade::rules(pod_cidr, cluster_cidr)).await.map_err(Error::Rules)?;
-        let text = cni::conflist(Wiring::of_this_host(), pod_cidr, &self.config);
-        write_file(&self.config.cni_config_directory, &text)?;
-        info!(%pod_cidr, "pod network configured");
-        self.configured = Some(pod_cidr);
-        self.ready.send_replace(true);
-        Ok(())
+        let mut nodes = self.nodes.is_synced().then(|| self.nodes.list())?;
+        nodes.sort_by_cached_key(|node| {
+            (node.metadata.creation_timestamp.clone(), node.metadata.name.clone())
+        });
+        let mut peers: Vec<Peer> = nodes.iter().map(|node| Peer::of(node)).collect();
+        let position = peers.iter().position(|peer| peer.name == self.host.config.node_name)?;
+        Some((peers.remove(position), peers))
     }
 }
 
-/// Takes everything away that this module and the CNI plugins made; the pods must be gone before.
-pub async fn remove(config: &NetworkConfig) -> Result<(), Error> {
-    let path = config.cni_config_directory.join(cni::FILE_NAME);
-    match std::fs::remove_file(&path) {
-        Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-            return Err(Error::Write { path, source });
-        }
-        _ => {}
+fn matters(event: &Event<Node>) -> bool {
+    match event {
+        Event::Applied { old, new } => old.as_deref().map(Peer::of) != Some(Peer::of(new)),
+        Event::Deleted(_) | Event::Synced(_) => true,
+        Event::Restarted => false,
     }
-    let mut routes = Routes::open()?;
-    routes.look().await?;
-    routes.apply(&RouteTable::new()).await?;
-    address::remove_bridge().await?;
-    if let Some(address) = config.dns_address {
-        address::remove_local_address(address).await?;
-    }
-    apply_rules(masquerade::removal()).await.map_err(Error::Rules)
 }
 
-/// The runtime watches the directory, so the file must appear whole.
-fn write_file(directory: &Path, text: &str) -> Result<(), Error> {
-    let path = directory.join(cni::FILE_NAME);
-    // Not ending in `.conflist`: runtimes would read it.
-    let temporary = directory.join(format!("{}.new", cni::FILE_NAME));
-    if std::fs::read_to_string(&path).is_ok_and(|known| known == text) {
-        return Ok(());
-    }
-    std::fs::create_dir_all(directory)
-        .and_then(|()| std::fs::write(&temporary, text))
-        .and_then(|()| std::fs::rename(&temporary, &path))
-        .map_err(|source| Error::Write { path, source })
+async fn publish(client: &Client, own: &Peer) -> io::Result<()> {
+    let patch =
+        Patch::Merge(json!({ "metadata": { "annotations": { ANNOTATION: json!(own.offer).to_string() } } }));
+    let written = timeout(limits::CALL, client.patch::<Node>(&ObjectRef::new("", &own.name), &patch)).await?;
+    written.map(drop).map_err(io::Error::other)
 }

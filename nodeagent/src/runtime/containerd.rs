@@ -62,6 +62,7 @@ pub struct Config {
     pub folder: PathBuf,
     /// CNI configuration is read from here; whoever sets up the pod network writes it.
     pub cni_conf_dir: PathBuf,
+    pub cni_bin_dir: PathBuf,
     /// `*.tar` here are imported at start.
     pub images_dir: PathBuf,
     pub cgroup_driver: cgroup::Driver,
@@ -72,6 +73,7 @@ impl Config {
         Self {
             folder: data_dir.join("containerd"),
             cni_conf_dir: data_dir.join("cni"),
+            cni_bin_dir: cni_bin_dir().into(),
             images_dir: data_dir.join("images"),
             cgroup_driver: cgroup::Driver::default(),
         }
@@ -292,7 +294,7 @@ disabled_plugins = [{disabled}]
   stream_server_address = "127.0.0.1"
   stream_server_port = "0"
   [plugins."io.containerd.grpc.v1.cri".cni]
-    bin_dir = "{cni_bin}"
+    bin_dir = {cni_bin}
     conf_dir = {cni_conf}
   [plugins."io.containerd.grpc.v1.cri".containerd]
     snapshotter = "{snapshotter}"
@@ -306,7 +308,7 @@ disabled_plugins = [{disabled}]
         state = quoted(&config.folder.join("state")),
         socket = quoted(&config.socket()),
         systemd = config.cgroup_driver == cgroup::Driver::Systemd,
-        cni_bin = cni_bin_dir(),
+        cni_bin = quoted(&config.cni_bin_dir),
         cni_conf = quoted(&config.cni_conf_dir),
     )
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::{Check, Findings, Settings};
+use crate::up::part::Part;
 
 /// Folders where CNI plugins are installed: Debian's packages, and everyone else.
 const CNI_FOLDERS: [&str; 2] = ["/usr/lib/cni", "/opt/cni/bin"];
@@ -26,7 +27,9 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
     }
     let is_missing =
         |plugin: &&str| !CNI_FOLDERS.iter().any(|folder| Path::new(folder).join(plugin).is_file());
-    if let Some(plugin) = CNI_PLUGINS.into_iter().find(is_missing) {
+    if let Some(plugin) = CNI_PLUGINS.into_iter().find(is_missing)
+        && !settings.args.overrides(Part::NodeAgent, "cni-bin-dir")
+    {
         let folders = CNI_FOLDERS.join(" nor ");
         error(format!(
             "the CNI plugin {plugin} is in neither {folders}: install the package containernetworking-plugins"

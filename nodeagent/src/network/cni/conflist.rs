@@ -6,12 +6,13 @@
 
 use std::path::Path;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde_json::{Value, json};
 
-use super::NetworkConfig;
+use crate::network::sysctl;
 
 pub const BRIDGE: &str = "balsa0";
+pub const NETWORK_NAME: &str = "balsa";
 pub const FILE_NAME: &str = "10-balsa.conflist";
 /// Understood by every plugin set since 0.8; ours uses nothing newer.
 const CNI_VERSION: &str = "0.4.0";
@@ -24,25 +25,27 @@ pub enum Wiring {
 
 impl Wiring {
     pub fn of_this_host() -> Self {
-        if Path::new(super::sysctl::BRIDGE_NETFILTER).exists() { Self::Bridge } else { Self::PointToPoint }
+        if Path::new(sysctl::BRIDGE_NETFILTER).exists() { Self::Bridge } else { Self::PointToPoint }
     }
 }
 
-pub fn conflist(wiring: Wiring, pod_cidr: Ipv4Net, config: &NetworkConfig) -> String {
+pub fn text(wiring: Wiring, ranges: &[IpNet], mtu: u32, state_directory: &Path) -> String {
+    let default_route =
+        |range: &IpNet| json!({"dst": if range.addr().is_ipv4() { "0.0.0.0/0" } else { "::/0" }});
     let ipam = json!({
         "type": "host-local",
-        "dataDir": config.cni_state_directory,
-        "ranges": [[{"subnet": pod_cidr}]],
-        "routes": [{"dst": "0.0.0.0/0"}],
+        "dataDir": state_directory,
+        "ranges": ranges.iter().map(|range| json!([{"subnet": range}])).collect::<Value>(),
+        "routes": ranges.iter().map(default_route).collect::<Value>(),
     });
     let wire = match wiring {
         Wiring::Bridge => json!({
-            "type": "bridge", "bridge": BRIDGE, "isGateway": true,
+            "type": "bridge", "bridge": BRIDGE, "isGateway": true, "mtu": mtu,
             "hairpinMode": true, "ipMasq": false, "forceAddress": true, "ipam": ipam,
         }),
-        Wiring::PointToPoint => json!({"type": "ptp", "ipMasq": false, "ipam": ipam}),
+        Wiring::PointToPoint => json!({"type": "ptp", "mtu": mtu, "ipMasq": false, "ipam": ipam}),
     };
     let portmap = json!({"type": "portmap", "capabilities": {"portMappings": true}, "snat": true});
-    let list: Value = json!({"cniVersion": CNI_VERSION, "name": "balsa", "plugins": [wire, portmap]});
+    let list: Value = json!({"cniVersion": CNI_VERSION, "name": NETWORK_NAME, "plugins": [wire, portmap]});
     format!("{list:#}\n")
 }

@@ -1,0 +1,27 @@
+//! The addresses that the host-local plugin has given out for our network: one file each, named like the address.
+
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use super::conflist::NETWORK_NAME;
+use crate::network::file;
+
+pub struct Lease {
+    pub path: PathBuf,
+    /// A power cut can leave it empty.
+    pub sandbox_id: String,
+}
+
+impl Lease {
+    pub async fn list(state_directory: &Path) -> Vec<Self> {
+        let mut leases = Vec::new();
+        for (name, path) in file::list(&state_directory.join(NETWORK_NAME)).await {
+            if name.parse::<IpAddr>().is_ok()
+                && let Ok(text) = tokio::fs::read_to_string(&path).await
+            {
+                leases.push(Self { path, sandbox_id: text.lines().next().unwrap_or_default().to_owned() });
+            }
+        }
+        leases
+    }
+}

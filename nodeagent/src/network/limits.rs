@@ -1,0 +1,18 @@
+//! Pauses and bounds of the pod network.
+
+use std::time::Duration;
+
+/// The least pause between two syncs, in which a burst of changes gathers.
+pub const SYNC_PAUSE: Duration = Duration::from_millis(20);
+/// After a failure, and while the MTU of pods settles.
+pub const RETRY: Duration = Duration::from_secs(5);
+/// A firewall's reload may flush the rules that guard a tunnel, so they are written again this often.
+pub const TUNNEL_REFRESH: Duration = Duration::from_secs(60);
+/// One call of the API server, of `wg`, or of a CNI plugin.
+pub const CALL: Duration = Duration::from_secs(20);
+/// Of each output of such a program.
+pub const OUTPUT_BYTES: u64 = 64 * 1024;
+/// Between two rounds of CNI's GC and CHECK.
+pub const UPKEEP: Duration = Duration::from_secs(300);
+/// Between two calls of CNI's STATUS while it succeeds. Each starts every plugin once.
+pub const STATUS: Duration = Duration::from_secs(60);

@@ -1,0 +1,208 @@
+//! The pod network between machines behind a router, and a network that a DaemonSet installs.
+
+use std::net::Ipv4Addr;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use balsa_chaos_tests::lab::cluster::expect_success;
+
+use crate::harness::{Machine, run, says, until};
+
+/// A server that tells each client the address that it sees, and then 14 kB, which need whole packets.
+const POD: &str = r#"
+apiVersion: v1
+kind: Pod
+metadata: { name: NODE, labels: { node: NODE } }
+spec:
+  nodeName: NODE
+  containers:
+  - name: main
+    image: balsa.local/busybox:1
+    command: [sh, -c]
+    args:
+    - |
+      mkdir -p /www/cgi-bin; cd /www
+      printf '#!/bin/sh\necho; echo "from $REMOTE_ADDR."; seq 3000' > cgi-bin/index.cgi
+      chmod +x cgi-bin/index.cgi; exec httpd -f -p 0.0.0.0:80
+"#;
+
+const SERVICE: &str = "
+apiVersion: v1
+kind: Service
+metadata: { name: w1 }
+spec: { type: NodePort, clusterIP: 10.96.0.80, selector: { node: w1 }, ports: [{ port: 80, nodePort: 30080 }] }
+";
+
+/// Like Flannel, it brings one plugin and relies on the machine for the others. `gate` stands for a plugin of CNI 1.1.
+const INSTALLER: &str = r#"
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: { name: network, namespace: kube-system }
+spec:
+  selector: { matchLabels: { app: network } }
+  template:
+    metadata: { labels: { app: network } }
+    spec:
+      hostNetwork: true
+      tolerations: [{ operator: Exists }]
+      volumes:
+      - { name: debian, hostPath: { path: /usr/lib/cni } }
+      - { name: plugins, hostPath: { path: /opt/cni/bin } }
+      - { name: conf, hostPath: { path: /etc/cni/net.d } }
+      containers:
+      - name: install
+        image: balsa.local/busybox:1
+        volumeMounts:
+        - { name: debian, mountPath: /debian, readOnly: true }
+        - { name: plugins, mountPath: /plugins }
+        - { name: conf, mountPath: /conf }
+        command: [sh, -ec]
+        args:
+        - |
+          cp /debian/bridge /plugins/theirs
+          cat > /plugins/gate <<'END'
+          #!/bin/sh
+          case $CNI_COMMAND in
+            VERSION) echo '{"supportedVersions": ["0.4.0", "1.1.0"]}';;
+            STATUS) [ -e /run/open ] || { echo '{"code": 50, "msg": "the gate is closed"}'; exit 1; };;
+            GC) ;;
+            *) exec "$CNI_PATH/theirs";;
+          esac
+          END
+          chmod +x /plugins/gate
+          echo '{"name": "theirs", "cniVersion": "0.4.0", "cniVersions": ["1.1.0"], "plugins": [{"type": "gate",
+            "isGateway": true, "ipam": {"type": "host-local", "subnet": "10.244.77.0/24"}}]}' > /conf/10-theirs.conflist
+          exec sleep 100000
+"#;
+
+/// Gives a machine its own `/etc/cni` and `/opt/cni`, and leaves no trace in the real `/etc` and `/opt`.
+const OWN_CNI_FOLDERS: &str = "
+resolver=$(cat /etc/resolv.conf)
+for top in etc opt; do
+  mkdir /run/$top-upper /run/$top-work
+  mount -t overlay overlay -o lowerdir=/$top,upperdir=/run/$top-upper,workdir=/run/$top-work /$top
+  mkdir -p /$top/cni; mount -t tmpfs cni /$top/cni
+done
+echo \"$resolver\" > /run/own-resolver; mount --bind /run/own-resolver /etc/resolv.conf";
+
+#[test]
+fn pods_meet_across_a_router() -> Result<()> {
+    run(|site| {
+        let (m1, w1) = (site.machine("m1")?, site.machine("w1")?);
+        // The switch becomes the router, and the port of w1 a link of its own.
+        let router = |script| shell(site.clients().outside_command("sh"), script);
+        router(
+            "ip link set p2 nomaster; ip address add 10.214.0.99/24 dev br0; ip address add 10.214.1.99/24 dev p2",
+        )?;
+        router("echo 1 > /proc/sys/net/ipv4/ip_forward")?;
+        w1.set_address(Ipv4Addr::new(10, 214, 1, 2))?;
+        for (machine, link) in [(&m1, 0), (&w1, 1)] {
+            sh(machine, &format!("ip route replace default via 10.214.{link}.99"))?;
+            sh(machine, "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter")?;
+        }
+        m1.start("up")?;
+        let near = start_pod(&m1, "m1")?;
+        ensure!(!sh(&m1, "ss -lun")?.contains(":8472 "), "a lone machine has a tunnel");
+        w1.start(&m1.join_line("")?)?;
+        let far = start_pod(&m1, "w1")?;
+        m1.apply(SERVICE)?;
+        let pods_meet =
+            || eventually(&format!("from {near}."), || m1.kubectl(&format!("exec m1 -- {}", fetch(&far))));
+        let has_mtu = |mtu| eventually(mtu, || m1.kubectl("exec m1 -- cat /sys/class/net/eth0/mtu"));
+        let node_port =
+            || eventually("\n3000", || shell(site.clients().command("sh"), &fetch("10.214.0.1:30080")));
+        pods_meet().and_then(|()| has_mtu("1450")).and_then(|()| node_port())?;
+        eventually("\n3000", || sh(&m1, &fetch("10.96.0.80")))?;
+
+        // A machine that is cut off from the API server still repairs its tunnel.
+        let containers = (m1.containers()?, w1.containers()?);
+        router("ip link set p2 down")?;
+        for damage in
+            ["ip route flush proto 98", "ip link set balsa-vxlan down", "ip link delete balsa-vxlan"]
+        {
+            sh(&w1, damage)?;
+            eventually("dev balsa-vxlan", || sh(&w1, "ip route show proto 98"))?;
+        }
+        router("ip link set p2 up")?;
+        pods_meet()?;
+        sh(&w1, "ip link set eth0 mtu 1400")?;
+        has_mtu("1350")?;
+
+        w1.stop()?;
+        let leases = w1.data_dir().join("node/pod-addresses/balsa");
+        std::fs::write(leases.join("10.244.1.200"), "lost\r\neth0")?;
+        w1.start("up --pod-network=wireguard")?;
+        eventually("unreachable", || sh(&m1, "ip route show proto 98"))?;
+        m1.stop()?;
+        m1.start("up --pod-network=wireguard")?;
+        has_mtu("1340").and_then(|()| pods_meet()).and_then(|()| node_port())?;
+        ensure!(containers == (m1.containers()?, w1.containers()?), "a container was restarted");
+        until("the leaked address is freed", || {
+            ensure!(!leases.join("10.244.1.200").exists() && leases.join(&far).exists());
+            Ok(())
+        })?;
+
+        let failed_checks = || m1.kubectl("get events --field-selector=reason=NetworkCheckFailed");
+        ensure!(failed_checks()?.is_empty(), "{}", failed_checks()?);
+        w1.stop()?;
+        sh(&w1, "ip -all netns exec ip address flush dev eth0")?;
+        w1.start("up")?;
+        eventually("pod/w1", failed_checks)?;
+
+        w1.balsa("down")?;
+        let left = sh(&w1, "ip -brief link; ip route; nft list tables")?;
+        ensure!(!left.contains("balsa") && !left.contains("10.244."), "{left}");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_daemon_set_installs_the_network() -> Result<()> {
+    run(|site| {
+        let (m1, w1) = (site.machine("m1")?, site.machine("w1")?);
+        sh(&m1, OWN_CNI_FOLDERS)?;
+        sh(&w1, OWN_CNI_FOLDERS)?;
+        m1.start("up --pod-network=external")?;
+        w1.start(&m1.join_line("")?)?;
+        let conditions = || m1.kubectl("get node w1 -o=jsonpath={.status.conditions}");
+        eventually("NetworkPluginNotReady", conditions)?;
+        m1.apply(INSTALLER)?;
+        eventually("the gate is closed", conditions)?;
+        sh(&w1, "touch /run/open")?;
+        m1.wait_for_nodes(&["w1"])?;
+        let address = start_pod(&m1, "w1")?;
+        eventually("from 10.244.77.1.", || sh(&w1, &fetch(&address)))?;
+
+        says(&w1.balsa("down")?, "2 pods removed")?;
+        sh(
+            &w1,
+            &format!(
+                "test ! -e /var/lib/cni/networks/theirs/{address}; test -e /etc/cni/net.d/10-theirs.conflist"
+            ),
+        )?;
+        says(&w1.balsa_fails("up --pod-network=auto")?, "--pod-network external, which cannot change")
+    })
+}
+
+/// Returns the address of the pod, which is named like its node.
+fn start_pod(control_plane: &Machine, node: &str) -> Result<String> {
+    control_plane.apply(&POD.replace("NODE", node))?;
+    until("the pod is ready", || control_plane.kubectl(&format!("wait --for=condition=Ready pod {node}")))?;
+    control_plane.kubectl(&format!("get pod {node} -o=jsonpath={{.status.podIP}}"))
+}
+
+fn fetch(address: &str) -> String {
+    format!("timeout 3 busybox wget -Y off -qO- http://{address}/cgi-bin/index.cgi")
+}
+
+fn eventually(wanted: &str, output: impl Fn() -> Result<String>) -> Result<()> {
+    until(wanted, || says(&output()?, wanted))
+}
+
+fn sh(machine: &Machine, script: &str) -> Result<String> {
+    shell(machine.command("sh")?, script)
+}
+
+fn shell(mut sh: Command, script: &str) -> Result<String> {
+    expect_success(script, &sh.args(["-ec", script]).output()?)
+}
