@@ -81,6 +81,8 @@ enum Verb {
     Scheduler(Box<balsa_controllers::SchedulerArgs>),
     /// Run this machine as a node, with the kubelet's flags.
     Nodeagent(Box<balsa_nodeagent::Args>),
+    /// Route HTTP and HTTPS to Services, as Ingresses and Gateways say.
+    Ingress(Box<balsa_ingress::Args>),
     /// Make an image archive from one static binary.
     #[command(hide = true)]
     ImageTar(ImageArchiveArgs),
@@ -210,6 +212,11 @@ async fn run(verb: Verb) -> Result<()> {
             balsa_controllers::run_controllers(args.into_config()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
+        }
+        Verb::Ingress(args) => {
+            logging::init_kubernetes(&args.log);
+            shutdown::on_signal(&shutdown)?;
+            balsa_ingress::run(*args, when_ready(), shutdown).await.map_err(Into::into)
         }
         Verb::Scheduler(args) => {
             logging::init_kubernetes(&args.log);

@@ -13,6 +13,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("store", &["balsa-proto"]),
     ("apiserver", &["balsa-proto", "balsa-cel"]),
     ("controllers", &["balsa-proto", "balsa-cel"]),
+    ("ingress", &["balsa-proto"]),
     ("nodeagent", &["balsa-proto"]),
 ];
 
@@ -55,6 +56,7 @@ fn looks_like_a_path(word: &str) -> bool {
         "store",
         "apiserver",
         "controllers",
+        "ingress",
         "nodeagent",
         "chaos-tests",
         "src",
@@ -79,8 +81,18 @@ fn every_source_file_says_what_it_is_for() {
 
 /// Every Rust file of ours.
 fn sources() -> Vec<PathBuf> {
-    let rooms =
-        ["src", "tests", "proto", "cel", "store", "apiserver", "controllers", "nodeagent", "chaos-tests"];
+    let rooms = [
+        "src",
+        "tests",
+        "proto",
+        "cel",
+        "store",
+        "apiserver",
+        "controllers",
+        "ingress",
+        "nodeagent",
+        "chaos-tests",
+    ];
     let mut found = Vec::new();
     let mut open: Vec<PathBuf> = rooms.iter().map(|room| Path::new(ROOT).join(room)).collect();
     while let Some(folder) = open.pop() {

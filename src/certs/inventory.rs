@@ -7,7 +7,7 @@ use balsa_apiserver::pki::CertInfo;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::machine::leaves::{Ca, Leaf};
+use crate::machine::leaves::{Ca, INGRESS, Leaf};
 use crate::machine::{Role, State, certificates};
 use crate::up::layout::Layout;
 
@@ -50,7 +50,8 @@ pub struct CaEntry {
 
 impl Inventory {
     pub fn read(layout: &Layout, state: &State) -> Result<Self> {
-        let leaves = certificates::leaves_of(state);
+        let mut leaves = certificates::leaves_of(state);
+        leaves.retain(|leaf| leaf.stem != INGRESS || layout.certificate(INGRESS).exists());
         Ok(Self {
             leaves: leaves.iter().map(|leaf| entry(layout, leaf)).collect::<Result<_>>()?,
             authorities: authorities(layout, state.identity.role)?,

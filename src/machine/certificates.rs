@@ -82,7 +82,8 @@ pub fn shared_files(role: Role) -> Vec<String> {
 /// Writes the files of the machine's role. The answer of a server never chooses a path.
 pub fn install(layout: &Layout, state: &State, files: &Files) -> Result<()> {
     let _lock = FilesLock::acquire(layout)?;
-    let signed = leaves_of(state).into_iter().map(|leaf| format!("{}.crt", leaf.stem));
+    let signed = leaves_of(state).into_iter().filter(|leaf| leaf.stem != leaves::INGRESS);
+    let signed = signed.map(|leaf| format!("{}.crt", leaf.stem));
     for name in shared_files(state.identity.role).into_iter().chain(signed) {
         let pem =
             files.get(&name).with_context(|| format!("the control plane sent no {name}: upgrade it"))?;

@@ -29,6 +29,7 @@ pub struct ClusterSettings {
     pub load_balancer_ranges: Vec<String>,
     /// Stays set once a range was given: Services with their finalizer need the cloud controllers to be deleted.
     pub has_cloud: bool,
+    pub ingress: bool,
     pub local_storage: bool,
     pub exposes_metrics: bool,
 }
@@ -49,6 +50,7 @@ impl Default for ClusterSettings {
             runtime_config: None,
             load_balancer_ranges: Vec::new(),
             has_cloud: false,
+            ingress: true,
             local_storage: true,
             exposes_metrics: false,
         }

@@ -9,6 +9,11 @@ use crate::up::layout::Layout;
 /// Every apiserver has this name and no other machine gets it, so it proves an apiserver at any address.
 pub const APISERVER_NAME: &str = "kubernetes";
 pub const CLOUD_COMPONENT: &str = "cloud-controller-manager";
+/// The stem of the ingress controller's certificate. Earlier releases neither have nor issue it, so it may be missing
+/// until the control plane starts and signs it.
+pub const INGRESS: &str = "ingress";
+/// The user and the group of that certificate, and the name of their roles.
+pub const INGRESS_IDENTITY: &str = "balsa:ingress";
 /// The stem of the machine's own certificate, and the name of its kubeconfig.
 pub const MACHINE: &str = "machine";
 /// The stem of the administrator's certificate, and the name of a kubeconfig for this machine's apiserver alone.
@@ -94,7 +99,7 @@ pub fn apiserver_options(name: &str, place: &Place, cluster: &ClusterSettings) -
     }
 }
 
-fn control_plane(sans: Vec<String>) -> [Leaf; 7] {
+fn control_plane(sans: Vec<String>) -> [Leaf; 8] {
     [
         leaf("apiserver", Ca::Cluster, Usage::Server { common_name: "kube-apiserver".to_owned(), sans }),
         leaf("apiserver-kubelet-client", Ca::Cluster, client("kube-apiserver-kubelet-client", None)),
@@ -102,6 +107,7 @@ fn control_plane(sans: Vec<String>) -> [Leaf; 7] {
         leaf(FRONT_PROXY_CLIENT, Ca::FrontProxy, client(FRONT_PROXY_CLIENT, None)),
         component(ADMIN, client("kubernetes-admin", Some("system:masters"))),
         component("kube-controller-manager", client("system:kube-controller-manager", None)),
+        component(INGRESS, client(INGRESS_IDENTITY, Some(INGRESS_IDENTITY))),
         component("kube-scheduler", client("system:kube-scheduler", None)),
     ]
 }

@@ -66,7 +66,7 @@ fn is_left_out(key: &str) -> bool {
     match key.rsplit('/').collect::<Vec<_>>()[..] {
         [name, "kube-system", "secrets", ..] => name.starts_with("bootstrap-token-"),
         [
-            "kube-controller-manager" | "kube-scheduler" | "cloud-controller-manager",
+            "kube-controller-manager" | "kube-scheduler" | "cloud-controller-manager" | balsa_ingress::LEASE,
             "kube-system",
             "leases",
             ..,

@@ -96,6 +96,10 @@ pub struct Args {
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub scheduler_arg: Vec<String>,
 
+    /// A flag for the ingress controller.
+    #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
+    pub ingress_arg: Vec<String>,
+
     /// A flag for the node agent.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub nodeagent_arg: Vec<String>,
@@ -117,6 +121,7 @@ impl Args {
             Part::Cloud => &self.cloud_controllers_arg,
             Part::Scheduler => &self.scheduler_arg,
             Part::NodeAgent => &self.nodeagent_arg,
+            Part::Ingress => &self.ingress_arg,
             Part::Keeper => &[],
         }
     }

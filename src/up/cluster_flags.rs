@@ -57,6 +57,10 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     local_storage: Option<bool>,
 
+    /// Serve Ingresses of the class balsa, and Gateways, on control planes; no port is opened before one exists [default: true]
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    ingress: Option<bool>,
+
     /// Serve the metrics of controllers and scheduler to the network, and those of the store on port 2381 without authentication.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     expose_metrics: Option<bool>,
@@ -102,6 +106,7 @@ impl ClusterFlags {
             *kept = given.clone().or(kept.take()).filter(|value| !value.is_empty());
         }
         cluster.certificate_lifetime = self.certificate_lifetime.unwrap_or(cluster.certificate_lifetime);
+        cluster.ingress = self.ingress.unwrap_or(cluster.ingress);
         cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
         cluster.exposes_metrics = self.expose_metrics.unwrap_or(cluster.exposes_metrics);
         self.apply_etcd_servers(state)?;

@@ -12,7 +12,7 @@ use clap::{Args, FromArgMatches};
 
 use super::part::Part;
 use super::settings::Settings;
-use crate::machine::leaves::CLOUD_COMPONENT;
+use crate::machine::leaves::{CLOUD_COMPONENT, INGRESS};
 use crate::machine::{Role, StoreClient};
 use crate::monitoring::STORE_METRICS_PORT;
 
@@ -64,6 +64,10 @@ pub fn nodeagent(settings: &Settings) -> Result<balsa_nodeagent::Config> {
         .context("settings of the node agent")
 }
 
+pub fn ingress(settings: &Settings) -> Result<balsa_ingress::Args> {
+    Line::of(settings, Part::Ingress).parse()
+}
+
 pub fn words(settings: &Settings, part: Part) -> Vec<String> {
     Line::of(settings, part).words
 }
@@ -81,6 +85,7 @@ pub fn check(settings: &Settings) -> Result<()> {
             Part::Controllers => drop(line.parse::<ControllersArgs>()?),
             Part::Cloud => drop(line.parse::<CloudArgs>()?),
             Part::Scheduler => drop(line.parse::<SchedulerArgs>()?),
+            Part::Ingress => drop(line.parse::<balsa_ingress::Args>()?),
             Part::NodeAgent => drop(line.parse::<balsa_nodeagent::Args>()?),
             Part::Keeper => {}
         }
@@ -111,6 +116,7 @@ impl<'a> Line<'a> {
             Part::Controllers => line.controllers(),
             Part::Cloud => line.cloud_controllers(),
             Part::Scheduler => line.component("kube-scheduler"),
+            Part::Ingress => line.ingress(),
             Part::NodeAgent => line.nodeagent(),
             Part::Keeper => {}
         }
@@ -186,6 +192,15 @@ impl<'a> Line<'a> {
         for range in &cluster.load_balancer_ranges {
             self.flag("load-balancer-range", range);
         }
+    }
+
+    fn ingress(&mut self) {
+        let Settings { layout, state, .. } = self.settings;
+        self.flag("kubeconfig", layout.component_kubeconfig(INGRESS).display());
+        self.flag("name", &state.identity.name);
+        self.flag("publish-address", state.place.address);
+        // `--ingress-arg` adds to these, and cannot replace them.
+        self.words.push(format!("--reserved-ports={}", super::preflight::own_ports(self.settings).join(",")));
     }
 
     /// The flags that controllers and scheduler share. One kubeconfig also serves to review the clients of their port.

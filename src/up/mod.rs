@@ -10,6 +10,7 @@ mod cluster_flags;
 pub mod config;
 pub mod flags;
 mod foreign_store;
+mod ingress;
 pub mod layout;
 mod local_storage;
 pub mod lock;

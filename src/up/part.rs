@@ -23,6 +23,7 @@ const SLOW_START: Duration = Duration::from_secs(15);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Part {
     Keeper,
+    Ingress,
     #[value(name = "nodeagent")]
     NodeAgent,
     Scheduler,
@@ -34,8 +35,9 @@ pub enum Part {
 }
 
 impl Part {
-    pub const ALL: [Part; 7] = [
+    pub const ALL: [Part; 8] = [
         Part::Keeper,
+        Part::Ingress,
         Part::NodeAgent,
         Part::Scheduler,
         Part::Cloud,
@@ -47,7 +49,9 @@ impl Part {
     fn needs(self) -> &'static str {
         match self {
             Part::Store | Part::Apiserver => "a majority of the store's members",
-            Part::Keeper | Part::Scheduler | Part::Cloud | Part::Controllers => "an apiserver",
+            Part::Keeper | Part::Ingress | Part::Scheduler | Part::Cloud | Part::Controllers => {
+                "an apiserver"
+            }
             Part::NodeAgent => "an apiserver and the container runtime",
         }
     }

@@ -64,8 +64,11 @@ impl Settings {
         let only =
             settings.args.only.iter().filter(|part| !(settings.args.external_store && **part == Part::Store));
         for part in only.chain(&settings.args.print_flags) {
-            let remedy =
-                if *part == Part::Cloud { "they need --load-balancer-range" } else { "name another" };
+            let remedy = match part {
+                Part::Cloud => "they need --load-balancer-range",
+                Part::Ingress => "it runs on control planes with --ingress=true",
+                _ => "name another",
+            };
             ensure!(settings.has(*part), "this machine has the role {role} and no part {part}: {remedy}");
         }
         Ok(settings)
@@ -79,6 +82,7 @@ impl Settings {
             Part::Store => role.has_member(),
             Part::NodeAgent => role.has_node(),
             Part::Apiserver | Part::Controllers | Part::Scheduler => role.is_control_plane(),
+            Part::Ingress => role.is_control_plane() && self.state.cluster.ingress,
             Part::Cloud => role.is_control_plane() && self.state.cluster.has_cloud,
         }
     }

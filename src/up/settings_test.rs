@@ -40,6 +40,8 @@ fn a_second_start() {
         ("--etcd-cafile /ca", "is for the store of --etcd-servers"),
         ("--external-store", "needs a store on other machines"),
         ("--only cloud-controllers", "they need --load-balancer-range"),
+        ("--ingress=false --only ingress", "it runs on control planes with --ingress=true"),
+        ("--secure-port 8443 --ingress-arg reserved-ports=1", ",8443,"),
         ("--store-arg no-such=1", "--store-arg: unexpected argument '--no-such'"),
     ] {
         let said = match resolve(folder.path(), line) {

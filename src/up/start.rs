@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::part::{Part, Parts};
 use super::settings::{KUBELET_PORT, Settings};
-use super::{cluster_dns, flags, local_storage, member};
+use super::{cluster_dns, flags, ingress, local_storage, member};
 use crate::machine::State;
 use crate::machine::keeper::Keeper;
 use crate::machine::service::Service;
@@ -59,7 +59,7 @@ async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
     }
     parts.wait(Part::Apiserver, &place.on_loopback().apiserver_url()).await?;
     start_controllers(settings, parts)?;
-    for part in [Part::Cloud, Part::Controllers, Part::Scheduler] {
+    for part in [Part::Cloud, Part::Controllers, Part::Scheduler, Part::Ingress] {
         parts.wait(part, "").await?;
     }
     // The node agent is ready when its Node is.
@@ -74,6 +74,10 @@ fn start_controllers(settings: &Settings, parts: &mut Parts) -> Result<()> {
     if settings.runs(Part::Scheduler) {
         let config = flags::scheduler(settings)?;
         parts.start(Part::Scheduler, |ready, token| run_scheduler(config, ready, token));
+    }
+    if settings.runs(Part::Ingress) {
+        let args = flags::ingress(settings)?;
+        parts.start(Part::Ingress, |ready, token| balsa_ingress::run(args, ready, token));
     }
     if settings.runs(Part::Cloud) {
         let config = flags::cloud_controllers(settings)?;
@@ -100,8 +104,13 @@ async fn run_apiserver(
         if cluster.local_storage {
             local_storage::ensure(api).await;
         }
+        let lacks_ingress = cluster.ingress && ingress::ensure(api).await.is_err();
         // The receiver is gone only during shutdown.
         let _ = ready.send(());
+        // The webhook that must admit the objects may be a pod that has yet to start.
+        if lacks_ingress {
+            until_done("the class and rights of the ingress controller", || ingress::ensure(api)).await;
+        }
     };
     let work = async {
         if is_serving.await.is_ok() {

@@ -9,6 +9,7 @@ mod config;
 mod crash;
 mod down;
 mod hello;
+mod ingress;
 mod kube_rs;
 mod lifecycle;
 mod package;
@@ -72,6 +73,7 @@ fn main() -> ExitCode {
     let shared = Shared::default();
     let trials = vec![
         shared.trial("hello_runs_and_answers", hello::runs_and_answers),
+        shared.trial("ingresses_and_gateways_route", ingress::ingresses_and_gateways_route),
         shared.trial("kubectl_verbs", verbs::kubectl_verbs),
         shared.trial("killed_container_restarts_with_back_off", lifecycle::killed_container_restarts),
         shared.trial("deleted_pod_is_replaced", lifecycle::deleted_pod_is_replaced),

@@ -64,13 +64,13 @@ pub async fn publish(api: &Client, kubeconfig: &str) -> Result<()> {
     apply::<ConfigMap>(api, ObjectRef::new(PUBLIC_NAMESPACE, CLUSTER_INFO), object).await
 }
 
-fn binding<K: Resource>(role: &str, groups: &[String]) -> Value {
+pub fn binding<K: Resource>(role: &str, groups: &[String]) -> Value {
     let subjects: Vec<Value> =
         groups.iter().map(|name| json!({ "apiGroup": RBAC, "kind": "Group", "name": name })).collect();
     json!({ "roleRef": { "apiGroup": RBAC, "kind": K::KIND, "name": role }, "subjects": subjects })
 }
 
-async fn apply<K: Resource>(api: &Client, target: ObjectRef, mut intent: Value) -> Result<()> {
+pub async fn apply<K: Resource>(api: &Client, target: ObjectRef, mut intent: Value) -> Result<()> {
     intent["apiVersion"] = json!(K::API_VERSION);
     intent["kind"] = json!(K::KIND);
     intent["metadata"] = json!({ "name": target.name });

@@ -4,7 +4,7 @@
 //! rest itself, starting with [`Service::caller`]. A new route is a file and an arm of `Service::route`.
 
 mod claim;
-mod discovery;
+pub mod discovery;
 pub mod join;
 pub mod renew;
 mod roster;

@@ -16,6 +16,7 @@ use jiff::SignedDuration;
 
 pub use findings::Check;
 pub use limits::raise_open_files;
+pub use ports::own_ports;
 
 use super::part::Part;
 use super::settings::Settings;

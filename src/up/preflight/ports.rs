@@ -31,6 +31,26 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
     }
 }
 
+/// The ports and port ranges of this machine's parts and of the cluster's endpoint, which no Gateway may take.
+pub fn own_ports(settings: &Settings) -> Vec<String> {
+    let endpoint =
+        settings.state.cluster.control_plane_endpoint.as_deref().and_then(|it| it.rsplit_once(':'));
+    // A balancer on 443 is seldom on this machine, and Ingresses need that port.
+    let mut ports = Vec::from_iter(endpoint.map(|(_, port)| port.to_owned()).filter(|port| port != "443"));
+    for part in Part::ALL.into_iter().filter(|part| *part != Part::Ingress && settings.has(*part)) {
+        let words = flags::words(settings, part);
+        ports.extend(listeners(part, &words).iter().map(|(address, ..)| address.port().to_string()));
+        ports.extend(
+            words
+                .iter()
+                .filter_map(|word| word.strip_prefix("--service-node-port-range="))
+                .map(str::to_owned),
+        );
+    }
+    ports.retain(|port| port != "0");
+    ports
+}
+
 fn listeners(part: Part, words: &[String]) -> Vec<Listener> {
     let value = |name: &str| words.iter().rev().find_map(|word| word.strip_prefix(&format!("--{name}=")));
     let port = |name, default: u16| value(name).and_then(|port| port.parse().ok()).unwrap_or(default);
@@ -63,6 +83,6 @@ fn listeners(part: Part, words: &[String]) -> Vec<Listener> {
             ),
             ((Ipv4Addr::LOCALHOST, port("healthz-port", 0)).into(), "the node's health", "healthzPort"),
         ],
-        Part::Keeper => Vec::new(),
+        Part::Keeper | Part::Ingress => Vec::new(),
     }
 }

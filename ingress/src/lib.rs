@@ -1,0 +1,36 @@
+//! The controller and reverse proxy for Ingress and the Gateway API. The manual is `docs/ingress.md`.
+//!
+//! ```text
+//!  feeds ──► world ──► plan ──► table ──► ports, proxy      on every machine
+//!                       ▲ └───► report                      on the first machine of the roster
+//!                       └────── roster ◄── ports
+//! ```
+//! The proxy reads only the table, so it goes on serving while the apiserver is away.
+
+mod args;
+mod feeds;
+#[cfg(test)]
+mod fixture;
+mod gateway_api;
+mod host;
+mod limits;
+mod path;
+mod plan;
+mod ports;
+mod proxy;
+mod report;
+mod roster;
+mod run;
+mod table;
+mod world;
+
+pub use args::Args;
+pub use run::{Error, run};
+
+/// An IngressClass or a GatewayClass with this controller is served.
+pub const CONTROLLER: &str = "balsa.local/ingress";
+/// The annotation of the default IngressClass.
+pub const IS_DEFAULT_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+/// The Lease that lists the serving machines.
+pub const LEASE: &str = "balsa-ingress";
+pub const LEASE_NAMESPACE: &str = "kube-system";

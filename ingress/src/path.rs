@@ -1,0 +1,54 @@
+//! Paths in one spelling. The proxy matches and forwards that spelling, so a backend sees the path that was matched.
+
+/// Decodes needless escapes (RFC 3986 §6.2.2) and merges slashes. Refuses a path that some server would read as
+/// having a dot segment: clients resolve those before they ask.
+pub fn canonical(path: &str) -> Option<String> {
+    let mut pieces = path.strip_prefix('/')?.split('%');
+    let mut decoded = format!("/{}", pieces.next()?);
+    for piece in pieces {
+        let (digits, rest) = piece.split_at_checked(2).filter(|_| !piece.starts_with('+'))?;
+        match u8::from_str_radix(digits, 16).ok()? {
+            0 => return None,
+            byte if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) => decoded.push(byte.into()),
+            byte => decoded.push_str(&format!("%{byte:02X}")),
+        }
+        decoded.push_str(rest);
+    }
+    let mut previous = ' ';
+    decoded.retain(|letter| std::mem::replace(&mut previous, letter) != '/' || letter != '/');
+    (!has_dot_segment(&decoded)).then_some(decoded)
+}
+
+/// Some servers split at escaped slashes and at backslashes, and some drop `;parameters`.
+fn has_dot_segment(path: &str) -> bool {
+    let lenient = path.replace("%2F", "/").replace("%5C", "/").replace("%3B", ";");
+    lenient.split(['/', '\\']).any(|segment| matches!(segment.split(';').next(), Some("." | "..")))
+}
+
+/// Returns the rest of `path` if it begins with the whole segments of `prefix`.
+pub fn below<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
+    path.strip_prefix(prefix.trim_end_matches('/')).filter(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::canonical;
+
+    #[test]
+    fn paths_have_one_spelling() {
+        for (given, expected) in [
+            ("/", "/"),
+            ("//a///b/", "/a/b/"),
+            ("/%61dmin", "/admin"),
+            ("/a%2fb%20", "/a%2Fb%20"),
+            ("/..a/.b", "/..a/.b"),
+        ] {
+            assert_eq!(canonical(given).as_deref(), Some(expected));
+        }
+        for refused in
+            r"* /a/../b /a/. /a/%2e%2E/b /a/..%2fb /a/..;x/b /a/..\b /a%5c.. /%00 /% /%+1 /%aé".split(' ')
+        {
+            assert_eq!(canonical(refused), None, "{refused}");
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Turns the objects into a routing table and the statuses that differ, without I/O.
+
+mod condition;
+mod gateway;
+mod ingress;
+mod listener;
+#[cfg(test)]
+mod plan_test;
+mod reference;
+mod route;
+mod rule;
+
+use jiff::Timestamp;
+
+use crate::report::Report;
+use crate::roster::Roster;
+use crate::table::Table;
+use crate::world::World;
+
+pub struct Input {
+    pub world: World,
+    pub roster: Roster,
+    pub http_port: u16,
+    pub https_port: u16,
+    pub now: Timestamp,
+}
+
+#[derive(Default)]
+pub struct Plan {
+    pub table: Table,
+    pub report: Report,
+}
+
+/// The reason and message of a condition or an event.
+#[derive(Clone)]
+pub struct Fault {
+    pub reason: &'static str,
+    pub message: String,
+}
+
+fn fault(reason: &'static str, message: impl Into<String>) -> Fault {
+    Fault { reason, message: message.into() }
+}
+
+pub fn plan(input: &Input) -> Plan {
+    let mut plan = Plan::default();
+    ingress::plan(input, &mut plan);
+    gateway::plan(input, &mut plan);
+    plan
+}

@@ -1,0 +1,205 @@
+//! Objects in; statuses, events and the endpoints of requests out. `UPDATE_EXPECT=1` rewrites the expectations.
+
+use expect_test::{Expect, expect};
+use serde_json::{Value, json};
+
+use super::condition::items;
+use super::{Input, Plan, plan};
+use crate::fixture;
+use crate::roster::Roster;
+use crate::table::Table;
+use crate::world::Slice;
+
+/// The port of an endpoint tells which rule was chosen. Only the first endpoint may be used.
+const SERVICE: &str = "
+Service a/web: {spec: {ports: [{name: p1, port: 1}, {name: p2, port: 2}, {name: p3, port: 3}, {name: p4, port: 4}]}}
+EndpointSlice a/web:
+  metadata: {labels: {kubernetes.io/service-name: web}}
+  ports: [{name: p1, port: 1}, {name: p2, port: 2}, {name: p3, port: 3}, {name: p4, port: 4}]
+  endpoints: [{addresses: [10.1.0.1]}, {addresses: [10.1.0.2], conditions: {ready: false}}, {addresses: [127.0.0.1]}]
+";
+
+/// A request is `METHOD URL [HEADER=VALUE]`. Also checks that nothing more is written once the statuses are stored.
+fn check(yaml: &str, requests: &[&str], expected: Expect) {
+    let members = json!([
+        { "name": "m1", "addresses": ["10.0.0.1"], "open": [80, 443], "failed": { "81": "is taken" } },
+        { "name": "m2", "addresses": ["10.0.0.2"], "open": [80], "failed": { "443": "is taken" } },
+    ]);
+    let roster = Roster(serde_json::from_value(members).unwrap());
+    let input = |objects: &[Value]| Input { roster: roster.clone(), ..fixture::input(objects, Slice::of) };
+    let mut objects = fixture::objects(&[SERVICE, yaml].concat());
+    let Plan { table, report } = plan(&input(&objects));
+    let events = report.events.values().map(|event| (&event.involved_object.name, &event.message));
+    let mut lines: Vec<_> = events
+        .map(|(name, text)| format!("{}: {}", name.as_ref().unwrap(), text.as_ref().unwrap()))
+        .collect();
+    lines.sort();
+    for written in &report.statuses {
+        let (name, status) = (&written.key.name, &written.patch["status"]);
+        lines.push(format!("{name}:{}", describe(status).replace('"', "")));
+        objects.iter_mut().find(|object| object["metadata"]["name"] == *name).unwrap()["status"] =
+            status.clone();
+    }
+    lines.extend(requests.iter().map(|request| format!("{request} -> {}", ask(&table, request))));
+    expected.assert_eq(&lines.join("\n"));
+    assert!(plan(&Input { now: jiff::Timestamp::now(), ..input(&objects) }).report.statuses.is_empty());
+}
+
+fn describe(status: &Value) -> String {
+    let each = |list: &Value, show: fn(&Value) -> String| items(list).iter().map(show).collect::<String>();
+    [
+        each(&status["loadBalancer"]["ingress"], |it| format!(" {}", it["ip"])),
+        each(&status["addresses"], |it| format!(" {}", it["value"])),
+        each(&status["conditions"], |it| {
+            let reason =
+                if it["reason"] == it["type"] { String::new() } else { format!("({})", it["reason"]) };
+            format!(" {}{}{reason}", if it["status"] == "True" { "" } else { "!" }, it["type"])
+        }),
+        each(&status["listeners"], |it| {
+            format!("\n  {} with {}:{}", it["name"], it["attachedRoutes"], describe(it))
+        }),
+        each(&status["parents"], |it| format!(" [{}{}]", it["parentRef"]["name"], describe(it))),
+    ]
+    .concat()
+}
+
+/// Shows the backend for each draw, up to the sum of the weights.
+fn ask(table: &Table, line: &str) -> String {
+    let words: Vec<&str> = line.split(' ').collect();
+    let mut request = http::Request::builder().method(words[0]).uri(format!("http://{}", words[1]));
+    for (name, value) in words[2..].iter().map(|word| word.split_once('=').unwrap()) {
+        request = request.header(name, value);
+    }
+    let (head, ()) = request.body(()).unwrap().into_parts();
+    let Some(port) = table.get(&head.uri.port_u16().unwrap_or(80)) else { return "closed".to_owned() };
+    let Some(route) = port.route(head.uri.host().unwrap(), head.uri.path(), &head) else {
+        return "404".to_owned();
+    };
+    let show = |draw: u32| match route.rule.backend(draw.into()).map(|backend| &backend.endpoints) {
+        Some(Ok(endpoints)) => format!("{:?}", endpoints.ready),
+        Some(Err(status)) => status.as_str().to_owned(),
+        None => "no backend".to_owned(),
+    };
+    (0..route.rule.backends.iter().map(|backend| backend.weight).sum::<u32>().max(1)).map(show).collect()
+}
+
+#[test]
+fn ingresses_are_merged() {
+    let yaml = "
+IngressClass balsa: {spec: {controller: balsa.local/ingress}}
+Secret a/broken: {}
+Ingress a/first:
+  spec:
+    ingressClassName: balsa
+    defaultBackend: {service: {name: web, port: {number: 4}}}
+    rules:
+    - host: a.test
+      http:
+        paths:
+        - {path: /x/, pathType: Prefix, backend: {service: {name: web, port: {name: p1}}}}
+        - {path: /x/y, pathType: Exact, backend: {service: {name: web, port: {number: 2}}}}
+    - {host: '*.test', http: {paths: [{path: /, backend: {service: {name: web, port: {number: 3}}}}]}}
+Ingress b/second:
+  metadata: {annotations: {kubernetes.io/ingress.class: balsa, nginx.ingress.kubernetes.io/auth-type: basic}}
+  spec:
+    tls: [{secretName: broken}]
+    rules: [{host: a.test, http: {paths: [{path: /x, backend: {}}, {path: /z, backend: {service: {name: web}}}]}}]";
+    let requests = [
+        "GET a.test/x",
+        "GET a.test/x/y",
+        "GET a.test/x/y/",
+        "GET a.test/xy",
+        "GET a.test/z",
+        "GET b.test/x",
+        "GET c.b.test/",
+    ];
+    check(yaml, &requests, expect![""]);
+}
+
+#[test]
+fn ingresses_of_other_controllers_are_left_alone() {
+    let yaml = "
+IngressClass balsa:
+  metadata: &default {annotations: {ingressclass.kubernetes.io/is-default-class: 'true'}}
+  spec: {controller: balsa.local/ingress}
+IngressClass other: {metadata: *default, spec: {controller: other.test/ingress}}
+Ingress a/classless: {spec: {}}
+Ingress a/named: {spec: {ingressClassName: other}}";
+    check(yaml, &["GET a.test/"], expect!["GET a.test/ -> closed"]);
+}
+
+#[test]
+fn routes_have_precedence_and_weights() {
+    let yaml = "
+Gateway a/gate:
+  spec: {listeners: [{name: all, port: 80, protocol: HTTP}, {name: own, port: 80, protocol: HTTP, hostname: own.test}]}
+HTTPRoute a/any:
+  spec:
+    parentRefs: [{name: gate, sectionName: all}]
+    rules:
+    - backendRefs: [{name: web, port: 1, weight: 2}, {name: web, port: 2, weight: 0}, {name: gone, port: 1}]
+    - {matches: [{queryParams: [{name: q, value: a b}]}], backendRefs: [{name: web, port: 1}]}
+    - {matches: [{headers: [{name: V, value: two}]}], backendRefs: [{name: web, port: 2}]}
+    - {matches: [{method: PUT}, {path: {value: /x/long}}], backendRefs: [{name: web, port: 3}]}
+    - {matches: [{path: {value: /auth}}], filters: [{type: ExtensionRef}], backendRefs: [{name: web, port: 1}]}
+HTTPRoute a/wild:
+  spec:
+    parentRefs: [{name: gate}]
+    hostnames: ['*.b.test']
+    rules: [{matches: [{path: {value: /x}}], backendRefs: [{name: web, port: 4}]}]";
+    let requests = [
+        "GET a.test/",
+        "GET a.test/?q=a%20b",
+        "GET a.test/?q=a+b v=two",
+        "PUT a.test/ v=two",
+        "PUT a.test/auth",
+        "GET d.c.b.test/x/long",
+        "GET b.test/x/long",
+        "GET own.test/",
+    ];
+    check(yaml, &requests, expect![""]);
+}
+
+#[test]
+fn namespaces_need_permission() {
+    let yaml = "
+Namespace b: {metadata: {labels: {team: web}}}
+ReferenceGrant a/grant: {spec: {from: [{kind: HTTPRoute, namespace: b}], to: [{kind: Service, name: web}]}}
+Gateway a/gate:
+  spec:
+    listeners:
+    - {name: same, port: 80, protocol: HTTP, hostname: same.test}
+    - {name: all, port: 80, protocol: HTTP, hostname: all.test, allowedRoutes: {namespaces: {from: All}}}
+    - {name: team, port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {team: web}}}}}
+    - {name: tls, port: 443, protocol: HTTPS, tls: {certificateRefs: [{namespace: b, name: key}]}}
+HTTPRoute b/granted:
+  spec:
+    parentRefs: [{namespace: a, name: gate, sectionName: team}, {namespace: a, name: gate, sectionName: same}]
+    rules: &rules [{backendRefs: [{namespace: a, name: web, port: 1}]}]
+HTTPRoute c/ungranted: {spec: {parentRefs: [{namespace: a, name: gate}], rules: *rules}}
+HTTPRoute c/left:
+  spec: {}
+  status: {parents: [{controllerName: balsa.local/ingress}, {controllerName: other.test/it, parentRef: {name: foreign}}]}";
+    check(yaml, &["GET team.test/", "GET all.test/", "GET same.test/"], expect![""]);
+}
+
+#[test]
+fn conflicts_and_unsupported_fields_are_told() {
+    let yaml = "
+GatewayClass tuned: {spec: {parametersRef: {name: it}}}
+Secret a/empty: {}
+Gateway a/first: {spec: {listeners: [{name: web, port: 80, protocol: HTTP}, {name: taken, port: 81, protocol: HTTP}]}}
+Gateway a/private: {spec: {addresses: [{value: 10.0.0.9}], listeners: [{name: web, port: 82, protocol: HTTP}]}}
+Gateway a/second:
+  spec:
+    listeners:
+    - {name: web, port: 80, protocol: HTTP}
+    - {name: tls, port: 81, protocol: HTTPS, tls: {certificateRefs: [{name: empty}]}}
+    - {name: tcp, port: 83, protocol: TCP, allowedRoutes: {kinds: [{kind: TCPRoute}]}}
+HTTPRoute a/late: {spec: {parentRefs: [{name: second}], rules: [{backendRefs: [{name: web, port: 1}]}]}}
+HTTPRoute a/regex:
+  spec:
+    parentRefs: [{name: first}, {name: first, port: 9}]
+    rules: [{matches: [{path: {type: RegularExpression, value: /}}]}]";
+    check(yaml, &["GET a.test/", "GET a.test:82/", "GET a.test:83/"], expect![""]);
+}

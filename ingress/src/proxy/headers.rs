@@ -1,0 +1,129 @@
+//! The headers that a proxy removes and adds. Source: RFC 9110 §7.6.1.
+
+use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, EXPECT, TE, TRANSFER_ENCODING, UPGRADE};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version};
+
+use super::connection::Connection;
+use super::target::Target;
+use crate::limits::HOPS;
+use crate::table::Edit;
+
+pub const HOP_BY_HOP: [&str; 9] = [
+    "connection",
+    "http2-settings",
+    "keep-alive",
+    "proxy-authenticate",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "transfer-encoding",
+    "upgrade",
+];
+const HOP_COUNT: &str = "x-balsa-hops";
+
+/// No other upgrade passes: after one to h2c, a client could send requests that no route has matched.
+pub fn wants_websocket(request: &Parts) -> bool {
+    request.version == Version::HTTP_11
+        && request.method == Method::GET
+        && has_token(&request.headers, CONNECTION, "upgrade")
+        && has_token(&request.headers, UPGRADE, "websocket")
+}
+
+pub fn add_websocket(headers: &mut HeaderMap) {
+    headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
+    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+}
+
+/// Runs before the routing, so that a match on a header cannot be met by a forged one either.
+pub fn prepare_request(
+    headers: &mut HeaderMap,
+    target: &Target,
+    connection: &Connection,
+) -> Result<(), StatusCode> {
+    let takes_trailers = has_token(headers, TE, "trailers");
+    remove_hop_by_hop(headers);
+    remove_claims(headers);
+    // hyper answers it when the body is first read.
+    headers.remove(EXPECT);
+    if takes_trailers {
+        headers.insert(TE, HeaderValue::from_static("trailers"));
+    }
+    // HTTP/2 may split the cookies, and HTTP/1 must not (RFC 9113 §8.2.3).
+    let cookies: Vec<&[u8]> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
+    if cookies.len() > 1 {
+        let joined = cookies.join(&b"; "[..]);
+        set(headers, "cookie", joined)?;
+    }
+    let client = connection.client.to_string();
+    set(headers, "host", target.authority.as_str())?;
+    set(headers, "x-forwarded-for", &client)?;
+    set(headers, "x-real-ip", &client)?;
+    set(headers, "x-forwarded-host", target.authority.as_str())?;
+    set(headers, "x-forwarded-port", connection.local.port().to_string())?;
+    set(headers, "x-forwarded-proto", connection.scheme())
+}
+
+/// Applies a route's edits and counts this hop, which the edits cannot undo.
+pub fn edit_request<'a>(
+    headers: &mut HeaderMap,
+    edits: impl Iterator<Item = &'a Edit>,
+) -> Result<(), StatusCode> {
+    let hops: u8 =
+        tokens(headers, HeaderName::from_static(HOP_COUNT)).find_map(|it| it.parse().ok()).unwrap_or(0);
+    if hops >= HOPS {
+        return Err(StatusCode::LOOP_DETECTED);
+    }
+    edit(headers, edits);
+    set(headers, HOP_COUNT, (hops + 1).to_string())
+}
+
+pub fn edit<'a>(headers: &mut HeaderMap, edits: impl Iterator<Item = &'a Edit>) {
+    for edit in edits {
+        match edit {
+            Edit::Set(name, value) => _ = headers.insert(name, value.clone()),
+            Edit::Add(name, value) => _ = headers.append(name, value.clone()),
+            Edit::Remove(name) => _ = headers.remove(name),
+        }
+    }
+}
+
+pub fn set(headers: &mut HeaderMap, name: &'static str, value: impl AsRef<[u8]>) -> Result<(), StatusCode> {
+    headers.insert(name, HeaderValue::from_bytes(value.as_ref()).or(Err(StatusCode::BAD_REQUEST))?);
+    Ok(())
+}
+
+pub fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    // The chunks decided the length, so the next reader must not be told another.
+    if headers.contains_key(TRANSFER_ENCODING) {
+        headers.remove(CONTENT_LENGTH);
+    }
+    let named: Vec<String> = tokens(headers, CONNECTION).map(str::to_owned).collect();
+    for name in named.iter().map(String::as_str).chain(HOP_BY_HOP) {
+        headers.remove(name);
+    }
+}
+
+/// Removes the headers that only a proxy may send. CGI reads `_` as `-`, and makes `HTTP_PROXY` of `Proxy`.
+pub fn remove_claims(headers: &mut HeaderMap) {
+    let is_claim = |name: &&HeaderName| {
+        let name = name.as_str().replace(['_', '.'], "-");
+        name.starts_with("x-forwarded") || matches!(name.as_str(), "forwarded" | "x-real-ip" | "proxy")
+    };
+    for name in headers.keys().filter(is_claim).cloned().collect::<Vec<_>>() {
+        headers.remove(name);
+    }
+}
+
+pub fn has_token(headers: &HeaderMap, name: HeaderName, token: &str) -> bool {
+    tokens(headers, name).any(|found| found.eq_ignore_ascii_case(token))
+}
+
+fn tokens(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    headers
+        .get_all(name)
+        .into_iter()
+        .flat_map(HeaderValue::to_str)
+        .flat_map(|value| value.split(','))
+        .map(str::trim)
+}

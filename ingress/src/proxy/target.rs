@@ -1,0 +1,79 @@
+//! The host and path that a request asks for, and the URLs that rewrites and redirects make of them.
+
+use http::header::HOST;
+use http::request::Parts;
+use http::uri::Authority;
+use http::{StatusCode, Version};
+
+use super::connection::Connection;
+use crate::gateway_api::{PathModifier, Redirect};
+use crate::limits::HOST_BYTES;
+use crate::path;
+use crate::table::Route;
+
+pub struct Target {
+    /// As the client wrote it.
+    pub authority: Authority,
+    /// In lower case, without the port and a final dot.
+    pub host: String,
+    pub path: String,
+    /// With its question mark, or empty.
+    query: String,
+}
+
+impl Target {
+    /// `None` for a request that is malformed or ambiguous. Source: RFC 9112 §3.2.
+    pub fn of(request: &Parts, connection: &Connection) -> Option<Self> {
+        let mut hosts = request.headers.get_all(HOST).iter();
+        let authority: Authority = match (request.uri.authority(), hosts.next(), hosts.next()) {
+            (Some(authority), _, None) => authority.clone(),
+            (None, Some(host), None) => host.as_bytes().try_into().ok()?,
+            (None, None, _) if request.version == Version::HTTP_10 => {
+                connection.local.to_string().parse().ok()?
+            }
+            _ => return None,
+        };
+        let host = authority.host().trim_end_matches('.').to_ascii_lowercase();
+        let is_plain =
+            authority.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+        let has_valid_port = authority.port().is_some() || authority.as_str() == authority.host();
+        if !is_plain || !has_valid_port || !(1..=HOST_BYTES).contains(&host.len()) {
+            return None;
+        }
+        let query = request.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        Some(Self { authority, host, path: path::canonical(request.uri.path())?, query })
+    }
+
+    pub fn path_and_query(&self, route: &Route, modifier: &PathModifier) -> String {
+        let path = match (&modifier.replace_full_path, &modifier.replace_prefix_match) {
+            (Some(full), _) => full.clone(),
+            (None, Some(prefix)) => {
+                [prefix.trim_end_matches('/'), path::below(&route.when.path, &self.path).unwrap_or_default()]
+                    .concat()
+            }
+            (None, None) => self.path.clone(),
+        };
+        [if path.is_empty() { "/" } else { &path }, &self.query].concat()
+    }
+
+    /// The status and location, if the route redirects this request.
+    pub fn redirect(&self, route: &Route, connection: &Connection) -> Option<(u16, String)> {
+        let to_https =
+            route.rule.https_port.filter(|_| connection.server_name.is_none()).map(|port| Redirect {
+                scheme: Some("https".to_owned()),
+                port: Some(port),
+                status_code: Some(StatusCode::PERMANENT_REDIRECT.as_u16()),
+                ..Redirect::default()
+            });
+        let redirect = route.rule.redirect.as_ref().or(to_https.as_ref())?;
+        let scheme = redirect.scheme.as_deref().unwrap_or(connection.scheme());
+        let port =
+            match (scheme, redirect.port.or(redirect.scheme.is_none().then_some(connection.local.port()))) {
+                ("http", Some(80)) | ("https", Some(443)) | (_, None) => String::new(),
+                (_, Some(port)) => format!(":{port}"),
+            };
+        let host = redirect.hostname.as_ref().unwrap_or(&self.host);
+        let location = format!("{scheme}://{host}{port}{}", self.path_and_query(route, &redirect.path));
+        Some((redirect.status_code.unwrap_or(StatusCode::FOUND.as_u16()), location))
+    }
+}

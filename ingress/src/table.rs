@@ -1,0 +1,172 @@
+//! The routing table: all that the proxy knows. A plan makes a whole new one, and requests keep the one they began with.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::request::Parts;
+use http::{HeaderName, HeaderValue, StatusCode};
+use rustls::sign::CertifiedKey;
+
+use crate::gateway_api::{Redirect, Rewrite};
+use crate::{host, path};
+
+pub type Table = BTreeMap<u16, Port>;
+/// By host pattern; each list is in the order of precedence.
+pub type Routes = BTreeMap<String, Vec<Route>>;
+
+#[derive(Default)]
+pub struct Port {
+    pub is_tls: bool,
+    /// The listeners of Gateways, by host pattern.
+    pub listeners: BTreeMap<String, Listener>,
+    pub ingresses: Arc<Ingresses>,
+}
+
+#[derive(Default)]
+pub struct Listener {
+    pub certificates: Vec<Arc<CertifiedKey>>,
+    pub routes: Routes,
+}
+
+#[derive(Default)]
+pub struct Ingresses {
+    /// By host pattern.
+    pub certificates: BTreeMap<String, Arc<CertifiedKey>>,
+    pub routes: Routes,
+    pub default: Option<Route>,
+}
+
+#[derive(Clone)]
+pub struct Route {
+    pub when: Match,
+    pub rule: Arc<Rule>,
+}
+
+/// The default matches every request, and has the lowest precedence.
+#[derive(Clone, Default, PartialEq)]
+pub struct Match {
+    pub path: String,
+    pub is_exact: bool,
+    pub method: Option<String>,
+    pub headers: BTreeMap<String, String>,
+    pub query: BTreeMap<String, String>,
+}
+
+/// A rule without backends and without a redirect answers 500.
+#[derive(Default)]
+pub struct Rule {
+    pub backends: Vec<Backend>,
+    pub edits: Edits,
+    pub redirect: Option<Redirect>,
+    /// Requests without TLS are redirected to this port.
+    pub https_port: Option<u16>,
+    pub rewrite: Rewrite,
+    /// Covers the whole exchange.
+    pub timeout: Option<Duration>,
+}
+
+pub struct Backend {
+    pub weight: u32,
+    /// The error is the answer for a reference that could not be resolved.
+    pub endpoints: Result<Endpoints, StatusCode>,
+    pub edits: Edits,
+}
+
+pub struct Endpoints {
+    pub ready: Vec<SocketAddr>,
+    pub is_h2c: bool,
+}
+
+#[derive(Default)]
+pub struct Edits {
+    pub request: Vec<Edit>,
+    pub response: Vec<Edit>,
+}
+
+pub enum Edit {
+    Set(HeaderName, HeaderValue),
+    Add(HeaderName, HeaderValue),
+    Remove(HeaderName),
+}
+
+impl Port {
+    /// The most specific host owns a request: the routes of wider listeners and Ingress hosts do not get it.
+    pub fn route(&self, host: &str, path: &str, request: &Parts) -> Option<&Route> {
+        let patterns = host::patterns(host);
+        let Some(owner) = self.owner(&patterns) else { return self.ingresses.default.as_ref() };
+        let listener = self.listeners.get(owner);
+        let of_gateway = patterns.iter().filter_map(|pattern| listener?.routes.get(pattern));
+        let default = self.ingresses.default.iter().filter(|_| listener.is_none() || owner.is_empty());
+        let mut routes = of_gateway.chain(self.ingresses.routes.get(owner)).flatten().chain(default);
+        routes.find(|route| route.when.accepts(path, request))
+    }
+
+    /// Whether `host` belongs to another listener than the one that the TLS connection was made with.
+    pub fn is_misdirected(&self, host: &str, server_name: &str) -> bool {
+        let owner = |name| self.owner(&host::patterns(name)).cloned();
+        host != server_name
+            && owner(host)
+                .is_some_and(|own| self.listeners.contains_key(&own) && Some(own) != owner(server_name))
+    }
+
+    pub fn certificates(&self, server_name: &str) -> &[Arc<CertifiedKey>] {
+        let find = |pattern: &String| match self.listeners.get(pattern) {
+            Some(listener) => Some(listener.certificates.as_slice()),
+            None => self.ingresses.certificates.get(pattern).map(std::slice::from_ref),
+        };
+        host::patterns(server_name).iter().find_map(find).unwrap_or_default()
+    }
+
+    fn owner<'a>(&self, patterns: &'a [String]) -> Option<&'a String> {
+        patterns
+            .iter()
+            .find(|name| self.listeners.contains_key(*name) || self.ingresses.routes.contains_key(*name))
+    }
+}
+
+impl Match {
+    /// Matches a path alone. `None` if no request can have the path.
+    pub fn of_path(path: &str, path_type: &str) -> Option<Self> {
+        let (mut path, is_exact) = (path::canonical(path)?, path_type == "Exact");
+        if !is_exact && path.len() > 1 && path.ends_with('/') {
+            path.pop();
+        }
+        Some(Self { path, is_exact, ..Self::default() })
+    }
+
+    fn accepts(&self, path: &str, request: &Parts) -> bool {
+        let has_header =
+            |(name, value): (&String, &String)| request.headers.get(name).is_some_and(|it| it == value);
+        let has_parameter = |(name, value): (&String, &String)| {
+            let mut given = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes());
+            given.find(|(key, _)| key == name).is_some_and(|(_, given)| given == *value)
+        };
+        (if self.is_exact { self.path == path } else { path::below(&self.path, path).is_some() })
+            && self.method.as_ref().is_none_or(|method| method == request.method.as_str())
+            && self.headers.iter().all(has_header)
+            && self.query.iter().all(has_parameter)
+    }
+}
+
+/// Keeps `routes` in the Gateway API's order of precedence. Among equals, the one that was inserted first wins.
+pub fn insert(routes: &mut Vec<Route>, route: Route) {
+    let rank = |Route { when, .. }: &Route| {
+        Reverse((when.is_exact, when.path.len(), when.method.is_some(), when.headers.len(), when.query.len()))
+    };
+    routes.insert(routes.partition_point(|other| rank(other) <= rank(&route)), route);
+}
+
+impl Rule {
+    /// Chooses by weight; `draw` is any random number.
+    pub fn backend(&self, draw: u64) -> Option<&Backend> {
+        let point = draw.checked_rem(self.backends.iter().map(|backend| u64::from(backend.weight)).sum())?;
+        let mut passed = 0;
+        self.backends.iter().find(|backend| {
+            passed += u64::from(backend.weight);
+            point < passed
+        })
+    }
+}

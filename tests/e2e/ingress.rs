@@ -1,0 +1,114 @@
+//! The examples of an Ingress and a Gateway, asked from outside: ports on demand, certificates, statuses, two instances.
+
+use anyhow::{Result, ensure};
+use balsa_apiserver::pki::{Authority, Usage};
+use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_chaos_tests::lab::{Cluster, Host, Process, binary, eventually};
+
+use super::clients::spread_over;
+use super::hello::{EXAMPLE, RUNNING};
+
+const INGRESS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/ingress.yaml");
+const GATEWAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/gateway.yaml");
+const CRDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/gateway-crds.yaml");
+const ADDRESSES: &str = "{.status.loadBalancer.ingress[*].ip}";
+
+pub fn ingresses_and_gateways_route(cluster: &mut Cluster) -> Result<()> {
+    ports_are_closed(cluster)?;
+    cluster.kubectl_ok(&["apply", "-f", EXAMPLE, "-f", INGRESS])?;
+    eventually("every pod answers", RUNNING, || {
+        spread_over(3, || curl(cluster, &["http://hello.example/"]))
+    })?;
+    shows(cluster, "ingress/hello", ADDRESSES, &Host::ADDRESS.to_string())?;
+    a_second_instance_comes_and_goes(cluster)?;
+    certificates_are_followed(cluster)?;
+    a_gateway_routes(cluster)?;
+    cluster.kubectl_ok(&["patch", "ingress/hello", "-p", r#"{"spec":{"ingressClassName":"other"}}"#])?;
+    shows(cluster, "ingress/hello", ADDRESSES, "")?;
+    eventually("the ports close", RUNNING, || ports_are_closed(cluster))?;
+    cluster.kubectl_ok(&["delete", "ingress/hello"]).map(drop)
+}
+
+/// It cannot have port 80, so it is named in an event and stays out of the status.
+fn a_second_instance_comes_and_goes(cluster: &Cluster) -> Result<()> {
+    let mut command = cluster.host().command(binary("balsa")?);
+    command.args(["ingress", "--name=second", "--publish-address=192.0.2.1", "--kubeconfig"]);
+    command.arg(cluster.data_dir().join("pki/ingress.kubeconfig"));
+    let mut second = Process::start(&mut command, &cluster.scratch().join("ingress.log"))?;
+    let is_told = |events: &str| events.contains("port 80 on second belongs to another program");
+    cluster.kubectl_until("the taken port is told", RUNNING, &["get", "events"], is_told)?;
+    shows(cluster, "ingress/hello", ADDRESSES, &Host::ADDRESS.to_string())?;
+    ensure!(second.stop()?.success(), "the second instance failed:\n{}", second.log());
+    Ok(())
+}
+
+fn certificates_are_followed(cluster: &Cluster) -> Result<()> {
+    let tls = r#"{"spec":{"tls":[{"hosts":["hello.example"],"secretName":"hello"}]}}"#;
+    cluster.kubectl_ok(&["patch", "ingress/hello", "-p", tls])?;
+    for stem in ["first", "renewed"] {
+        let [ca, ca_key, cert, key] = ["-ca.crt", "-ca.key", ".crt", ".key"]
+            .map(|end| format!("{}/{stem}{end}", cluster.scratch().display()));
+        let usage = Usage::Server { common_name: "hello".to_owned(), sans: vec!["hello.example".to_owned()] };
+        Authority::ensure(ca.as_ref(), ca_key.as_ref(), stem)?.ensure_leaf(
+            cluster.scratch(),
+            stem,
+            &usage,
+        )?;
+        cluster.kubectl_ok(&["create", "secret", "tls", "hello", "--cert", &cert, "--key", &key])?;
+        let ask = ["--cacert", &ca, "-w", "HTTP/%{http_version}", "https://hello.example/"];
+        let answer = eventually("the certificate is served", RUNNING, || curl(cluster, &ask))?;
+        ensure!(answer.starts_with("hello from") && answer.ends_with("HTTP/2"), "over TLS: {answer}");
+        cluster.kubectl_ok(&["delete", "secret/hello"])?;
+    }
+    Ok(())
+}
+
+fn a_gateway_routes(cluster: &Cluster) -> Result<()> {
+    cluster.kubectl_ok(&["apply", "-f", CRDS])?;
+    eventually("the kinds are served", RUNNING, || cluster.kubectl_ok(&["apply", "-f", GATEWAY]))?;
+    eventually("the route answers", RUNNING, || curl(cluster, &["http://hello.example:8080/hello"]))?;
+    shows(cluster, "httproute/hello", "{.status.parents[*].conditions[*].reason}", "Accepted ResolvedRefs")?;
+    let reserved = r#"[{"op":"add","path":"/spec/listeners/-","value":{"name":"metrics","protocol":"HTTP","port":2381}}]"#;
+    cluster.kubectl_ok(&["patch", "gateway/hello", "--type=json", "-p", reserved])?;
+    shows(
+        cluster,
+        "gateway/hello",
+        "{.status.listeners[*].conditions[0].reason}",
+        "Accepted PortUnavailable",
+    )?;
+    cluster.kubectl_ok(&["delete", "-f", CRDS]).map(drop)
+}
+
+/// curl's error 7 is a refused connection.
+fn ports_are_closed(cluster: &Cluster) -> Result<()> {
+    for port in [80, 443, 8080] {
+        let outcome = curl(cluster, &[&format!("http://hello.example:{port}/")]);
+        ensure!(
+            outcome.as_ref().is_err_and(|error| error.to_string().contains("(7)")),
+            "port {port}: {outcome:?}"
+        );
+    }
+    Ok(())
+}
+
+fn shows(cluster: &Cluster, object: &str, path: &str, expected: &str) -> Result<()> {
+    let get = ["get", object, "-o", &format!("jsonpath={path}")];
+    cluster
+        .kubectl_until(&format!("{object} shows {expected:?}"), RUNNING, &get, |found| found == expected)
+        .map(drop)
+}
+
+/// Every name leads to the cluster's host.
+fn curl(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
+    let mut command = cluster.host().outside_command("curl");
+    command.args([
+        "-sSf",
+        "--noproxy",
+        "*",
+        "--max-time",
+        "5",
+        "--connect-to",
+        &format!("::{}:", Host::ADDRESS),
+    ]);
+    expect_success("curl", &command.args(arguments).output()?)
+}
