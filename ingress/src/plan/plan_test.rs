@@ -113,7 +113,26 @@ Ingress b/second:
         "GET b.test/x",
         "GET c.b.test/",
     ];
-    check(yaml, &requests, expect![""]);
+    check(
+        yaml,
+        &requests,
+        expect![[r#"
+        second: an older rule serves a.test/x: remove one of them
+        second: annotations of other controllers have no effect: nginx.ingress.kubernetes.io/auth-type
+        second: port 443 on m2 is taken
+        second: resource backends are not supported: name a Service
+        second: the Secret b/broken cannot be used: it is missing, or its type is not kubernetes.io/tls
+        second: the Service b/web does not exist
+        first: 10.0.0.1 10.0.0.2
+        second: 10.0.0.1
+        GET a.test/x -> [10.1.0.1:1]
+        GET a.test/x/y -> [10.1.0.1:2]
+        GET a.test/x/y/ -> [10.1.0.1:1]
+        GET a.test/xy -> [10.1.0.1:4]
+        GET a.test/z -> 503
+        GET b.test/x -> [10.1.0.1:3]
+        GET c.b.test/ -> [10.1.0.1:4]"#]],
+    );
 }
 
 #[test]
@@ -157,7 +176,24 @@ HTTPRoute a/wild:
         "GET b.test/x/long",
         "GET own.test/",
     ];
-    check(yaml, &requests, expect![""]);
+    check(
+        yaml,
+        &requests,
+        expect![[r#"
+        any: [gate Accepted !ResolvedRefs(BackendNotFound) PartiallyInvalid(UnsupportedValue)]
+        wild: [gate Accepted ResolvedRefs]
+        gate: 10.0.0.1 10.0.0.2 Accepted Programmed
+          all with 2: Accepted ResolvedRefs Programmed
+          own with 0: Accepted ResolvedRefs Programmed
+        GET a.test/ -> [10.1.0.1:1][10.1.0.1:1]500
+        GET a.test/?q=a%20b -> [10.1.0.1:1]
+        GET a.test/?q=a+b v=two -> [10.1.0.1:2]
+        PUT a.test/ v=two -> [10.1.0.1:3]
+        PUT a.test/auth -> no backend
+        GET d.c.b.test/x/long -> [10.1.0.1:4]
+        GET b.test/x/long -> [10.1.0.1:3]
+        GET own.test/ -> 404"#]],
+    );
 }
 
 #[test]
@@ -180,7 +216,22 @@ HTTPRoute c/ungranted: {spec: {parentRefs: [{namespace: a, name: gate}], rules: 
 HTTPRoute c/left:
   spec: {}
   status: {parents: [{controllerName: balsa.local/ingress}, {controllerName: other.test/it, parentRef: {name: foreign}}]}";
-    check(yaml, &["GET team.test/", "GET all.test/", "GET same.test/"], expect![""]);
+    check(
+        yaml,
+        &["GET team.test/", "GET all.test/", "GET same.test/"],
+        expect![[r#"
+        granted: [gate Accepted ResolvedRefs] [gate !Accepted(NotAllowedByListeners) ResolvedRefs]
+        left: [foreign]
+        ungranted: [gate Accepted !ResolvedRefs(RefNotPermitted)]
+        gate: 10.0.0.1 10.0.0.2 Accepted Programmed
+          same with 0: Accepted ResolvedRefs Programmed
+          all with 1: Accepted ResolvedRefs Programmed
+          team with 1: Accepted ResolvedRefs Programmed
+          tls with 0: Accepted !ResolvedRefs(RefNotPermitted) !Programmed(Invalid)
+        GET team.test/ -> [10.1.0.1:1]
+        GET all.test/ -> 500
+        GET same.test/ -> 404"#]],
+    );
 }
 
 #[test]
@@ -201,5 +252,24 @@ HTTPRoute a/regex:
   spec:
     parentRefs: [{name: first}, {name: first, port: 9}]
     rules: [{matches: [{path: {type: RegularExpression, value: /}}]}]";
-    check(yaml, &["GET a.test/", "GET a.test:82/", "GET a.test:83/"], expect![""]);
+    check(
+        yaml,
+        &["GET a.test/", "GET a.test:82/", "GET a.test:83/"],
+        expect![[r#"
+        tuned: !Accepted(InvalidParameters)
+        late: [second Accepted ResolvedRefs]
+        regex: [first !Accepted(UnsupportedValue) ResolvedRefs] [first !Accepted(NoMatchingParent) ResolvedRefs]
+        first: 10.0.0.1 10.0.0.2 Accepted(ListenersNotValid) Programmed
+          web with 0: Accepted ResolvedRefs Programmed
+          taken with 0: !Accepted(PortUnavailable) ResolvedRefs !Programmed(Invalid)
+        private: !Accepted(UnsupportedAddress) !Programmed(Invalid)
+          web with 0: Accepted ResolvedRefs !Programmed(Invalid)
+        second: !Accepted(ListenersNotValid) !Programmed(Invalid)
+          web with 1: !Accepted(HostnameConflict) Conflicted(HostnameConflict) ResolvedRefs !Programmed(Invalid)
+          tls with 1: !Accepted(ProtocolConflict) Conflicted(ProtocolConflict) !ResolvedRefs(InvalidCertificateRef) !Programmed(Invalid)
+          tcp with 0: !Accepted(UnsupportedProtocol) !ResolvedRefs(InvalidRouteKinds) !Programmed(Invalid)
+        GET a.test/ -> 404
+        GET a.test:82/ -> closed
+        GET a.test:83/ -> closed"#]],
+    );
 }

@@ -146,7 +146,23 @@ async fn read_until(stream: &mut TcpStream, end: &str) -> String {
 async fn filters_apply_and_clients_cannot_forge_their_address() {
     let headers = "X-Forwarded-For: 10.9.9.9\nX_Real_IP: 10.9.9.9\nForwarded: for=10.9.9.9\nX-Forwarded-Ssl: on\n\
         Connection: x-real-ip, upgrade, hop\nUpgrade: h2c\nHop: 1\nA: given\nB: given\nCookie: a\nCookie: b\n";
-    expect![""].assert_eq(&Site::start("").await.get("//%6fld/x?q=%2e", headers).await);
+    expect![[r#"
+        HTTP/1.1 200 OK
+        c: set
+        connection: close
+
+        /new/x?q=%2e HTTP/1.1
+        a=added
+        a=given
+        cookie=a; b
+        host=inner.test
+        x-balsa-hops=1
+        x-forwarded-for=127.0.0.1
+        x-forwarded-host=a.test
+        x-forwarded-port=FRONT
+        x-forwarded-proto=http
+        x-real-ip=127.0.0.1"#]]
+    .assert_eq(&Site::start("").await.get("//%6fld/x?q=%2e", headers).await);
 }
 
 #[tokio::test]
