@@ -31,6 +31,7 @@ pub struct ClusterSettings {
     /// Stays set once a range was given: Services with their finalizer need the cloud controllers to be deleted.
     pub has_cloud: bool,
     pub pod_network: balsa_nodeagent::network::Mode,
+    pub ingress: bool,
     pub local_storage: bool,
     pub exposes_metrics: bool,
 }
@@ -52,6 +53,7 @@ impl Default for ClusterSettings {
             load_balancer_ranges: Vec::new(),
             has_cloud: false,
             pod_network: Default::default(),
+            ingress: true,
             local_storage: true,
             exposes_metrics: false,
         }

@@ -99,6 +99,10 @@ pub struct Args {
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub scheduler_arg: Vec<String>,
 
+    /// A flag for the ingress controller.
+    #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
+    pub ingress_arg: Vec<String>,
+
     /// A flag for the node agent.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub nodeagent_arg: Vec<String>,
@@ -120,6 +124,7 @@ impl Args {
             Part::Cloud => &self.cloud_controllers_arg,
             Part::Scheduler => &self.scheduler_arg,
             Part::NodeAgent => &self.nodeagent_arg,
+            Part::Ingress => &self.ingress_arg,
             Part::Keeper => &[],
         }
     }
