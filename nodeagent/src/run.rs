@@ -56,6 +56,7 @@ pub async fn run(
         return Err(Error::NotRoot);
     }
     config.notes.iter().for_each(|note| warn!("{note}"));
+    let config = crate::runtime::cgroup_driver::adopt(config).await?;
     check_cgroup_driver(&config)?;
     let (containerd, runtime) = start_runtime(&config.runtime).await?;
     let stop_containerd = CancellationToken::new();

@@ -13,9 +13,10 @@ use tokio::process::Command;
 use tokio::time::Instant;
 use tracing::info;
 
+use super::Runtime;
 use super::archive::{self, Archive, Entry, ImageSource};
-use super::{Runtime, cri::Cri};
-use crate::limits;
+use super::cri::{Cri, is_version_1};
+use crate::{command, limits};
 
 /// The name under which containerd's configuration knows the sandbox image.
 pub const PAUSE_IMAGE: &str = "balsa.local/pause:1";
@@ -114,6 +115,7 @@ impl Importer {
     async fn import(&self, tar: &[u8]) -> Result<(), Error> {
         let mut ctr = Command::new("ctr");
         ctr.arg("--address").arg(&self.socket).args(["--namespace", "k8s.io", "images", "import"]);
+        ctr.args(imports_by_transfer().await.then_some("--local"));
         ctr.args(["--snapshotter", self.snapshotter, "-"]);
         ctr.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
         let mut child = ctr.spawn().map_err(Error::StartCtr)?;
@@ -144,6 +146,12 @@ impl Importer {
         }
         Ok(())
     }
+}
+
+/// From 2.0 on `ctr` leaves an import to the transfer service, which unpacks only for overlayfs. 1.6 has no flag against it.
+async fn imports_by_transfer() -> bool {
+    let said = command::output(Command::new("ctr").arg("--version")).await;
+    said.is_ok_and(|said| !String::from_utf8_lossy(&said.stdout).split_whitespace().any(is_version_1))
 }
 
 fn archives(folder: &Path) -> Vec<PathBuf> {

@@ -10,20 +10,23 @@
 
 use std::convert::Infallible;
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use tokio::io::unix::AsyncFd;
+use tokio::net::UnixStream;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use super::carried::{self, Importer, PAUSE_IMAGE};
-use super::{Runtime, cri::Cri};
+use super::carried::{self, Importer};
+use super::{Runtime, configuration, cri::Cri};
 use crate::remove_tree::remove_tree;
 use crate::volume::mounts;
 use crate::{cgroup, limits};
@@ -42,6 +45,12 @@ pub enum Error {
     },
     #[error("prepare {}", path.display())]
     Prepare {
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    #[error("correct or remove {}", path.display())]
+    Addition {
         path: PathBuf,
         #[source]
         source: io::Error,
@@ -203,8 +212,7 @@ impl Process {
         }
     }
 
-    /// Returns when the process is gone. A process that is not our child has no event to wait for, so it is looked at
-    /// once a second, as the relist looks at pods.
+    /// Returns when the process is gone.
     async fn ended(&mut self) {
         match self {
             Self::Child(child) => {
@@ -214,7 +222,7 @@ impl Process {
             }
             Self::Adopted(pid) => {
                 let mut tick = tokio::time::interval(limits::RELIST);
-                while is_containerd(*pid, None) {
+                while is_containerd(*pid, None) && exit_of(*pid).await.is_err() {
                     tick.tick().await;
                 }
             }
@@ -229,8 +237,13 @@ fn prepare(config: &Config) -> Result<&'static str, Error> {
     }
     let snapshotter = if overlay_works(&config.folder) { "overlayfs" } else { "native" };
     let path = config.config_file();
-    let text = configuration(config, snapshotter, !cgroup::Hierarchy::detect().is_writable());
-    std::fs::write(&path, text).map_err(|source| Error::Prepare { path, source })?;
+    let text = configuration::text(config, snapshotter)?;
+    let written = File::create(&path).and_then(|mut file| {
+        // The operator's settings may hold the password of a registry.
+        file.set_permissions(PermissionsExt::from_mode(0o600))?;
+        file.write_all(text.as_bytes())
+    });
+    written.map_err(|source| Error::Prepare { path, source })?;
     Ok(snapshotter)
 }
 
@@ -262,69 +275,33 @@ fn overlay_works(folder: &Path) -> bool {
     mounted
 }
 
-/// Plugins of containerd that the CRI service does not use: other snapshotters want their own kernel modules and
-/// only fill the log, and the restart monitor would compete with us.
-const DISABLED_PLUGINS: [&str; 7] = [
-    "io.containerd.snapshotter.v1.aufs",
-    "io.containerd.snapshotter.v1.btrfs",
-    "io.containerd.snapshotter.v1.devmapper",
-    "io.containerd.snapshotter.v1.zfs",
-    "io.containerd.internal.v1.opt",
-    "io.containerd.internal.v1.restart",
-    "io.containerd.internal.v1.tracing",
-];
-
-fn configuration(config: &Config, snapshotter: &str, without_cgroups: bool) -> String {
-    let quoted = |path: &Path| format!("{:?}", path.display().to_string());
-    let disabled = DISABLED_PLUGINS.map(|plugin| format!("{plugin:?}")).join(", ");
-    format!(
-        r#"# Written by balsa at every start.
-version = 2
-root = {root}
-state = {state}
-disabled_plugins = [{disabled}]
-[grpc]
-  address = {socket}
-[plugins."io.containerd.grpc.v1.cri"]
-  restrict_oom_score_adj = true
-  disable_cgroup = {without_cgroups}
-  sandbox_image = "{PAUSE_IMAGE}"
-  stream_server_address = "127.0.0.1"
-  stream_server_port = "0"
-  [plugins."io.containerd.grpc.v1.cri".cni]
-    bin_dir = "{cni_bin}"
-    conf_dir = {cni_conf}
-  [plugins."io.containerd.grpc.v1.cri".containerd]
-    snapshotter = "{snapshotter}"
-    default_runtime_name = "runc"
-    [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
-      runtime_type = "io.containerd.runc.v2"
-      [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
-        SystemdCgroup = {systemd}
-"#,
-        root = quoted(&config.folder.join("root")),
-        state = quoted(&config.folder.join("state")),
-        socket = quoted(&config.socket()),
-        systemd = config.cgroup_driver == cgroup::Driver::Systemd,
-        cni_bin = cni_bin_dir(),
-        cni_conf = quoted(&config.cni_conf_dir),
-    )
-}
-
 async fn adopt(config: &Config) -> Option<Pid> {
-    let text = std::fs::read_to_string(config.pid_file()).ok()?;
-    let pid = Pid::from_raw(text.trim().parse().ok()?);
-    if !is_containerd(pid, Some(&config.config_file())) {
-        return None;
-    }
+    // The pid file is missing if the agent was killed right after it started containerd.
+    let listener = UnixStream::connect(config.socket()).await.ok().and_then(|it| it.peer_cred().ok()?.pid());
+    let noted = std::fs::read_to_string(config.pid_file()).ok().and_then(|text| text.trim().parse().ok());
+    let is_ours = |pid: &Pid| is_containerd(*pid, Some(&config.config_file()));
+    let pid = listener.into_iter().chain(noted).map(Pid::from_raw).find(is_ours)?;
     let deadline = Instant::now() + limits::CONTAINERD_READY;
-    while is_containerd(pid, None) && Instant::now() < deadline {
+    while is_ours(&pid) {
         if answers(config).await {
             return Some(pid);
+        }
+        if Instant::now() > deadline {
+            // It holds the lock of its database, so no other could start. The shims keep the containers.
+            warn!(pid = pid.as_raw(), "containerd of an earlier start does not answer; it is replaced");
+            kill(pid, Signal::SIGKILL).ok();
+            break;
         }
         tokio::time::sleep(POLL).await;
     }
     None
+}
+
+/// Fails on kernels before 5.3, which have no pidfd.
+async fn exit_of(pid: Pid) -> io::Result<()> {
+    let pid = rustix::process::Pid::from_raw(pid.as_raw()).ok_or(io::ErrorKind::InvalidInput)?;
+    let process = AsyncFd::new(rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty())?)?;
+    process.readable().await.map(drop)
 }
 
 /// Guards against a pid that was given to another process since.
@@ -370,7 +347,8 @@ async fn spawn(config: &Config) -> Result<Child, Error> {
 }
 
 async fn answers(config: &Config) -> bool {
-    config.socket().exists() && Cri::new(&config.socket()).version().await.is_ok()
+    let asked = async { Cri::new(&config.socket()).version().await.is_ok() };
+    config.socket().exists() && tokio::time::timeout(limits::RUNTIME_SILENT, asked).await == Ok(true)
 }
 
 fn log_file(config: &Config) -> Result<File, Error> {
@@ -383,7 +361,7 @@ fn log_file(config: &Config) -> Result<File, Error> {
 /// containerd writes into the file that it was started with, also after this agent has gone, so the file stays and is emptied.
 async fn keep_log_small(config: &Config) -> Infallible {
     loop {
-        tokio::time::sleep(limits::LOG_ROTATION).await;
+        tokio::time::sleep(limits::RESYNC).await;
         if let Err(error) = shorten(&config.log_file(), limits::CONTAINERD_LOG_BYTES) {
             warn!(%error, "the log of containerd is not rotated");
         }
@@ -401,8 +379,6 @@ fn shorten(log: &Path, max_bytes: u64) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
-
     use super::*;
 
     #[test]

@@ -20,13 +20,15 @@ use tower::service_fn;
 
 use super::image_mount::ImageMounts;
 use super::metered::Metered;
-use super::{Error, Result, Runtime, Streams, label, network_namespace};
+use super::{Error, Result, Runtime, Streams, label, network_namespace, task_events};
+use crate::cgroup::Driver;
 use crate::limits;
 
 /// A cheap handle: clones share the connection.
 #[derive(Clone)]
 pub struct Cri {
     socket: PathBuf,
+    channel: Channel,
     runtime: RuntimeServiceClient<Metered>,
     images: ImageServiceClient<Metered>,
 }
@@ -38,8 +40,21 @@ impl Cri {
         let max = limits::CRI_MESSAGE_BYTES;
         Self {
             socket: strip_scheme(socket),
+            channel: channel.0.clone(),
             runtime: RuntimeServiceClient::new(channel.clone()).max_decoding_message_size(max),
             images: ImageServiceClient::new(channel).max_decoding_message_size(max),
+        }
+    }
+
+    /// `None`: the runtime does not tell.
+    pub(super) async fn cgroup_driver(&self) -> Result<Option<Driver>> {
+        match self.runtime.clone().runtime_config(request(api::RuntimeConfigRequest {}, CALL)).await {
+            Ok(answer) => Ok(answer.into_inner().linux.map(|linux| match linux.cgroup_driver() {
+                api::CgroupDriver::Systemd => Driver::Systemd,
+                api::CgroupDriver::Cgroupfs => Driver::Cgroupfs,
+            })),
+            Err(status) if status.code() == tonic::Code::Unimplemented => Ok(None),
+            Err(status) => Err(failed("RuntimeConfig")(status)),
         }
     }
 
@@ -59,6 +74,10 @@ impl Cri {
         let answer = self.runtime.clone().remove_pod_sandbox(request(message, limits::CRI_SANDBOX)).await;
         answer.map(|_| ()).map_err(failed("RemovePodSandbox"))
     }
+}
+
+pub(super) fn is_version_1(version: &str) -> bool {
+    version.trim_start_matches('v').starts_with("1.")
 }
 
 pub(crate) fn strip_scheme(socket: &Path) -> PathBuf {
@@ -280,8 +299,14 @@ impl Runtime for Cri {
     }
 
     async fn events(&self) -> Result<BoxStream<'static, Result<api::ContainerEventResponse>>> {
-        let answer = self.runtime.clone().get_container_events(api::GetEventsRequest {}).await;
-        let stream = answer.map_err(failed("GetContainerEvents"))?.into_inner();
+        let version = self.version().await?;
+        let stream = if version.runtime_name == "containerd" && is_version_1(&version.runtime_version) {
+            task_events::subscribe(self.channel.clone()).await
+        } else {
+            let answer = self.runtime.clone().get_container_events(api::GetEventsRequest {}).await;
+            answer.map(|answer| answer.into_inner().boxed())
+        };
+        let stream = stream.map_err(failed("GetContainerEvents"))?;
         Ok(stream.map(|item| item.map_err(failed("GetContainerEvents"))).boxed())
     }
 

@@ -5,6 +5,8 @@
 //! | [`cri`] | the trait over a CRI v1 socket: containerd, CRI-O |
 //! | [`fake`] | the trait in memory |
 //! | [`containerd`] | containerd as a supervised child, with its own root, state and socket |
+//! | [`configuration`], [`handlers`] | its `config.toml`, and the runtimes that a RuntimeClass can name |
+//! | [`task_events`] | events of containerd 1.x |
 //! | [`archive`] | image archives made here: one layer, one static program |
 //! | [`network_namespace`] | namespaces that a runtime cannot remove |
 //! | [`carried`] | images that come with us: the sandbox image, and archives in a folder |
@@ -14,13 +16,17 @@
 
 pub mod archive;
 pub mod carried;
+pub(crate) mod cgroup_driver;
+mod configuration;
 pub mod containerd;
 pub mod cri;
 pub mod fake;
+mod handlers;
 mod image_mount;
 mod metered;
 mod network_namespace;
 pub mod shims;
+mod task_events;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -109,6 +115,7 @@ pub trait Runtime: Send + Sync + 'static {
     async fn attach_url(&self, id: &str, streams: Streams) -> Result<String>;
     async fn port_forward_url(&self, sandbox_id: &str, ports: Vec<i32>) -> Result<String>;
 
+    /// May return only with the first event. The lists may show a change a moment after its event.
     async fn events(&self) -> Result<BoxStream<'static, Result<api::ContainerEventResponse>>>;
 
     async fn image_status(&self, image: &str) -> Result<Option<api::Image>>;
