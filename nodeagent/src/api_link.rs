@@ -137,6 +137,10 @@ pub trait ApiLink: Send + Sync + 'static {
     async fn followed_node(&self, _name: &str) -> Option<Arc<Node>> {
         None
     }
+    /// Changes of that Node; closed if the link cannot tell them.
+    fn node_changes(&self) -> tokio::sync::watch::Receiver<()> {
+        tokio::sync::watch::channel(()).1
+    }
     async fn create_node(&self, _node: &Node) -> Result<Node, Error> {
         nobody()
     }
@@ -236,6 +240,7 @@ impl LinkTasks {
 struct Following<K> {
     client: Client,
     changes: mpsc::Sender<Change>,
+    news: tokio::sync::watch::Sender<()>,
     followed: Mutex<HashMap<ObjectKey, Followed<K>>>,
 }
 
@@ -252,7 +257,7 @@ impl<K> Drop for Followed<K> {
 
 impl<K: Resource> Following<K> {
     fn new(client: Client, changes: mpsc::Sender<Change>) -> Self {
-        Self { client, changes, followed: Mutex::default() }
+        Self { client, changes, news: Default::default(), followed: Mutex::default() }
     }
 
     async fn get(&self, key: &ObjectKey) -> Option<Arc<K>> {
@@ -278,9 +283,11 @@ impl<K: Resource> Following<K> {
         let stop = CancellationToken::new();
         tokio::spawn(reflector.run(stop.clone()));
         let (changes, key, ended) = (self.changes.clone(), key.clone(), stop.clone());
+        let news = self.news.clone();
         tokio::spawn(async move {
             let tell = async {
                 while events.recv().await.is_some() {
+                    news.send_replace(());
                     if changes.send(Change::Reference(key.clone())).await.is_err() {
                         return;
                     }
@@ -463,6 +470,10 @@ impl ApiLink for Link {
 
     async fn followed_node(&self, name: &str) -> Option<Arc<Node>> {
         self.nodes.get(&ObjectKey::new("", name)).await
+    }
+
+    fn node_changes(&self) -> tokio::sync::watch::Receiver<()> {
+        self.nodes.news.subscribe()
     }
 
     async fn create_node(&self, node: &Node) -> Result<Node, Error> {

@@ -57,7 +57,7 @@ pub const ATTACH_PAUSE: Duration = Duration::from_secs(1);
 pub const PLUGIN_LOOK: Duration = Duration::from_secs(1);
 /// Plugin sockets that are followed; a node has a handful.
 pub const PLUGINS: usize = 256;
-/// The Node in memory is checked this often for requests of the local provisioner.
+/// The pause between two answers to the local provisioner.
 pub const LOCAL_POOL_LOOK: Duration = Duration::from_secs(1);
 /// Levels of folders that fsGroup is applied to; each holds two file descriptors.
 pub const FS_GROUP_DEPTH: usize = 200;
@@ -85,8 +85,14 @@ pub const ADMISSION_HANDOVER: Duration = Duration::from_secs(35);
 /// A resize that does not fit is checked again after this pause.
 pub const RESIZE_RETRY: Duration = Duration::from_secs(5);
 
-/// Relist of the runtime; the stock kubelet's period.
+/// Relist of a runtime without events; the stock kubelet's period.
 pub const RELIST: Duration = Duration::from_secs(1);
+/// The runtime is asked for events again after this many relists.
+pub const RELISTS_WITHOUT_EVENTS: usize = 10;
+/// A deletion or a shutdown waits this long for a sandbox or container that is being created; 30 at once take about a second each.
+pub const CALL_PATIENCE: Duration = Duration::from_secs(5);
+/// Ended pods whose sandbox is removed if a slow runtime still creates it: several times the pods of a node.
+pub const ENDED_PODS: usize = 1024;
 /// A pod is looked at again at least this often; the stock `syncFrequency`.
 pub const RESYNC: Duration = Duration::from_secs(60);
 /// The floor under every pause that is computed from a time, which may be over: ten looks a second are next to nothing.
@@ -133,6 +139,8 @@ pub const NODE_STATUS_REPORT: Duration = Duration::from_secs(300);
 /// the answer costs the runtime next to nothing and a node waits for it.
 pub const READY_LOOK: Duration = Duration::from_secs(5);
 pub const NOT_READY_LOOK: Duration = Duration::from_millis(100);
+/// After this many quick looks there is one a second: a network plugin may be installed hours later.
+pub const NOT_READY_LOOKS: usize = 50;
 /// A runtime that says nothing for so long is down (the stock kubelet's threshold).
 pub const RUNTIME_SILENT: Duration = Duration::from_secs(30);
 /// Pause between attempts to register.

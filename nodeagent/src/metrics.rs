@@ -37,6 +37,7 @@ struct Metrics {
     containers: Labelled<Gauge>,
     relist_seconds: Histogram,
     relisted_at: Gauge,
+    probe_lateness: Histogram,
     operations: Labelled<Counter>,
     operation_errors: Labelled<Counter>,
     operation_seconds: Labelled<Histogram>,
@@ -67,6 +68,12 @@ impl Metrics {
                 Histogram::new(RELIST_BUCKETS),
             ),
             relisted_at: add(to, "kubelet_pleg_last_seen_seconds", "Last good relist", Gauge::default()),
+            probe_lateness: add(
+                to,
+                "kubelet_probe_lateness_seconds",
+                "Time from when a probe was due until it began",
+                Histogram::new(RELIST_BUCKETS),
+            ),
             operations: add(to, "kubelet_runtime_operations", "Calls of the runtime", Family::default()),
             operation_errors: add(to, "kubelet_runtime_operations_errors", "Failed calls", Family::default()),
             operation_seconds: add(
@@ -109,6 +116,10 @@ pub fn relisted(sandboxes: &[PodSandbox], containers: &[Container], took: Durati
     }
     METRICS.relist_seconds.observe(took.as_secs_f64());
     METRICS.relisted_at.set(jiff::Timestamp::now().as_second());
+}
+
+pub fn probe_began(late: Duration) {
+    METRICS.probe_lateness.observe(late.as_secs_f64());
 }
 
 pub fn runtime_called(operation: &'static str, took: Duration, has_failed: bool) {

@@ -29,8 +29,8 @@ pub async fn run(
     network: watch::Sender<Option<String>>,
     shutdown: CancellationToken,
 ) {
-    loop {
-        let now = look(runtime.as_ref()).await;
+    let mut misses = 0;
+    while let Some(now) = shutdown.run_until_cancelled(look(runtime.as_ref())).await {
         let is_ready = now == Readiness::default();
         network.send_if_modified(|old| {
             let changed = *old != now.network_problem;
@@ -45,7 +45,12 @@ pub async fn run(
             }
             changed
         });
-        let pause = if is_ready { limits::READY_LOOK } else { limits::NOT_READY_LOOK };
+        misses = if is_ready { 0 } else { misses + 1 };
+        let pause = match misses {
+            0 => limits::READY_LOOK,
+            1..=limits::NOT_READY_LOOKS => limits::NOT_READY_LOOK,
+            _ => limits::RELIST,
+        };
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             () = shutdown.cancelled() => return,

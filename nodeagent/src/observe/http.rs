@@ -197,22 +197,26 @@ where
 {
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
-    let driver = tokio::spawn(connection);
-    let answer = sender.send_request(request(target)?).await;
-    let answer = match answer {
-        Ok(answer) => answer,
-        Err(error) => {
-            driver.abort();
-            return Err(error.to_string());
-        }
-    };
+    let mut answer = std::pin::pin!(async {
+        let answer = sender.send_request(request(target)?).await.map_err(|error| error.to_string())?;
+        Ok(read(answer).await)
+    });
+    // In this task: another one would cost each probe some wake-ups of other threads.
+    tokio::select! {
+        biased;
+        answer = &mut answer => return answer,
+        _ = connection => {}
+    }
+    answer.await
+}
+
+async fn read(answer: http::Response<hyper::body::Incoming>) -> Answer {
     let status = answer.status().as_u16();
     let location = answer.headers().get(http::header::LOCATION);
     let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     let body = Limited::new(answer.into_body(), limits::PROBE_OUTPUT_BYTES).collect().await;
     let body = body.map(|body| String::from_utf8_lossy(&body.to_bytes()).into_owned()).unwrap_or_default();
-    driver.abort();
-    Ok(Answer { status, location, body })
+    Answer { status, location, body }
 }
 
 fn request(target: &Target) -> Result<http::Request<Empty<Bytes>>, String> {

@@ -13,3 +13,5 @@ mod grpc_test;
 mod http_test;
 #[cfg(test)]
 mod probe_test;
+#[cfg(test)]
+mod relist_test;

@@ -12,9 +12,9 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 use super::{grpc, http};
 use crate::event::{Level, Recorder};
-use crate::limits;
 use crate::pod::worker::Signal;
 use crate::runtime::Runtime;
+use crate::{limits, metrics};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kind {
@@ -83,8 +83,12 @@ impl Prober {
         let needed = (threshold(self.probe.success_threshold, 1), threshold(self.probe.failure_threshold, 3));
         let (mut passed, mut failed) = (0, 0);
         let mut told = None;
+        // After a restart of the agent the probes of all containers begin at the same moment.
+        let mut is_in_step = self.age > initial + period;
         loop {
-            tick.tick().await;
+            // A probe that waited for a slow container to answer the one before is not late.
+            let free_since = Instant::now();
+            metrics::probe_began(tick.tick().await.max(free_since).elapsed());
             match self.attempt().await {
                 Outcome::Passed => (passed, failed) = (passed + 1, 0),
                 Outcome::Failed(output) => {
@@ -101,6 +105,9 @@ impl Prober {
                 (_, true) => false,
                 (false, false) => continue,
             };
+            if verdict && std::mem::take(&mut is_in_step) {
+                tick.reset_after(period.mul_f64(rand::random_range(0.0..1.0)).max(limits::LEAST_PAUSE));
+            }
             if told.replace(verdict) == Some(verdict) {
                 continue;
             }

@@ -1,14 +1,16 @@
 //! The pod lifecycle event generator: lists what the runtime has and says whose pods changed.
 //!
-//! Two list calls a second; a runtime with CRI events makes it look at once. Nothing is derived from an event itself,
-//! so a lost event costs at most a second. The same look tells whether the runtime answers.
+//! An event of the runtime causes a look, and further ones with doubling pauses, because the lists may lag behind the event.
+//! The pauses end at [`limits::RESYNC`], which bounds the cost of a lost event. Nothing is derived from an event itself.
+//! A runtime without events is listed every [`limits::RELIST`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::StreamExt;
+use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
@@ -29,48 +31,59 @@ pub struct Relist {
     looks: mpsc::Sender<Seen>,
     generation: watch::Sender<u64>,
     last: BTreeMap<String, BTreeSet<(String, i32)>>,
+    answers: bool,
 }
 
 impl Relist {
     /// The receiver of the generation is told whenever anything changed.
     pub fn new(runtime: Arc<dyn Runtime>, looks: mpsc::Sender<Seen>) -> (Self, watch::Receiver<u64>) {
         let (generation, changes) = watch::channel(0);
-        (Self { runtime, looks, generation, last: BTreeMap::new() }, changes)
+        (Self { runtime, looks, generation, last: BTreeMap::new(), answers: true }, changes)
     }
 
     pub async fn run(mut self, shutdown: CancellationToken) {
-        let (hint, mut hints) = mpsc::channel(1);
-        let listener = tokio::spawn(listen(self.runtime.clone(), hint, shutdown.clone()));
-        let mut tick = tokio::time::interval(limits::RELIST);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut answers = true;
-        loop {
-            tokio::select! {
-                _ = tick.tick() => {}
-                Some(()) = hints.recv() => {}
-                () = shutdown.cancelled() => break,
-            }
-            match self.look().await {
-                Ok(()) => {
-                    if !answers {
-                        info!("the container runtime answers again");
-                    }
-                    answers = true;
-                }
-                Err(error) => {
-                    if answers {
-                        warn!(%error, "the container runtime does not answer; pods stay as they are");
-                    }
-                    answers = false;
+        let work = async {
+            loop {
+                self.follow_events().await;
+                for _ in 0..limits::RELISTS_WITHOUT_EVENTS {
+                    sleep(limits::RELIST).await;
+                    self.look().await;
                 }
             }
-            // A burst of events is one look.
-            tokio::time::sleep(limits::LEAST_PAUSE).await;
-        }
-        listener.abort();
+        };
+        shutdown.run_until_cancelled(work).await;
     }
 
-    async fn look(&mut self) -> Result<()> {
+    /// Returns when the stream is refused or ends, as CRI-O's does at once without `enable_pod_events`.
+    async fn follow_events(&mut self) {
+        let runtime = self.runtime.clone();
+        let mut bursts =
+            runtime.events().try_flatten_stream().map_ok(drop).try_ready_chunks(limits::EVENT_QUEUE);
+        let mut pause = Duration::ZERO;
+        loop {
+            self.look().await;
+            sleep(limits::LEAST_PAUSE).await;
+            let longest = if self.answers { limits::RESYNC } else { limits::RELIST };
+            pause = match timeout(pause.min(longest), bursts.next()).await {
+                Ok(Some(Ok(_))) => Duration::ZERO,
+                Ok(end) => return debug!(?end, "no events from the runtime; it is listed each second"),
+                Err(_) => (pause * 2).clamp(limits::LEAST_PAUSE, longest),
+            };
+        }
+    }
+
+    async fn look(&mut self) {
+        let looked = self.try_look().await;
+        match (std::mem::replace(&mut self.answers, looked.is_ok()), looked) {
+            (false, Ok(())) => info!("the container runtime answers again"),
+            (true, Err(error)) => {
+                warn!(%error, "the container runtime does not answer; pods stay as they are")
+            }
+            (true, Ok(())) | (false, Err(_)) => {}
+        }
+    }
+
+    async fn try_look(&mut self) -> Result<()> {
         let now = list(self.runtime.as_ref()).await?;
         let uids: BTreeSet<&String> = now.keys().chain(self.last.keys()).collect();
         let changed: Vec<String> =
@@ -100,23 +113,4 @@ async fn list(runtime: &dyn Runtime) -> Result<BTreeMap<String, BTreeSet<(String
         }
     }
     Ok(pods)
-}
-
-/// Turns CRI events into hints to look. A runtime without events is asked once.
-async fn listen(runtime: Arc<dyn Runtime>, hint: mpsc::Sender<()>, shutdown: CancellationToken) {
-    loop {
-        match runtime.events().await {
-            Err(error) if error.is_unimplemented() => return,
-            Err(error) => debug!(%error, "no event stream from the runtime"),
-            Ok(mut events) => {
-                while let Some(Ok(_)) = events.next().await {
-                    hint.try_send(()).ok();
-                }
-            }
-        }
-        tokio::select! {
-            () = tokio::time::sleep(limits::RELIST) => {}
-            () = shutdown.cancelled() => return,
-        }
-    }
 }

@@ -61,7 +61,7 @@ impl Worker {
     /// A deletion or preemption of the pod breaks the round off.
     pub(super) async fn act_interruptibly(&mut self, ops: Vec<RuntimeOp>, observed: &Observed) -> Round {
         let ends = self.ends() || self.memory.is_preempted;
-        let told_to_end = self.told_to_end();
+        let told_to_end = self.calls.clone().defer(self.told_to_end());
         tokio::select! {
             round = self.act(ops, observed) => round,
             () = told_to_end, if !ends => Round::Done,
@@ -220,6 +220,7 @@ impl Worker {
             None => String::new(),
         };
         let slot = self.shared.sandbox_slots.acquire().await.map_err(|error| error.to_string())?;
+        let _call = self.calls.begin().await;
         let created = self.shared.runtime.run_sandbox(self.sandbox_config(attempt), &handler).await;
         drop(slot);
         created.map_err(|error| error.to_string())
@@ -353,7 +354,7 @@ impl Worker {
         }
         let config = self.container_config(spec, attempt, sandbox, &image, observed).await;
         let config = config.map_err(|message| failed("CreateContainerConfigError", message))?;
-        let slot = shared.start_slots.acquire().await;
+        let slot = (shared.start_slots.acquire().await, self.calls.begin().await);
         let created = shared.runtime.create_container(&sandbox.id, config, sandbox_config).await;
         let id = created.map_err(|error| failed("CreateContainerError", error.message))?;
         shared.events.container(&self.pod, &spec.name, Level::Normal, "Created", "Container created");

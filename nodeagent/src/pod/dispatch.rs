@@ -4,9 +4,9 @@
 //! and a snapshot of the pods of this node for the agent's own server.
 //! A static pod whose manifest changed is another pod of the same name: it starts when the old one has ended.
 //! Invariant: pods that only the runtime knows are ended only after every source has told all pods of this node, and only if
-//! they have a folder here: others may use the runtime, too.
+//! they have a folder here or had one a moment ago: others may use the runtime, too.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
@@ -21,6 +21,7 @@ use super::worker::{Desired, Handle, Shared, Signal, Worker};
 use super::{facts, orphan, references, static_pods};
 use crate::admission::Ledger;
 use crate::api_link::{Change, References};
+use crate::limits;
 use crate::observe::relist::Seen;
 
 /// Pods of this node by namespace and name.
@@ -52,6 +53,8 @@ pub struct Dispatch {
     snapshot: watch::Sender<Pods>,
     tasks: JoinSet<Ended>,
     ending_orphans: HashSet<String>,
+    /// The runtime may finish a call for one of these pods after the pod's folder is gone.
+    lately_ended: VecDeque<String>,
     is_synced: bool,
     knows_static: bool,
     /// Folders of pods that are gone were looked for.
@@ -90,6 +93,7 @@ impl Dispatch {
             snapshot,
             tasks: JoinSet::new(),
             ending_orphans: HashSet::new(),
+            lately_ended: VecDeque::new(),
             has_swept: false,
         };
         (dispatch, pods)
@@ -104,6 +108,10 @@ impl Dispatch {
         loop {
             if self.is_synced && self.knows_static {
                 self.ledger.open();
+            }
+            if !self.has_swept {
+                // The next look at an idle runtime may be a minute away.
+                self.take_look(Seen::default(), &shutdown);
             }
             tokio::select! {
                 Some(change) = self.sources.changes.recv() => self.take_change(change, &shutdown),
@@ -173,6 +181,13 @@ impl Dispatch {
     }
 
     fn take_end(&mut self, ended: Ended, shutdown: &CancellationToken) {
+        if let Ended::Worker(uid) | Ended::Orphan(uid) = &ended
+            // A static pod may come back under the same uid.
+            && !self.pods.get(uid).is_some_and(|entry| facts::is_static(&entry.pod))
+        {
+            self.lately_ended.push_front(uid.clone());
+            self.lately_ended.truncate(limits::ENDED_PODS);
+        }
         match ended {
             Ended::Worker(uid) => {
                 let Some(entry) = self.pods.get_mut(&uid) else { return };
@@ -299,7 +314,8 @@ impl Dispatch {
             self.shared.paths.pod_uids()
         };
         for uid in seen.all.into_iter().chain(left) {
-            let is_orphan = !self.pods.contains_key(&uid) && self.shared.paths.holds(&uid);
+            let is_orphan = !self.pods.contains_key(&uid)
+                && (self.shared.paths.holds(&uid) || self.lately_ended.contains(&uid));
             if is_orphan && self.ending_orphans.insert(uid.clone()) {
                 let (shared, stop) = (self.shared.clone(), shutdown.clone());
                 self.tasks.spawn(async move {

@@ -16,6 +16,7 @@ pub mod resize;
 pub mod status;
 
 pub mod act;
+mod calls;
 pub mod dispatch;
 pub mod kill;
 pub mod orphan;
@@ -42,6 +43,8 @@ pub mod sandbox_config;
 pub mod sysctls;
 mod termination_message;
 
+#[cfg(test)]
+mod fault_test;
 #[cfg(test)]
 mod hooks_test;
 #[cfg(test)]

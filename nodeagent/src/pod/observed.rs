@@ -141,6 +141,7 @@ fn container(sandbox_id: String, status: api::ContainerStatus) -> Container {
     let state = match status.state() {
         api::ContainerState::ContainerCreated => State::Created,
         api::ContainerState::ContainerRunning => State::Running,
+        api::ContainerState::ContainerExited if was_cancelled(&status) => State::Created,
         api::ContainerState::ContainerExited => State::Exited,
         api::ContainerState::ContainerUnknown => State::Unknown,
     };
@@ -166,6 +167,13 @@ fn container(sandbox_id: String, status: api::ContainerStatus) -> Container {
         id: status.id,
         sandbox_id,
     }
+}
+
+/// The agent died while containerd prepared the process, which never ran. That must not fail a pod with `restartPolicy: Never`.
+fn was_cancelled(status: &api::ContainerStatus) -> bool {
+    status.reason == "StartError"
+        && status.message.starts_with("failed to create containerd task")
+        && status.message.contains("context canceled")
 }
 
 /// Zero and below mean "not yet": Go's zero time arrives as a negative number.

@@ -25,6 +25,9 @@ async fn end_whole(shared: Arc<Shared>, uid: String) {
     shared.paths.remove_logs(&uid);
     if let Err(error) = storage::remove(&shared, &uid).await {
         warn!(%error, "volumes of an orphaned pod not removed; tried again later");
+    }
+    // The dispatcher tries again at once while the folder is there.
+    if shared.paths.holds(&uid) {
         tokio::time::sleep(limits::SANDBOX_BACKOFF.longest).await;
     }
 }

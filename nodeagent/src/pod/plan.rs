@@ -261,6 +261,9 @@ fn run(world: &World<'_>, plan: &mut Plan) {
     // Behind what keeps the pod running: a sandbox that cannot be stopped must not keep it waiting.
     if !holds(world, plan, ENDING) {
         release(world, plan);
+        let is_unused = |id: &str| id != sandbox_id && world.observed.alive().all(|c| c.sandbox_id != id);
+        let superseded = world.observed.sandboxes.iter().filter(|s| s.is_ready && is_unused(&s.id));
+        plan.ops.extend(superseded.map(|old| RuntimeOp::StopSandbox { id: old.id.clone() }));
     }
     remove_replaced(world, plan);
 }
@@ -423,6 +426,10 @@ fn start(world: &World<'_>, plan: &mut Plan, spec: &Spec, attempt: u32, previous
 /// Keeps the newest ended attempt besides the current one, for `kubectl logs --previous`.
 fn remove_old(world: &World<'_>, plan: &mut Plan, spec: &Spec) {
     let attempts = world.observed.containers.iter().filter(|c| c.name == spec.name);
+    // The runtime went on with a start that a killed agent had asked for, while the next agent made another attempt.
+    for superseded in attempts.clone().skip(1).filter(|c| c.state == State::Running) {
+        kill(world, plan, superseded, KillReason::SandboxLost);
+    }
     let old = attempts.skip(1 + limits::DEAD_CONTAINERS_KEPT);
     // A creation that was broken off leaves a container that never ran.
     for old in old.filter(|c| matches!(c.state, State::Exited | State::Created)) {

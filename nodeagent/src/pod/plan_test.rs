@@ -120,6 +120,12 @@ fn check(pod: &Pod, text: &str, expected: Expect) {
 }
 
 #[test]
+fn a_start_that_the_runtime_finished_for_a_killed_agent_is_undone() {
+    check(&web("Always"), "s0 web#1:run web:run", expect!["kill c1 web 30s SandboxLost"]);
+    check(&web("Always"), "s1 s0", expect!["start web 0; stop-sandbox s0"]);
+}
+
+#[test]
 fn from_nothing_to_running() {
     let pod = web("Always");
     check_with(&pod, &Memory::new(at(0)), "", expect!["mount"]);

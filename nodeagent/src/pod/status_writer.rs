@@ -45,6 +45,8 @@ pub struct WriterTask {
     due: Vec<String>,
     in_flight: HashSet<String>,
     writes: JoinSet<Outcome>,
+    /// Kept apart from `writes`, so that pods whose status is refused do not hold up the others.
+    pauses: JoinSet<Outcome>,
 }
 
 struct Entry {
@@ -78,6 +80,7 @@ pub fn status_writer(link: Arc<dyn ApiLink>) -> (StatusWriter, WriterTask) {
         due: Vec::new(),
         in_flight: HashSet::new(),
         writes: JoinSet::new(),
+        pauses: JoinSet::new(),
     };
     (StatusWriter { queue: sender }, task)
 }
@@ -144,6 +147,7 @@ impl WriterTask {
                     Ok(outcome) => self.done(outcome),
                     Err(error) => warn!(%error, "status write panicked"),
                 },
+                Some(Ok(outcome)) = self.pauses.join_next() => self.done(outcome),
                 () = shutdown.cancelled() => return,
             }
         }
@@ -222,7 +226,7 @@ impl WriterTask {
                 let (pause, uid) = (entry.pause, outcome.uid);
                 entry.pause = (pause * 2).min(limits::STATUS_BACKOFF.longest);
                 self.in_flight.insert(uid.clone());
-                self.writes.spawn(async move {
+                self.pauses.spawn(async move {
                     tokio::time::sleep(pause).await;
                     Outcome { uid, attempted: Value::Null, result: Written::Retry }
                 });

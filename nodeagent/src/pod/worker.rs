@@ -21,6 +21,7 @@ use tracing::{Instrument, debug, error_span, warn};
 
 use super::act::Round;
 use super::backoff::BackoffTable;
+use super::calls::Calls;
 use super::dns::ClusterDns;
 use super::image::Images;
 use super::observed::{Observed, State, observe};
@@ -90,6 +91,7 @@ pub struct Worker {
     pub(super) upkeep: Option<AbortOnDropHandle<()>>,
     pub(super) status: PodStatus,
     pub(super) retries: BackoffTable,
+    pub(super) calls: Calls,
     network: watch::Receiver<Option<String>>,
     inbox: mpsc::Receiver<Signal>,
     signals: mpsc::Sender<Signal>,
@@ -154,6 +156,7 @@ impl Worker {
             upkeep: None,
             status,
             retries: BackoffTable::new(limits::SANDBOX_BACKOFF),
+            calls: Calls::default(),
             inbox,
             signals: signals.clone(),
             kills: JoinSet::new(),
@@ -180,9 +183,10 @@ impl Worker {
         }
         loop {
             self.take_desired();
+            let stopped = self.calls.clone().defer(shutdown.cancelled());
             let next = tokio::select! {
                 next = self.sync() => next,
-                () = shutdown.cancelled() => return self.abandon(),
+                () = stopped => return self.abandon(),
             };
             let Some(next) = next else { return self.abandon() };
             let wait = async {
@@ -235,11 +239,16 @@ impl Worker {
     fn take_desired(&mut self) {
         let desired = self.desired.borrow_and_update().clone();
         if !Arc::ptr_eq(&self.asked, &desired.pod) {
+            let (old, new) = (&self.asked.metadata, &desired.pod.metadata);
+            // These may be files of a volume. Most changes are only the echo of our own status.
+            if (&old.labels, &old.annotations, old.generation)
+                != (&new.labels, &new.annotations, new.generation)
+            {
+                self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
+            }
             self.asked = desired.pod;
             self.pod =
                 resize::with_resources(&self.asked, |spec| Some(resize::resources_of(&self.pod, &spec.name)));
-            // Labels and annotations may be files of a volume.
-            self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
         }
         self.memory.is_removed |= desired.is_removed;
         if self.ticket.preempted.is_cancelled() && !std::mem::replace(&mut self.memory.is_preempted, true) {

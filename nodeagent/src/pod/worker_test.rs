@@ -42,13 +42,10 @@ fn pod() -> Pod {
     .unwrap()
 }
 
-fn start() -> Running {
-    let folder = tempfile::tempdir().unwrap();
-    let runtime = Fake::default();
-    let link: Arc<dyn ApiLink> = Arc::new(Offline);
+pub(super) fn shared(folder: &std::path::Path, runtime: &Fake, link: Arc<dyn ApiLink>) -> Arc<Shared> {
     let (events, _) = event::recorder(link.clone(), "node");
     let (statuses, _) = status_writer(link.clone());
-    let paths = Paths { root_dir: folder.path().join("kubelet"), pod_logs_dir: folder.path().join("logs") };
+    let paths = Paths { root_dir: folder.join("kubelet"), pod_logs_dir: folder.join("logs") };
     let node = NodeFacts::default();
     let shared = Shared {
         images: Images::new(Arc::new(runtime.clone()), link.clone(), events.clone()),
@@ -69,8 +66,14 @@ fn start() -> Running {
         sandbox_slots: Semaphore::new(1),
         start_slots: Semaphore::new(1),
     };
+    Arc::new(shared)
+}
+
+fn start() -> Running {
+    let folder = tempfile::tempdir().unwrap();
+    let runtime = Fake::default();
     let desired = Desired { pod: Arc::new(pod()), is_removed: false, target: None };
-    let (worker, handle) = Worker::new(Arc::new(shared), desired);
+    let (worker, handle) = Worker::new(shared(folder.path(), &runtime, Arc::new(Offline)), desired);
     let task = tokio::spawn(worker.run(CancellationToken::new()));
     Running { runtime, handle, task, _folder: folder }
 }

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use tokio::io::unix::AsyncFd;
 use tokio::net::UnixStream;
+use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -300,8 +300,9 @@ async fn adopt(config: &Config) -> Option<Pid> {
 /// Fails on kernels before 5.3, which have no pidfd.
 async fn exit_of(pid: Pid) -> io::Result<()> {
     let pid = rustix::process::Pid::from_raw(pid.as_raw()).ok_or(io::ErrorKind::InvalidInput)?;
-    let process = AsyncFd::new(rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty())?)?;
-    process.readable().await.map(drop)
+    let process = rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty())?;
+    // A pipe is tokio's only safe wrapper of a descriptor. It is never read.
+    pipe::Receiver::from_owned_fd_unchecked(process)?.readable().await
 }
 
 /// Guards against a pid that was given to another process since.

@@ -9,8 +9,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use balsa_proto::cri as api;
+use futures::StreamExt;
 use futures::stream::BoxStream;
 use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio_stream::wrappers::WatchStream;
 use tonic::Code;
 
 use super::{Error, Result, Runtime, Streams, label};
@@ -33,6 +36,9 @@ struct State {
     calls: Vec<String>,
     exec_exit_code: i32,
     hangs: bool,
+    delay: Duration,
+    broken_sandbox: Option<String>,
+    events: Option<watch::Sender<()>>,
 }
 
 struct Held {
@@ -73,6 +79,37 @@ impl Fake {
     /// Whether `Status` never answers.
     pub fn hang(&self, hangs: bool) {
         self.state.lock().hangs = hangs;
+    }
+
+    /// Changing verbs that are called from now on take this long.
+    pub fn delay_changes(&self, delay: Duration) {
+        self.state.lock().delay = delay;
+    }
+
+    /// This sandbox cannot be stopped.
+    pub fn break_sandbox(&self, id: Option<&str>) {
+        self.state.lock().broken_sandbox = id.map(str::to_owned);
+    }
+
+    /// Ends the present event streams. New ones carry only the events of [`Self::send_event`].
+    pub fn offer_events(&self, is_offered: bool) {
+        self.state.lock().events = is_offered.then(watch::Sender::default);
+    }
+
+    pub fn send_event(&self) {
+        self.state.lock().events.iter().for_each(|events| events.send_replace(()));
+    }
+
+    /// The caller waits before and after the change, so that a test can drop it at either point.
+    async fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let delay = self.state.lock().delay;
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
+        tokio::task::yield_now().await;
+        let outcome = change(&mut self.state.lock());
+        tokio::task::yield_now().await;
+        outcome
     }
 
     /// How commands end from now on.
@@ -157,44 +194,53 @@ impl Runtime for Fake {
     }
 
     async fn run_sandbox(&self, config: api::PodSandboxConfig, _handler: &str) -> Result<String> {
-        let mut state = self.state.lock();
-        state.step("RunPodSandbox", None)?;
-        let id = state.id('s');
-        state.calls.push(format!("sandbox {id}"));
-        let address = format!("10.0.0.{}", state.next_id);
-        let status = api::PodSandboxStatus {
-            id: id.clone(),
-            metadata: config.metadata,
-            created_at: now_nanos(),
-            network: Some(api::PodSandboxNetworkStatus { ip: address, ..Default::default() }),
-            labels: config.labels,
-            annotations: config.annotations,
-            ..Default::default()
-        };
-        state.sandboxes.insert(id.clone(), status);
-        Ok(id)
+        self.change(|state| {
+            state.step("RunPodSandbox", None)?;
+            let id = state.id('s');
+            state.calls.push(format!("sandbox {id}"));
+            let address = format!("10.0.0.{}", state.next_id);
+            let status = api::PodSandboxStatus {
+                id: id.clone(),
+                metadata: config.metadata,
+                created_at: now_nanos(),
+                network: Some(api::PodSandboxNetworkStatus { ip: address, ..Default::default() }),
+                labels: config.labels,
+                annotations: config.annotations,
+                ..Default::default()
+            };
+            state.sandboxes.insert(id.clone(), status);
+            Ok(id)
+        })
+        .await
     }
 
     async fn stop_sandbox(&self, id: &str) -> Result<()> {
-        let mut state = self.state.lock();
-        state.step("StopPodSandbox", Some(format!("stop-sandbox {id}")))?;
-        if let Some(sandbox) = state.sandboxes.get_mut(id) {
-            sandbox.set_state(api::PodSandboxState::SandboxNotready);
-        }
-        for held in state.containers.values_mut().filter(|held| held.sandbox_id == id) {
-            if held.status.state() == api::ContainerState::ContainerRunning {
-                finish(&mut held.status, 137);
+        self.change(|state| {
+            if state.broken_sandbox.as_deref() == Some(id) {
+                return Err(Error::new("StopPodSandbox", Code::Unknown, "this sandbox is broken"));
             }
-        }
-        Ok(())
+            state.step("StopPodSandbox", Some(format!("stop-sandbox {id}")))?;
+            if let Some(sandbox) = state.sandboxes.get_mut(id) {
+                sandbox.set_state(api::PodSandboxState::SandboxNotready);
+            }
+            for held in state.containers.values_mut().filter(|held| held.sandbox_id == id) {
+                if held.status.state() == api::ContainerState::ContainerRunning {
+                    finish(&mut held.status, 137);
+                }
+            }
+            Ok(())
+        })
+        .await
     }
 
     async fn remove_sandbox(&self, id: &str) -> Result<()> {
-        let mut state = self.state.lock();
-        state.step("RemovePodSandbox", Some(format!("remove-sandbox {id}")))?;
-        state.sandboxes.remove(id);
-        state.containers.retain(|_, held| held.sandbox_id != id);
-        Ok(())
+        self.change(|state| {
+            state.step("RemovePodSandbox", Some(format!("remove-sandbox {id}")))?;
+            state.sandboxes.remove(id);
+            state.containers.retain(|_, held| held.sandbox_id != id);
+            Ok(())
+        })
+        .await
     }
 
     async fn sandbox_status(&self, id: &str) -> Result<api::PodSandboxStatus> {
@@ -235,52 +281,60 @@ impl Runtime for Fake {
         config: api::ContainerConfig,
         _sandbox: api::PodSandboxConfig,
     ) -> Result<String> {
-        let mut state = self.state.lock();
-        state.step("CreateContainer", None)?;
-        let id = state.id('c');
-        let image = config.image.clone().unwrap_or_default();
-        let status = api::ContainerStatus {
-            id: id.clone(),
-            metadata: config.metadata,
-            created_at: now_nanos(),
-            image_ref: image.image.clone(),
-            image: Some(image),
-            labels: config.labels,
-            annotations: config.annotations,
-            mounts: config.mounts,
-            log_path: config.log_path,
-            ..Default::default()
-        };
-        state.containers.insert(id.clone(), Held { sandbox_id: sandbox_id.to_owned(), status });
-        Ok(id)
+        self.change(|state| {
+            state.step("CreateContainer", None)?;
+            let id = state.id('c');
+            let image = config.image.clone().unwrap_or_default();
+            let status = api::ContainerStatus {
+                id: id.clone(),
+                metadata: config.metadata,
+                created_at: now_nanos(),
+                image_ref: image.image.clone(),
+                image: Some(image),
+                labels: config.labels,
+                annotations: config.annotations,
+                mounts: config.mounts,
+                log_path: config.log_path,
+                ..Default::default()
+            };
+            state.containers.insert(id.clone(), Held { sandbox_id: sandbox_id.to_owned(), status });
+            Ok(id)
+        })
+        .await
     }
 
     async fn start_container(&self, id: &str) -> Result<()> {
-        let mut state = self.state.lock();
-        state.step("StartContainer", None)?;
-        let held = state.container(id)?;
-        held.status.set_state(api::ContainerState::ContainerRunning);
-        held.status.started_at = now_nanos();
-        let name = held.status.metadata.as_ref().map(|m| m.name.clone()).unwrap_or_default();
-        state.calls.push(format!("start {id} {name}"));
-        Ok(())
+        self.change(|state| {
+            state.step("StartContainer", None)?;
+            let held = state.container(id)?;
+            held.status.set_state(api::ContainerState::ContainerRunning);
+            held.status.started_at = now_nanos();
+            let name = held.status.metadata.as_ref().map(|m| m.name.clone()).unwrap_or_default();
+            state.calls.push(format!("start {id} {name}"));
+            Ok(())
+        })
+        .await
     }
 
     async fn stop_container(&self, id: &str, grace: Duration) -> Result<()> {
-        let mut state = self.state.lock();
-        state.step("StopContainer", Some(format!("stop {id} {}s", grace.as_secs())))?;
-        let held = state.container(id)?;
-        if held.status.state() == api::ContainerState::ContainerRunning {
-            finish(&mut held.status, 143);
-        }
-        Ok(())
+        self.change(|state| {
+            state.step("StopContainer", Some(format!("stop {id} {}s", grace.as_secs())))?;
+            let held = state.container(id)?;
+            if held.status.state() == api::ContainerState::ContainerRunning {
+                finish(&mut held.status, 143);
+            }
+            Ok(())
+        })
+        .await
     }
 
     async fn remove_container(&self, id: &str) -> Result<()> {
-        let mut state = self.state.lock();
-        state.step("RemoveContainer", Some(format!("remove {id}")))?;
-        state.containers.remove(id);
-        Ok(())
+        self.change(|state| {
+            state.step("RemoveContainer", Some(format!("remove {id}")))?;
+            state.containers.remove(id);
+            Ok(())
+        })
+        .await
     }
 
     async fn list_containers(&self, pod_uid: Option<&str>) -> Result<Vec<api::Container>> {
@@ -341,7 +395,9 @@ impl Runtime for Fake {
     }
 
     async fn events(&self) -> Result<BoxStream<'static, Result<api::ContainerEventResponse>>> {
-        Err(Error::new("GetContainerEvents", Code::Unimplemented, "the fake runtime has no events"))
+        let events = self.state.lock().events.as_ref().map(watch::Sender::subscribe);
+        let events = events.ok_or_else(|| no_streams("GetContainerEvents"))?;
+        Ok(WatchStream::from_changes(events).map(|()| Ok(Default::default())).boxed())
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<api::Image>> {
@@ -363,10 +419,12 @@ impl Runtime for Fake {
         _auth: Option<api::AuthConfig>,
         _sandbox: api::PodSandboxConfig,
     ) -> Result<String> {
-        let mut state = self.state.lock();
-        state.step("PullImage", Some(format!("pull {image}")))?;
-        state.images.push(image.to_owned());
-        Ok(image.to_owned())
+        self.change(|state| {
+            state.step("PullImage", Some(format!("pull {image}")))?;
+            state.images.push(image.to_owned());
+            Ok(image.to_owned())
+        })
+        .await
     }
 
     async fn remove_image(&self, image: &str) -> Result<()> {

@@ -40,7 +40,7 @@ mod claim_test;
 #[cfg(test)]
 pub(crate) mod mounts_test;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

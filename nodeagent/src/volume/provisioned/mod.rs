@@ -36,11 +36,14 @@ pub async fn set_up(volumes: &Volumes, bound: &Bound, path: &Path) -> Result<(),
 pub async fn run(volumes: &Volumes) {
     let pool = Pool::new(&volumes.paths);
     let offer = json!({ "path": pool.root.to_string_lossy(), "bytes": pool.size_bytes() }).to_string();
+    let mut changes = volumes.link.node_changes();
     loop {
-        if let Some(node) = volumes.link.followed_node(&volumes.node.node_name).await
-            && (annotation(&node, OFFER) != Some(&offer) || !requests(&node).is_empty())
-            && let Err(error) = answer(volumes, &offer).await
-        {
+        let node = volumes.link.followed_node(&volumes.node.node_name).await;
+        if node.is_none_or(|node| annotation(&node, OFFER) == Some(&offer) && requests(&node).is_empty()) {
+            if changes.changed().await.is_ok() {
+                continue;
+            }
+        } else if let Err(error) = answer(volumes, &offer).await {
             debug!(%error, "the local provisioner was not answered; tried again");
         }
         tokio::time::sleep(limits::LOCAL_POOL_LOOK).await;
