@@ -9,6 +9,7 @@ pub mod admin;
 pub mod certificates;
 pub mod cluster;
 pub mod duty;
+pub(crate) mod folder_watch;
 pub mod identity;
 pub mod keeper;
 pub mod leaves;

@@ -1,7 +1,5 @@
 //! The machine's side of an upgrade: it obeys signed orders, and restarts when another program is selected.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use balsa_store::membership::level_hold;
 
@@ -11,12 +9,10 @@ use super::process::Process;
 use super::programs::{Programs, Selection};
 use super::steps::{self, Switch};
 use super::{OWN_PROGRAM, transfer};
+use crate::machine::folder_watch::FolderWatch;
 use crate::machine::identity::random_word;
 use crate::machine::leaves::Ca;
 use crate::machine::{DutyContext, certificates};
-
-/// The command on this machine changes the selection from another process.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 struct Duty {
     context: DutyContext,
@@ -32,6 +28,11 @@ pub async fn run(context: DutyContext) -> Result<()> {
     }
     let (mut view, mut is_up) = (context.view.clone(), context.is_up.clone());
     let programs = Programs::of(&context.settings.layout);
+    // The command on this machine changes the selection and the store's level hold from another process.
+    let mut files = FolderWatch::new(vec![
+        programs.selection_file().with_file_name(""),
+        context.settings.layout.store_dir(),
+    ]);
     let selected =
         programs.selection()?.current.filter(|program| Process::own().runs(&programs.path(program)));
     let progress = Progress { run: Some(random_word(16)), program: selected.clone(), ..Progress::default() };
@@ -57,7 +58,7 @@ pub async fn run(context: DutyContext) -> Result<()> {
         tokio::select! {
             Ok(()) = view.changed() => {}
             Ok(()) = is_up.changed() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = files.changed() => {}
         }
     }
 }

@@ -19,6 +19,8 @@ use crate::kinds;
 pub(super) const SAMPLE: Duration = Duration::from_millis(100);
 /// … and looks until seats are shared out anew: 10 s, the stock period.
 const SAMPLES: u32 = 100;
+/// After this many looks that found no request, one look stands for as many, so that an idle server sleeps.
+const IDLE_STRIDE: u32 = 10;
 
 pub struct Keeper {
     flow: FlowControl,
@@ -41,7 +43,7 @@ impl Keeper {
         let (mut schemas, mut levels) = (news(SCHEMAS), news(LEVELS));
         let mut samples = tokio::time::interval(SAMPLE);
         samples.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut taken = 0;
+        let (mut taken, mut idle, mut stride) = (0, 0, 1);
         self.configure();
         loop {
             tokio::select! {
@@ -50,11 +52,14 @@ impl Keeper {
                 _ = schemas.changed() => self.configure(),
                 _ = levels.changed() => self.configure(),
                 _ = samples.tick() => {
-                    self.levels.sample();
-                    taken += 1;
-                    if taken % SAMPLES == 0 {
+                    (0..stride).for_each(|_| self.levels.sample());
+                    taken = (taken + stride) % SAMPLES;
+                    if taken == 0 {
                         self.levels.rebalance();
                     }
+                    idle = if self.levels.are_idle() { IDLE_STRIDE.min(idle + 1) } else { 0 };
+                    stride = if idle == IDLE_STRIDE { IDLE_STRIDE.min(SAMPLES - taken) } else { 1 };
+                    samples.reset_after(SAMPLE * stride);
                     if self.levels.has_left() {
                         self.configure();
                     }

@@ -156,6 +156,10 @@ impl Levels {
         self.states.values_mut().for_each(|state| state.demand.sample(state.level.demand()));
     }
 
+    pub(super) fn are_idle(&self) -> bool {
+        self.states.values().all(|state| state.level.is_idle())
+    }
+
     pub(super) fn has_left(&self) -> bool {
         self.states.values().any(|state| state.is_leaving && state.level.is_idle())
     }

@@ -9,11 +9,12 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{Service, discovery};
+use crate::machine::folder_watch::FolderWatch;
 use crate::machine::leaves::Ca;
 use crate::machine::{Record, State, StoreClient, certificates, records, store_client};
 use crate::retry::until_done;
 
-/// The store's members cannot be watched, and the CA file changes too rarely to be worth a watch.
+/// The store's members cannot be watched.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Service {
@@ -49,10 +50,13 @@ impl Service {
         self.roster.send_modify(|roster| roster.registered_at = Some(revision));
         self.until_ready().await;
         let mut published = String::new();
+        let ca_file = self.settings.layout.certificate(Ca::Cluster.stem());
+        let mut files = FolderWatch::new(ca_file.parent().into_iter().map(Into::into).collect());
+        let mut roster = self.roster.subscribe();
         loop {
             // Every control plane chooses the same server.
-            let first = self.roster.borrow().apiservers().into_iter().next();
-            let ca_pem = certificates::read(&self.settings.layout.certificate(Ca::Cluster.stem()));
+            let first = roster.borrow_and_update().apiservers().into_iter().next();
+            let ca_pem = certificates::read(&ca_file);
             if let (Some(server), Ok(ca_pem)) = (state.cluster.endpoint_url().or(first), ca_pem) {
                 let kubeconfig = discovery::kubeconfig(&server, &ca_pem);
                 if kubeconfig != published {
@@ -60,7 +64,10 @@ impl Service {
                     published = kubeconfig;
                 }
             }
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::select! {
+                Ok(()) = roster.changed() => tokio::time::sleep(LOOK_INTERVAL).await,
+                () = files.changed() => {}
+            }
         }
     }
 
