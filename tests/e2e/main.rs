@@ -8,6 +8,7 @@ mod clients;
 mod config;
 mod crash;
 mod down;
+mod faults;
 mod hello;
 mod kube_rs;
 mod lifecycle;
@@ -95,6 +96,7 @@ fn main() -> ExitCode {
         shared.trial("kube_rs_lists_watches_patches_applies", kube_rs::works),
         shared.trial("etcdctl_reads_the_registry", store::etcdctl_reads_the_registry),
         shared.trial("second_start_is_told", unfit::second_start_is_told),
+        shared.trial("node_faults_leak_nothing", faults::faults_leak_nothing),
         shared.trial("kill_nine_under_load_loses_nothing", crash::kill_nine_under_load),
         shared.trial("down_leaves_nothing_in_the_kernel", down::down_leaves_nothing_in_the_kernel),
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),

@@ -4,7 +4,7 @@
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
 use anyhow::{Result, bail};
-use balsa_chaos_tests::measure::{api, cluster, controllers, machine, scheduler, store};
+use balsa_chaos_tests::measure::{api, cluster, controllers, machine, node, scheduler, store};
 use clap::Parser;
 
 /// Answers of some megabytes come and go; the system's allocator would ask the kernel for each of them.
@@ -18,6 +18,7 @@ bench store [--quick] [--only PART] [--stock PATH] [--tls]
                                    the same, but short rounds and no large state (under three minutes), only the rows
                                    whose name holds PART, beside another etcd than the one on the path, or with members
                                    and clients that talk over TLS; writes nothing
+bench node [--quick]               an idle node, the start of pods and 110 probes a second, with the runtime's share
 bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
                                    our API server and store beside a kube-apiserver and its etcd, which Go builds unless
                                    they are named; rewrites docs/benchmarks-api.md unless it is quick or in part
@@ -35,6 +36,7 @@ fn main() -> Result<()> {
             run_cluster()
         }
         Some("store") => store::run(&store_options(&words[1..])?),
+        Some("node") => node::run(&node::Options::parse_from(&words)),
         Some("api") => api::run(&api_options(&words[1..])?),
         Some("controllers") => controllers::run(&controllers::Options::parse_from(&words)),
         Some("scheduler") if words.len() == 1 => scheduler::run(),

@@ -4,6 +4,7 @@ pub mod api;
 pub mod cluster;
 pub mod controllers;
 pub mod machine;
+pub mod node;
 pub mod report;
 pub mod sample;
 pub mod scheduler;
