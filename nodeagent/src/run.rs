@@ -58,6 +58,7 @@ pub async fn run(
         return Err(Error::NotRoot);
     }
     config.notes.iter().for_each(|note| warn!("{note}"));
+    let config = crate::runtime::cgroup_driver::adopt(config).await?;
     check_cgroup_driver(&config)?;
     let choice = cni::folders::runtime(&config).await.map_err(services::Error::from)?;
     let (containerd, runtime) = start_runtime(&choice).await?;

@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod controllers;
 pub mod machine;
 pub mod proxy;
+pub mod node;
 pub mod report;
 pub mod sample;
 pub mod scheduler;
