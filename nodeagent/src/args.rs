@@ -77,6 +77,8 @@ pub struct Args {
     /// Below which pods are evicted, such as memory.available<100Mi,nodefs.available<10%
     #[arg(long, value_name = "THRESHOLDS", value_parser = Thresholds::parse)]
     pub eviction_hard: Option<Thresholds>,
+    #[command(flatten)]
+    pub resources: crate::resources::Flags,
     /// The driver that makes the cgroups of pods; the container runtime must use the same
     #[arg(long)]
     pub cgroup_driver: Option<cgroup::Driver>,
@@ -143,6 +145,7 @@ impl Args {
         config.register_node &= self.register_node;
         config.max_pods = self.max_pods.unwrap_or(config.max_pods);
         config.thresholds = self.eviction_hard.unwrap_or(config.thresholds);
+        self.resources.apply(config)?;
         if !self.allowed_unsafe_sysctls.is_empty() {
             let allowed = sysctls::Allowed::with_unsafe(&self.allowed_unsafe_sysctls);
             config.sysctls =

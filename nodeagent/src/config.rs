@@ -55,6 +55,7 @@ pub struct Config {
     pub serving_files: Option<(PathBuf, PathBuf)>,
     pub max_pods: u32,
     pub reserved: Reserved,
+    pub resources: crate::resources::Settings,
     /// Below which the node is under pressure.
     pub thresholds: Thresholds,
     pub enforces_cpu_quota: bool,
@@ -109,6 +110,7 @@ impl Config {
             serving_files: None,
             max_pods: 110,
             reserved: Reserved::default(),
+            resources: Default::default(),
             thresholds: Thresholds::default(),
             enforces_cpu_quota: true,
             sysctls: sysctls::Allowed::default(),

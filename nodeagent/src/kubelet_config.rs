@@ -7,7 +7,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use balsa_proto::flags::duration;
-use balsa_proto::meta::Quantity;
 use serde_json::Value;
 
 use crate::args::read;
@@ -76,8 +75,6 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
             let allowed = sysctls::Allowed::with_unsafe(&patterns.unwrap_or_default());
             config.sysctls = allowed.map_err(|error| format!("field {name}: {error}"))?;
         }
-        "containerLogMaxSize" => config.log_rotation.max_bytes = bytes(name, value)?,
-        "containerLogMaxFiles" => config.log_rotation.max_files = typed(name, value)?,
         "containerRuntimeEndpoint" => {
             if let Some(socket) = non_empty(typed(name, value)?) {
                 config.runtime = RuntimeChoice::Endpoint(PathBuf::from(socket));
@@ -87,13 +84,12 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
             let thresholds = Thresholds::from_signals(&typed(name, value)?);
             config.thresholds = thresholds.map_err(|error| format!("field {name}: {error}"))?;
         }
-        "kubeReserved" | "systemReserved" => reserve(name, value, config)?,
+        _ if crate::resources::apply_field(name, value, config)
+            .map_err(|why| format!("field {name}: {why}"))? => {}
         "serializeImagePulls" => config.serializes_pulls = typed(name, value)?,
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
-        "imageGCHighThresholdPercent" if value == 100 => {}
         "failSwapOn" if value == false => {}
-        "enforceNodeAllocatable" if value == &serde_json::json!(["none"]) => {}
         _ if is_default(value) => {}
         "healthzBindAddress" => config.healthz.set_ip(typed(name, value)?),
         "cgroupDriver" => config.cgroup_driver = typed(name, value)?,
@@ -109,26 +105,6 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
 
 fn non_empty(text: String) -> Option<String> {
     Some(text).filter(|text| !text.is_empty())
-}
-
-fn bytes(name: &str, value: &Value) -> Result<u64, String> {
-    let text: String = typed(name, value)?;
-    let quantity = Quantity::parse(&text).map_err(|error| format!("field {name}: {error}"))?;
-    u64::try_from(quantity.value()).map_err(|error| format!("field {name}: {error}"))
-}
-
-fn reserve(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
-    for (resource, amount) in value.as_object().into_iter().flatten() {
-        let text: String = typed(name, amount)?;
-        let quantity = Quantity::parse(&text).map_err(|error| format!("field {name}.{resource}: {error}"))?;
-        match resource.as_str() {
-            "cpu" => config.reserved.cpu_millis += quantity.milli_value(),
-            "memory" => config.reserved.memory_bytes += quantity.value(),
-            "ephemeral-storage" => config.reserved.ephemeral_storage_bytes += quantity.value(),
-            other => return Err(format!("field {name}.{other} is not supported by this node agent")),
-        }
-    }
-    Ok(())
 }
 
 /// Certificates of the client CA are the one way in; anonymous access stays off and bearer tokens are refused.

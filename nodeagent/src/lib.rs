@@ -6,6 +6,7 @@
 //! | [`api_link`] | the only file that talks to the API server |
 //! | [`admission`] | whether the node has room for a pod |
 //! | [`eviction`] | ends pods when the machine runs short |
+//! | [`resources`] | settings and start of eviction, image collection, cgroup limits and graceful shutdown |
 //! | [`rotation`] | renews the client certificate |
 //! | [`pod`] | from what should run to what runs |
 //! | [`runtime`] | the container runtime behind CRI; containerd as a child; carried images |
@@ -33,14 +34,17 @@ mod command;
 pub mod event;
 pub mod eviction;
 pub mod image_archive;
+mod image_gc;
 mod metrics;
 pub mod node;
 pub mod observe;
 pub mod pod;
 pub mod remove_tree;
+pub mod resources;
 pub mod rotation;
 pub mod runtime;
 pub mod serve;
+mod shutdown;
 pub mod volume;
 
 pub mod announce;

@@ -173,6 +173,26 @@ pub const EVICTION_GRACE_SECONDS: i64 = 1;
 pub const EVICTION_END: Duration = Duration::from_secs(30);
 /// The files of one pod that are counted for its disk usage; this many take some seconds.
 pub const EVICTION_FILES: usize = 1_000_000;
+/// This long after its grace period a victim has been killed: [`LEAST_GRACE`] and a margin.
+pub(crate) const EVICTION_KILLED: Duration = Duration::from_secs(3);
+/// Disk space that is held back; the runtime writes a few KiB for each container that ends.
+pub(crate) const SPARE_BYTES: u64 = 4 << 20;
+/// After a check of storage limits the agent rests this many times as long, up to a minute: 2 % of a core.
+pub(crate) const STORAGE_REST: u32 = 50;
+/// The pause between two collections of images (stock).
+pub(crate) const IMAGE_GC: Duration = Duration::from_secs(300);
+/// The least pause between two changes of the classes' weights, so that a burst of pods causes few.
+pub(crate) const CLASS_WEIGHTS: Duration = Duration::from_secs(1);
+/// One D-Bus call (the default of libdbus), and one message; logind's have some hundred bytes.
+pub(crate) const DBUS_CALL: Duration = Duration::from_secs(25);
+pub(crate) const DBUS_MESSAGE_BYTES: usize = 64 << 10;
+/// The pause before logind is tried again.
+pub(crate) const LOGIND_BACKOFF: Backoff =
+    Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(60) };
+/// logind is asked this often whether it has read its new delay: for 3 s.
+pub(crate) const LOGIND_RELOAD_LOOKS: usize = 30;
+/// A shutdown waits this long for the API server, which may be going down too.
+pub(crate) const SHUTDOWN_API: Duration = Duration::from_secs(5);
 /// containerd deletes the layers of removed containers in the background.
 pub const RECLAIM_SETTLE: Duration = Duration::from_secs(2);
 

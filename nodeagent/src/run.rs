@@ -11,6 +11,7 @@
 //! | node registration, lease | the Node object | the API side |
 //! | volumes | CSI drivers' registrations, the local provisioner's folder | the API side |
 //! | evictor, certificate rotation, healthz | the pressure conditions, the client certificate, a port | first |
+//! | resources | the cgroups above the pods', pulled images, logind's lock | first |
 //! | server | the agent's own port | first |
 
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
 use crate::api_link::{self, ApiLink, Change, Offline};
-use crate::cgroup::{Driver, Hierarchy};
+use crate::cgroup::Hierarchy;
 use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
 use crate::event;
@@ -56,7 +57,8 @@ pub async fn run(
         return Err(Error::NotRoot);
     }
     config.notes.iter().for_each(|note| warn!("{note}"));
-    check_cgroup_driver(&config)?;
+    crate::resources::check_capacity(&config)?;
+    crate::cgroup::root::claim(&config)?;
     let (containerd, runtime) = start_runtime(&config.runtime).await?;
     let stop_containerd = CancellationToken::new();
     let supervisor = containerd.map(|containerd| tokio::spawn(containerd.run(stop_containerd.clone())));
@@ -66,16 +68,6 @@ pub async fn run(
         supervisor.await.ok();
     }
     result
-}
-
-/// The runtime could start no container in a sandbox that the other driver has made.
-fn check_cgroup_driver(config: &Config) -> Result<(), Error> {
-    let (cgroups, uids) = (Hierarchy::detect(), config.paths().pod_uids());
-    let mut others = Driver::ALL.into_iter().filter(|driver| *driver != config.cgroup_driver);
-    if others.any(|other| uids.iter().any(|uid| cgroups.processes(other, uid) > 0)) {
-        return Err(Error::CgroupDriverChanged);
-    }
-    Ok(())
 }
 
 async fn start_runtime(choice: &RuntimeChoice) -> Result<(Option<Containerd>, Arc<dyn Runtime>), Error> {
@@ -132,6 +124,8 @@ async fn run_on(
     };
     let (dispatch, pods) = Dispatch::new(shared.clone(), sources);
     let evictor = Evictor::new(&config, shared.clone(), dispatch.ledger(), pods.clone());
+    let (guards, readiness) = crate::resources::start(&config, &shared, dispatch.ledger(), &pods, readiness);
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(guards));
     let pressure = evictor.pressure();
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(evictor.run()));
     start_optional(&config, &tasks, &shutdown).await?;
@@ -184,11 +178,11 @@ async fn run_on(
     Ok(())
 }
 
-struct Parts {
-    runtime: Arc<dyn Runtime>,
-    link: Arc<dyn ApiLink>,
-    events: event::Recorder,
-    statuses: status_writer::StatusWriter,
+pub(crate) struct Parts {
+    pub runtime: Arc<dyn Runtime>,
+    pub link: Arc<dyn ApiLink>,
+    pub events: event::Recorder,
+    pub statuses: status_writer::StatusWriter,
 }
 
 async fn start_link(
@@ -237,7 +231,7 @@ fn start_static_pods(
     receiver
 }
 
-fn shared(
+pub(crate) fn shared(
     config: &Config,
     parts: Parts,
     network_problem: watch::Receiver<Option<String>>,
@@ -259,6 +253,7 @@ fn shared(
     let Parts { runtime, link, events, statuses } = parts;
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
+            .with_record(crate::image_gc::Record::under(&config.root_dir))
             .with_parallel_pulls(config.parallel_pulls()),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime,
@@ -280,6 +275,7 @@ fn shared(
         },
         cgroups,
         cgroup_driver: config.cgroup_driver,
+        cgroup_settings: config.resources.cgroups.clone(),
         sysctls: config.sysctls.clone(),
         network_problem,
         sandbox_slots: Semaphore::new(limits::PARALLEL_SANDBOXES),

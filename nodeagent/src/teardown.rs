@@ -41,9 +41,7 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
     if let Err(error) = unmount(config) {
         warn!(%error, "a volume could not be unmounted");
     }
-    let cgroups = cgroup::Hierarchy::detect();
-    join_all(config.paths().pod_uids().iter().map(|uid| cgroups.remove_pod(uid))).await;
-    cgroups.remove_classes();
+    crate::resources::remove(config).await;
     Ok(removed)
 }
 

@@ -77,6 +77,7 @@ impl Agent {
                 kills_whole_container: false,
             },
             cgroups: Hierarchy::detect(),
+            cgroup_settings: Default::default(),
             cgroup_driver: Driver::Cgroupfs,
             sysctls: Allowed::default(),
             network_problem,

@@ -12,12 +12,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
-const PATIENCE: Duration = Duration::from_secs(180);
+pub const PATIENCE: Duration = Duration::from_secs(180);
 const EVICTION: &str =
     "evictionHard: {nodefs.available: 60Mi, imagefs.available: 1%}\nevictionPressureTransitionPeriod: 1s";
 
 /// A file system of 100 MiB.
-struct SmallDisk(PathBuf);
+pub struct SmallDisk(pub PathBuf);
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
@@ -55,7 +55,7 @@ pub fn kubeadms_file_starts_and_acts() -> Result<()> {
 }
 
 /// `balsa down --wipe` says that it leaves the link; it goes with the temporary folder.
-fn move_node_to(cluster: &Cluster, disk: &Path) -> Result<()> {
+pub fn move_node_to(cluster: &Cluster, disk: &Path) -> Result<()> {
     std::fs::create_dir(disk)?;
     mount(Some("none"), disk, Some("tmpfs"), MsFlags::empty(), Some("size=100m"))?;
     let node = cluster.data_dir().join("node");

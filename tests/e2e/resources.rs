@@ -1,13 +1,14 @@
 //! A node refuses pods that do not fit, takes back the share of a pod that has ended, and resizes containers in place.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_chaos_tests::lab::Cluster;
 use serde_json::{Value, json};
 
 use super::hello::RUNNING;
 
 const PHASE: &str = "{.status.phase}{.status.reason}";
-const MEMORY_LIMIT: &str = "cat /sys/fs/cgroup/memory.max || cat /sys/fs/cgroup/memory/memory.limit_in_bytes";
+pub const MEMORY_LIMIT: &str =
+    "cat /sys/fs/cgroup/memory.max || cat /sys/fs/cgroup/memory/memory.limit_in_bytes";
 
 pub fn pods_that_do_not_fit_are_refused(cluster: &mut Cluster) -> Result<()> {
     let port = json!({ "ports": [{ "containerPort": 80, "hostPort": 21017 }] });
@@ -42,20 +43,23 @@ pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
         ("400m", "30Mi", " 400m 30Mi 1 true", 30),
     ];
     for (cpu, memory, status, mebibytes) in steps {
-        // Debian's kubectl has no --subresource.
-        let mut pod: Value =
-            serde_json::from_str(&cluster.kubectl_ok(&["get", "pod", "elastic", "-o", "json"])?)?;
-        pod["metadata"]["resourceVersion"].take();
-        pod["spec"]["containers"][0]["resources"] = sized(cpu, memory)["resources"].take();
-        let file = cluster.scratch().join("resized.json");
-        std::fs::write(&file, pod.to_string())?;
-        let path = "/api/v1/namespaces/default/pods/elastic/resize";
-        cluster.kubectl_ok(&["replace", "--raw", path, "-f", &file.to_string_lossy()])?;
+        resize(cluster, "elastic", "/spec/containers/0/resources", sized(cpu, memory)["resources"].take())?;
         until(cluster, "elastic", shown, status)?;
         let limit = cluster.kubectl_ok(&["exec", "elastic", "--", "sh", "-c", MEMORY_LIMIT])?;
         ensure!(limit.trim().parse() == Ok(mebibytes << 20), "the kernel has {limit} for {memory}");
     }
     cluster.kubectl_ok(&["delete", "pod", "elastic"]).map(drop)
+}
+
+/// Debian's kubectl has no --subresource.
+pub fn resize(cluster: &Cluster, name: &str, pointer: &str, value: Value) -> Result<()> {
+    let mut pod: Value = serde_json::from_str(&cluster.kubectl_ok(&["get", "pod", name, "-o", "json"])?)?;
+    pod["metadata"]["resourceVersion"].take();
+    *pod.pointer_mut(pointer).context("the pod lacks the field")? = value;
+    let file = cluster.scratch().join("resized.json");
+    std::fs::write(&file, pod.to_string())?;
+    let path = format!("/api/v1/namespaces/default/pods/{name}/resize");
+    cluster.kubectl_ok(&["replace", "--raw", &path, "-f", &file.to_string_lossy()]).map(drop)
 }
 
 /// The pod names its node, so that the scheduler does not protect it.

@@ -13,7 +13,7 @@ use super::demand::Demand;
 use super::verdict::{decide, out_of};
 use super::{Refusal, predicates};
 use crate::api_link::ApiLink;
-use crate::eviction::Pressure;
+use crate::eviction::{Pressure, Terms};
 use crate::limits;
 use crate::pod::facts;
 
@@ -25,6 +25,7 @@ struct Book {
     /// Every pod that ran before this agent started has been entered.
     is_open: bool,
     pressure: Pressure,
+    is_shutting_down: bool,
     /// By pod uid.
     shares: BTreeMap<String, Share>,
     /// Creation time and uid, oldest first.
@@ -36,7 +37,7 @@ struct Share {
     /// The scheduler no longer counts the pod, but its containers may still run.
     is_leaving: bool,
     preempted: CancellationToken,
-    eviction: Arc<OnceLock<String>>,
+    eviction: Arc<OnceLock<(String, Terms)>>,
 }
 
 /// One pod's place in the queue, and later its share. Dropping it frees both.
@@ -45,7 +46,7 @@ pub struct Ticket {
     uid: String,
     pub preempted: CancellationToken,
     /// The message of an eviction. It is set before `preempted` is cancelled.
-    pub eviction: Arc<OnceLock<String>>,
+    pub eviction: Arc<OnceLock<(String, Terms)>>,
 }
 
 impl Ledger {
@@ -86,6 +87,28 @@ impl Ledger {
         self.0.send_if_modified(|book| std::mem::replace(&mut book.pressure, pressure) != pressure);
     }
 
+    pub fn set_shutting_down(&self, is_shutting_down: bool) {
+        self.0.send_modify(|book| book.is_shutting_down = is_shutting_down);
+    }
+
+    pub async fn opened(&self) {
+        self.0.subscribe().wait_for(|book| book.is_open).await.expect("this ledger is a sender");
+    }
+
+    /// Waits until the CPU requests of all Burstable pods differ from `known`.
+    pub async fn burstable_millis_other_than(&self, known: Option<i64>) -> i64 {
+        let sum = |book: &Book| {
+            let burstable =
+                book.shares.values().filter(|share| share.demand.class == facts::QosClass::Burstable);
+            burstable.map(|share| share.demand.amount("cpu")).fold(0, i64::saturating_add)
+        };
+        let mut book = self.0.subscribe();
+        sum(&book
+            .wait_for(|book| book.is_open && Some(sum(book)) != known)
+            .await
+            .expect("this ledger is a sender"))
+    }
+
     /// The pods that may be evicted, by uid, with their request of `resource`.
     pub fn evictable(&self, resource: &str) -> BTreeMap<String, i64> {
         let book = self.0.borrow();
@@ -97,11 +120,11 @@ impl Ledger {
     }
 
     /// Returns when the pod has ended; false if it had ended before.
-    pub async fn evict(&self, uid: &str, message: String) -> bool {
+    pub async fn evict(&self, uid: &str, message: String, terms: Terms) -> bool {
         let is_evicted = self.0.send_if_modified(|book| {
             let Some(share) = book.shares.get_mut(uid) else { return false };
             share.is_leaving = true;
-            share.eviction.get_or_init(|| message);
+            share.eviction.get_or_init(|| (message, terms));
             share.preempted.cancel();
             true
         });
@@ -199,6 +222,9 @@ impl Ticket {
         node: Option<&Node>,
     ) -> Result<(), Refusal> {
         book.queue.retain(|(_, uid)| *uid != self.uid);
+        if book.is_shutting_down {
+            return Err(Refusal::new("NodeShutdown", "Pod was rejected as the node is shutting down."));
+        }
         predicates::pressure(pod, demand, book.pressure)?;
         let mut staying: Vec<&mut Share> =
             book.shares.values_mut().filter(|share| !share.is_leaving).collect();

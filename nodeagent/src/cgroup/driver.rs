@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::{Hierarchy, PodLimits, systemd};
+use super::{Hierarchy, PodLimits, Tree, systemd};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -28,9 +28,6 @@ impl Driver {
     }
 
     pub async fn ensure_pod(self, hierarchy: Hierarchy, group: &str, limits: &PodLimits) -> io::Result<()> {
-        match self {
-            Self::Systemd if hierarchy.is_writable() => systemd::ensure(hierarchy, group, limits).await,
-            Self::Systemd | Self::Cgroupfs => hierarchy.ensure_pod(group, limits),
-        }
+        Tree::at_top(hierarchy, self).ensure(group, limits.to_list()).await
     }
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use tokio::process::Command;
 
-use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, weight_of_shares};
+use super::{CPU_PERIOD_MICROS, Hierarchy, Limit, weight_of_shares};
 use crate::command;
 
 /// The test of sd_booted(3).
@@ -22,17 +22,21 @@ pub fn path(group: &str) -> String {
 }
 
 /// Makes the slice, or changes its limits.
-pub async fn ensure(hierarchy: Hierarchy, group: &str, limits: &PodLimits) -> io::Result<()> {
-    let (unit, properties) = (unit(group), properties(hierarchy, limits));
+pub async fn ensure(hierarchy: Hierarchy, path: &str, limits: &[Limit]) -> io::Result<()> {
+    let (unit, properties) = (last_unit(path), properties(hierarchy, limits));
     let mut start = manager("StartTransientUnit", "ssa(sv)a(sa(sv))");
-    if command::run(start.args([&unit, "replace"]).args(&properties).arg("0")).await.is_ok() {
+    if command::run(start.args([unit, "replace"]).args(&properties).arg("0")).await.is_ok() {
         return Ok(());
     }
-    command::run(manager("SetUnitProperties", "sba(sv)").args([&unit, "true"]).args(&properties)).await
+    command::run(manager("SetUnitProperties", "sba(sv)").args([unit, "true"]).args(&properties)).await
 }
 
-pub async fn stop(group: &str) -> io::Result<()> {
-    command::run(manager("StopUnit", "ss").args([&unit(group), "replace"])).await
+pub async fn stop(path: &str) -> io::Result<()> {
+    command::run(manager("StopUnit", "ss").args([last_unit(path), "replace"])).await
+}
+
+fn last_unit(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
 }
 
 fn unit(group: &str) -> String {
@@ -46,17 +50,26 @@ fn manager(method: &str, signature: &str) -> Command {
     busctl
 }
 
-/// An `a(sv)` in busctl's notation. The highest number means no limit.
-fn properties(hierarchy: Hierarchy, limits: &PodLimits) -> Vec<String> {
-    let quota =
-        limits.cpu_quota_micros.map_or(u64::MAX, |quota| quota.saturating_mul(1_000_000 / CPU_PERIOD_MICROS));
-    let (weight, memory) = match hierarchy {
-        Hierarchy::V1 => (("CPUShares", limits.cpu_shares), "MemoryLimit"),
-        Hierarchy::V2 | Hierarchy::Absent => {
-            (("CPUWeight", weight_of_shares(limits.cpu_shares)), "MemoryMax")
+/// `None` for a controller that systemd leaves alone. The highest number means no limit.
+pub fn property(hierarchy: Hierarchy, limit: Limit) -> Option<(&'static str, u64)> {
+    let is_v1 = hierarchy == Hierarchy::V1;
+    Some(match limit {
+        Limit::CpuShares(shares) if is_v1 => ("CPUShares", shares),
+        Limit::CpuShares(shares) => ("CPUWeight", weight_of_shares(shares)),
+        Limit::CpuQuotaMicros(quota) => {
+            ("CPUQuotaPerSecUSec", quota.unwrap_or(u64::MAX).saturating_mul(1_000_000 / CPU_PERIOD_MICROS))
         }
-    };
-    let all = [weight, ("CPUQuotaPerSecUSec", quota), (memory, limits.memory_bytes.unwrap_or(u64::MAX))];
+        Limit::MemoryBytes(bytes) => {
+            (if is_v1 { "MemoryLimit" } else { "MemoryMax" }, bytes.unwrap_or(u64::MAX))
+        }
+        Limit::Pids(count) => ("TasksMax", count.unwrap_or(u64::MAX)),
+        Limit::HugePageBytes(..) => return None,
+    })
+}
+
+/// An `a(sv)` in busctl's notation.
+fn properties(hierarchy: Hierarchy, limits: &[Limit]) -> Vec<String> {
+    let all: Vec<_> = limits.iter().filter_map(|limit| property(hierarchy, *limit)).collect();
     let words = all.iter().flat_map(|(name, value)| [(*name).to_owned(), "t".to_owned(), value.to_string()]);
     std::iter::once(all.len().to_string()).chain(words).collect()
 }
@@ -64,6 +77,7 @@ fn properties(hierarchy: Hierarchy, limits: &PodLimits) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cgroup::PodLimits;
 
     #[test]
     fn slices_have_stocks_names_and_the_pods_limits() {
@@ -72,7 +86,8 @@ mod tests {
             "/kubepods.slice/kubepods-burstable.slice/kubepods-burstable-poda_b.slice"
         );
         let limits = PodLimits { cpu_shares: 512, cpu_quota_micros: Some(50_000), memory_bytes: Some(4096) };
-        let line = |hierarchy| properties(hierarchy, &limits).join(" ");
+        assert_eq!(properties(Hierarchy::V2, &[Limit::Pids(Some(9))]).join(" "), "1 TasksMax t 9");
+        let line = |hierarchy| properties(hierarchy, &limits.to_list()).join(" ");
         assert_eq!(line(Hierarchy::V2), "3 CPUWeight t 20 CPUQuotaPerSecUSec t 500000 MemoryMax t 4096");
         assert_eq!(line(Hierarchy::V1), "3 CPUShares t 512 CPUQuotaPerSecUSec t 500000 MemoryLimit t 4096");
     }

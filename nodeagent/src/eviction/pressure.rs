@@ -14,7 +14,7 @@ impl Pressure {
         let mut pressure = Self::default();
         for signal in short {
             match signal {
-                Signal::Memory => pressure.memory = true,
+                Signal::Memory | Signal::AllocatableMemory => pressure.memory = true,
                 Signal::Bytes(_) | Signal::Inodes(_) => pressure.disk = true,
                 Signal::Pids => pressure.pids = true,
             }

@@ -1,22 +1,27 @@
 //! The eviction loop: measure, publish the pressure, delete garbage, evict one pod.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
+use super::monitor::{Monitor, Shortage};
 use super::rank::{self, Candidate};
-use super::signals::{self, Shortage, Signal};
+use super::signals::{self, Signal};
+use super::spare::Spare;
 use super::usage::Meter;
-use super::{Pressure, reclaim};
+use super::{Pressure, end, reclaim};
 use crate::admission::Ledger;
-use crate::config::{Config, RuntimeChoice};
+use crate::config::Config;
+use crate::event::Level;
+use crate::image_gc::Collector;
 use crate::limits;
-use crate::node::thresholds::Thresholds;
 use crate::pod::dispatch::Pods;
 use crate::pod::facts;
 use crate::pod::worker::Shared;
@@ -26,29 +31,32 @@ pub struct Evictor {
     shared: Arc<Shared>,
     ledger: Ledger,
     pods: watch::Receiver<Pods>,
-    thresholds: Thresholds,
-    transition: Duration,
-    /// The images of a runtime that others use too are not ours to delete.
-    owns_images: bool,
+    monitor: Monitor,
+    images: Collector,
+    spare: Spare,
+    /// The limit of `/kubepods`.
+    pods_memory_bytes: Option<u64>,
     image_fs: Option<PathBuf>,
-    last_short: BTreeMap<Signal, Instant>,
-    /// Its garbage must go even if the API server has not heard of its end.
-    last_victim: Option<String>,
     pressure: watch::Sender<Option<Pressure>>,
 }
 
 impl Evictor {
     pub fn new(config: &Config, shared: Arc<Shared>, ledger: Ledger, pods: watch::Receiver<Pods>) -> Self {
+        let reserved = config.reserved.memory_bytes;
+        let is_limited = config.resources.cgroups.limits_pods && reserved > 0;
         Self {
+            monitor: Monitor::new(
+                config.thresholds,
+                config.resources.eviction.clone(),
+                config.pressure_transition,
+            ),
+            images: Collector::new(config, shared.clone(), pods.clone()),
+            spare: Spare::new(&config.root_dir),
+            pods_memory_bytes: is_limited.then(|| (shared.resources.memory_bytes - reserved).cast_unsigned()),
             shared,
             ledger,
             pods,
-            thresholds: config.thresholds,
-            transition: config.pressure_transition,
-            owns_images: matches!(config.runtime, RuntimeChoice::Supervised(_)),
             image_fs: None,
-            last_short: BTreeMap::new(),
-            last_victim: None,
             pressure: watch::Sender::default(),
         }
     }
@@ -72,57 +80,80 @@ impl Evictor {
         if self.image_fs.is_none() {
             self.image_fs = self.shared.runtime.image_fs_path().await;
         }
-        let mut shortage = self.measure();
-        if !self.ledger.is_open() {
+        let Some(mut shortage) = self.measure().await.filter(|_| self.ledger.is_open()) else {
             return Ok(());
+        };
+        let message = format!("Attempting to reclaim {}", shortage.reading.signal.resource());
+        self.shared.node_event(Level::Warning, "EvictionThresholdMet", message);
+        if shortage.reading.signal.is_of_disk() {
+            self.reclaim().await;
+            let Some(left) = self.measure().await else { return Ok(()) };
+            shortage = left;
         }
-        if shortage.is_some_and(|shortage| shortage.signal.is_of_disk()) {
-            if let Err(error) = self.reclaim().await {
-                warn!(%error, "dead containers or unused images could not be removed");
-            }
-            sleep(limits::RECLAIM_SETTLE).await;
-            shortage = self.measure();
-        }
-        let Some(shortage) = shortage else { return Ok(()) };
-        if let Some(victim) = rank::victim(&self.candidates(shortage.signal).await?) {
-            let ended =
-                timeout(limits::EVICTION_END, self.ledger.evict(&victim.uid, shortage.message())).await;
-            self.last_victim = (ended == Ok(true)).then(|| victim.uid.clone());
+        match self.victim(shortage.reading.signal).await? {
+            Some((pod, excess)) => self.evict(&pod, shortage, &excess).await,
+            None => self.make_room(shortage).await,
         }
         Ok(())
     }
 
     /// Publishes the pressure and returns the most urgent shortage.
-    fn measure(&mut self) -> Option<Shortage> {
-        let shortages =
-            signals::shortages(&self.thresholds, &self.shared.paths.root_dir, self.image_fs.as_deref());
-        self.last_short.retain(|_, seen| seen.elapsed() < self.transition);
-        self.last_short.extend(shortages.iter().map(|shortage| (shortage.signal, Instant::now())));
-        let pressure = Pressure::of(self.last_short.keys().copied());
+    async fn measure(&mut self) -> Option<Shortage> {
+        let (shared, image_fs, limit) = (self.shared.clone(), self.image_fs.clone(), self.pods_memory_bytes);
+        let reading = spawn_blocking(move || {
+            let mut readings = signals::read(&shared.paths.root_dir, image_fs.as_deref());
+            readings
+                .extend(limit.and_then(|limit| signals::allocatable_memory(&shared.cgroup_tree(), limit)));
+            readings
+        });
+        let shortage = self.monitor.step(&reading.await.ok()?, Instant::now());
+        let pressure = self.monitor.pressure();
         self.ledger.set_pressure(pressure);
         self.pressure.send_if_modified(|old| old.replace(pressure) != Some(pressure));
-        shortages.first().copied()
+        if !pressure.disk {
+            self.spare.hold().await;
+        }
+        shortage
     }
 
-    async fn reclaim(&self) -> Result<()> {
+    async fn reclaim(&self) {
         let pods = self.pods.borrow().clone();
-        for pod in pods.values() {
-            if facts::is_terminal(pod) || self.last_victim.as_deref() == Some(facts::uid(pod)) {
-                reclaim::ended_pod(&self.shared, facts::uid(pod)).await?;
-            }
+        for pod in pods.values().filter(|pod| facts::is_terminal(pod)) {
+            reclaim::ended_pod(&self.shared, facts::uid(pod)).await;
         }
-        if self.owns_images {
-            reclaim::unused_images(self.shared.runtime.as_ref(), &pods).await?;
-        }
-        Ok(())
+        self.images.free(u64::MAX).await;
+        sleep(limits::RECLAIM_SETTLE).await;
     }
 
-    async fn candidates(&self, signal: Signal) -> Result<Vec<Candidate>> {
+    async fn evict(&mut self, pod: &Pod, shortage: Shortage, excess: &str) {
+        let (shared, ledger) = (self.shared.clone(), self.ledger.clone());
+        let grace =
+            Duration::from_secs(facts::grace_seconds(pod).min(shortage.terms.grace_seconds).cast_unsigned());
+        let mut ending = pin!(end(&ledger, &shared.paths, pod, shortage.message() + excess, shortage.terms));
+        // The spare space is released only after the victim was killed, which would otherwise fill it too.
+        let mut ended = timeout(grace.saturating_add(limits::EVICTION_KILLED), &mut ending).await;
+        if ended.is_err() {
+            self.make_room(shortage).await;
+            ended = timeout(limits::EVICTION_END, ending).await;
+        }
+        if ended == Ok(true) && shortage.reading.signal.is_of_disk() {
+            reclaim::ended_pod(&shared, facts::uid(pod)).await;
+        }
+    }
+
+    async fn make_room(&mut self, Shortage { reading, .. }: Shortage) {
+        if reading.signal.is_of_disk() {
+            self.spare.release().await;
+        }
+    }
+
+    /// Also returns the sentences about its containers' use.
+    async fn victim(&self, signal: Signal) -> Result<Option<(Arc<Pod>, String)>> {
         let stats = self.shared.runtime.container_stats().await?;
         let requests = self.ledger.evictable(signal.resource());
         let (shared, pods, image_fs) =
             (self.shared.clone(), self.pods.borrow().clone(), self.image_fs.clone());
-        let measuring = tokio::task::spawn_blocking(move || {
+        let measuring = spawn_blocking(move || {
             let meter = Meter { shared: &shared, stats: &stats, image_fs: image_fs.as_deref() };
             let candidates = pods.values().filter_map(|pod| {
                 Some(Candidate {
@@ -132,7 +163,9 @@ impl Evictor {
                     used: meter.used(pod, signal).cast_signed(),
                 })
             });
-            candidates.collect()
+            let uid = rank::victim(&candidates.collect::<Vec<_>>())?.uid.clone();
+            let pod = pods.values().find(|pod| facts::uid(pod) == uid)?;
+            Some((pod.clone(), meter.excess(pod, signal)))
         });
         // The task is cancelled only at shutdown.
         Ok(measuring.await.unwrap_or_default())

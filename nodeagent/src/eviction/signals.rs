@@ -1,16 +1,28 @@
-//! Measures the machine against the eviction thresholds.
+//! Measures the signals that eviction thresholds refer to. It reads files, so it blocks.
 
 use std::path::Path;
 
-use balsa_proto::meta::Quantity;
 use nix::sys::statvfs::statvfs;
 use procfs::{Current, LoadAverage, Meminfo};
 
-use crate::node::thresholds::Thresholds;
+use crate::cgroup::{KUBEPODS, Tree};
+use crate::node::thresholds::{Threshold, Thresholds};
+
+/// The signals that settings can name.
+pub const NAMED: [(&str, Signal); 6] = [
+    ("memory.available", Signal::Memory),
+    ("nodefs.available", Signal::Bytes(Disk::Node)),
+    ("nodefs.inodesFree", Signal::Inodes(Disk::Node)),
+    ("imagefs.available", Signal::Bytes(Disk::Image)),
+    ("imagefs.inodesFree", Signal::Inodes(Disk::Image)),
+    ("pid.available", Signal::Pids),
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Signal {
     Memory,
+    /// The room below the limit of `/kubepods`. It has the hard threshold of `Memory`.
+    AllocatableMemory,
     Bytes(Disk),
     Inodes(Disk),
     Pids,
@@ -24,37 +36,52 @@ pub enum Disk {
     Image,
 }
 
-/// A signal that is below its threshold.
 #[derive(Clone, Copy, Debug)]
-pub struct Shortage {
+pub struct Reading {
     pub signal: Signal,
-    threshold: u64,
-    available: u64,
+    pub available: u64,
+    pub total: u64,
 }
 
-/// Memory comes first, because it is reclaimed first. A signal that cannot be measured is not short.
-pub fn shortages(thresholds: &Thresholds, node_fs: &Path, image_fs: Option<&Path>) -> Vec<Shortage> {
-    let readings = [
-        (Signal::Memory, thresholds.memory_available, memory()),
-        (Signal::Bytes(Disk::Node), thresholds.storage_available, bytes(node_fs)),
-        (Signal::Inodes(Disk::Node), thresholds.storage_inodes_free, inodes(node_fs)),
-        (Signal::Bytes(Disk::Image), thresholds.images_available, image_fs.and_then(bytes)),
-        (Signal::Inodes(Disk::Image), thresholds.images_inodes_free, image_fs.and_then(inodes)),
-        (Signal::Pids, thresholds.pids_available, pids()),
+/// Leaves out a signal that cannot be measured; btrfs reports no inodes at all.
+pub fn read(node_fs: &Path, image_fs: Option<&Path>) -> Vec<Reading> {
+    let all = [
+        (Signal::Memory, memory()),
+        (Signal::Bytes(Disk::Node), bytes(node_fs)),
+        (Signal::Inodes(Disk::Node), inodes(node_fs)),
+        (Signal::Bytes(Disk::Image), image_fs.and_then(bytes)),
+        (Signal::Inodes(Disk::Image), image_fs.and_then(inodes)),
+        (Signal::Pids, pids()),
     ];
-    let short = readings.into_iter().filter_map(|(signal, threshold, reading)| {
-        let (threshold, (available, total)) = threshold.zip(reading)?;
-        // btrfs reports no inodes at all.
-        let is_short = total > 0 && threshold.is_above(available, total);
-        is_short.then(|| Shortage { signal, threshold: threshold.of(total), available })
-    });
-    short.collect()
+    let readings = all
+        .into_iter()
+        .filter_map(|(signal, it)| it.map(|(available, total)| Reading { signal, available, total }));
+    readings.filter(|reading| reading.total > 0).collect()
+}
+
+pub fn allocatable_memory(tree: &Tree, total: u64) -> Option<Reading> {
+    Some(Reading {
+        signal: Signal::AllocatableMemory,
+        available: total.saturating_sub(tree.working_set(KUBEPODS)?),
+        total,
+    })
 }
 
 impl Signal {
+    pub fn threshold(self, thresholds: &Thresholds) -> Option<Threshold> {
+        match self {
+            Self::Memory | Self::AllocatableMemory => thresholds.memory_available,
+            Self::Bytes(Disk::Node) => thresholds.storage_available,
+            Self::Inodes(Disk::Node) => thresholds.storage_inodes_free,
+            Self::Bytes(Disk::Image) => thresholds.images_available,
+            Self::Inodes(Disk::Image) => thresholds.images_inodes_free,
+            Self::Pids => thresholds.pids_available,
+        }
+    }
+
     pub fn resource(self) -> &'static str {
         match self {
-            Self::Memory => "memory",
+            Self::Memory | Self::AllocatableMemory => "memory",
             Self::Bytes(_) => "ephemeral-storage",
             Self::Inodes(_) => "inodes",
             Self::Pids => "pids",
@@ -66,27 +93,23 @@ impl Signal {
     }
 }
 
-impl Shortage {
-    /// For the status of the victim, in the form that alerts match on.
-    pub fn message(&self) -> String {
-        let [threshold, available] =
-            [self.threshold, self.available].map(|it| Quantity::from_bytes(it.cast_signed()));
-        let resource = self.signal.resource();
-        format!(
-            "The node was low on resource: {resource}. Threshold quantity: {threshold}, available: {available}. "
-        )
+impl Reading {
+    pub fn is_below(&self, thresholds: &Thresholds) -> bool {
+        self.signal
+            .threshold(thresholds)
+            .is_some_and(|threshold| threshold.is_above(self.available, self.total))
     }
 }
 
 /// The available amount and the total.
-type Reading = Option<(u64, u64)>;
+type Amounts = Option<(u64, u64)>;
 
-fn memory() -> Reading {
+fn memory() -> Amounts {
     let info = Meminfo::current().ok()?;
     Some((info.mem_available?, info.mem_total))
 }
 
-fn bytes(path: &Path) -> Reading {
+pub fn bytes(path: &Path) -> Amounts {
     let fs = statvfs(path).ok()?;
     Some((
         fs.blocks_available().saturating_mul(fs.fragment_size()),
@@ -94,11 +117,11 @@ fn bytes(path: &Path) -> Reading {
     ))
 }
 
-fn inodes(path: &Path) -> Reading {
+fn inodes(path: &Path) -> Amounts {
     statvfs(path).ok().map(|fs| (fs.files_available(), fs.files()))
 }
 
-fn pids() -> Reading {
+pub fn pids() -> Amounts {
     let most = u64::try_from(procfs::sys::kernel::pid_max().ok()?).ok()?;
     Some((most.saturating_sub(LoadAverage::current().ok()?.max.into()), most))
 }

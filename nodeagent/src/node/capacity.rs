@@ -8,14 +8,17 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use nix::sys::statvfs::statvfs;
 use procfs::{CpuInfo, Current, Meminfo};
 
+use super::huge_pages;
 use super::thresholds::{Threshold, Thresholds};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Capacity {
     pub cpu_millis: i64,
     pub memory_bytes: i64,
     pub ephemeral_storage_bytes: i64,
     pub pods: i64,
+    /// The part of the memory that the pools of huge pages take.
+    pub huge_page_bytes: i64,
 }
 
 /// Taken away from pods by configuration (kubeReserved plus systemReserved).
@@ -38,6 +41,7 @@ impl Capacity {
             memory_bytes: i64::try_from(memory).unwrap_or(i64::MAX),
             ephemeral_storage_bytes: i64::try_from(storage.unwrap_or_default()).unwrap_or(i64::MAX),
             pods: i64::from(max_pods),
+            huge_page_bytes: huge_pages::pools().iter().map(|(_, bytes)| bytes).sum(),
         }
     }
 
@@ -54,13 +58,17 @@ impl Capacity {
         };
         Self {
             cpu_millis: left(self.cpu_millis, reserved.cpu_millis, None),
-            memory_bytes: left(self.memory_bytes, reserved.memory_bytes, thresholds.memory_available),
+            memory_bytes: left(
+                self.memory_bytes,
+                reserved.memory_bytes + self.huge_page_bytes,
+                thresholds.memory_available,
+            ),
             ephemeral_storage_bytes: left(
                 self.ephemeral_storage_bytes,
                 reserved.ephemeral_storage_bytes,
                 thresholds.storage_available,
             ),
-            pods: self.pods,
+            ..self
         }
     }
 
@@ -74,18 +82,9 @@ impl Capacity {
             ("ephemeral-storage".to_owned(), kibibytes(self.ephemeral_storage_bytes)),
             ("pods".to_owned(), raw(Quantity::from_units(self.pods))),
         ]);
-        for size in huge_page_sizes() {
-            list.insert(format!("hugepages-{size}"), RawQuantity("0".to_owned()));
-        }
+        list.extend(huge_pages::pools().into_iter().map(|(size, bytes)| (size.resource(), kibibytes(bytes))));
         list
     }
-}
-
-/// Huge pages are shown and not given out.
-fn huge_page_sizes() -> Vec<&'static str> {
-    let has =
-        |kibibytes: &str| Path::new(&format!("/sys/kernel/mm/hugepages/hugepages-{kibibytes}kB")).exists();
-    [("2048", "2Mi"), ("1048576", "1Gi")].into_iter().filter(|(k, _)| has(k)).map(|(_, size)| size).collect()
 }
 
 #[cfg(test)]
@@ -99,8 +98,9 @@ mod tests {
             memory_bytes: 1 << 30,
             ephemeral_storage_bytes: 1000 << 20,
             pods: 110,
+            huge_page_bytes: 4 << 20,
         };
-        let reserved = Reserved { cpu_millis: 250, memory_bytes: 24 << 20, ephemeral_storage_bytes: 0 };
+        let reserved = Reserved { cpu_millis: 250, memory_bytes: 20 << 20, ephemeral_storage_bytes: 0 };
         let list = capacity.allocatable(reserved).to_list();
         let text = |name: &str| list[name].0.clone();
         assert_eq!(

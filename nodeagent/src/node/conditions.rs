@@ -17,7 +17,8 @@ pub fn compute(
     previous: &[NodeCondition],
     now: Timestamp,
 ) -> Vec<NodeCondition> {
-    let short = signals::shortages(thresholds, root_dir, None).into_iter().map(|shortage| shortage.signal);
+    let short =
+        signals::read(root_dir, None).into_iter().filter(|it| it.is_below(thresholds)).map(|it| it.signal);
     under(Pressure::of(short), readiness, previous, now)
 }
 
@@ -36,9 +37,10 @@ pub(super) fn under(
         .flatten()
         .map(String::as_str)
         .collect();
-    let (reason, message) = match problems.is_empty() {
-        true => ("KubeletReady", "kubelet is posting ready status".to_owned()),
-        false => ("KubeletNotReady", format!("[{}]", problems.join(", "))),
+    let (reason, message) = match problems[..] {
+        [] => ("KubeletReady", "kubelet is posting ready status".to_owned()),
+        [only] => ("KubeletNotReady", only.to_owned()),
+        _ => ("KubeletNotReady", format!("[{}]", problems.join(", "))),
     };
     vec![
         pressure(

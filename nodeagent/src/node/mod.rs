@@ -4,6 +4,7 @@ pub mod capacity;
 pub mod cloud;
 pub mod conditions;
 pub mod heartbeat;
+pub(crate) mod huge_pages;
 pub mod info;
 pub mod ready;
 pub mod register;

@@ -39,6 +39,15 @@ impl Default for Thresholds {
 }
 
 impl Thresholds {
+    pub(crate) const NONE: Self = Self {
+        memory_available: None,
+        storage_available: None,
+        storage_inodes_free: None,
+        images_available: None,
+        images_inodes_free: None,
+        pids_available: None,
+    };
+
     /// `memory.available<100Mi,nodefs.available<10%`.
     pub fn parse(text: &str) -> Result<Self, String> {
         let pairs = text.split(',').filter(|pair| !pair.is_empty()).map(|pair| {
@@ -50,14 +59,7 @@ impl Thresholds {
 
     /// As `evictionHard` of a KubeletConfiguration holds them.
     pub fn from_signals(signals: &BTreeMap<String, String>) -> Result<Self, String> {
-        let mut thresholds = Self {
-            memory_available: None,
-            storage_available: None,
-            storage_inodes_free: None,
-            images_available: None,
-            images_inodes_free: None,
-            pids_available: None,
-        };
+        let mut thresholds = Self::NONE;
         for (signal, amount) in signals {
             let place = match signal.as_str() {
                 "memory.available" => &mut thresholds.memory_available,

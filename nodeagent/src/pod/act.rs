@@ -165,16 +165,23 @@ impl Worker {
 
     fn cgroup_parent(&self) -> String {
         match self.shared.cgroups.is_writable() {
-            true => self.shared.cgroup_driver.path(&resources::cgroup_parent(&self.pod)),
+            true => self.shared.cgroup_tree().path(&resources::cgroup_parent(&self.pod)),
             false => String::new(),
         }
     }
 
     /// Gives the pod's group the limits of `sized`.
     pub(super) async fn ensure_cgroup(&self, sized: &Pod) -> Result<(), String> {
-        let (group, limits) =
-            (resources::cgroup_parent(&self.pod), resources::pod_limits(sized, self.shared.resources));
-        let made = self.shared.cgroup_driver.ensure_pod(self.shared.cgroups, &group, &limits).await;
+        let (group, mut limits) = (
+            resources::cgroup_parent(&self.pod),
+            resources::pod_limits(sized, self.shared.resources).to_list(),
+        );
+        limits.extend(resources::fixed_limits(
+            sized,
+            &self.shared.cgroup_settings,
+            &crate::node::huge_pages::pools(),
+        ));
+        let made = self.shared.cgroup_tree().ensure(&group, limits).await;
         made.map_err(|error| format!("cgroup {group}: {error}"))
     }
 

@@ -73,13 +73,15 @@ pub fn resource(
 ) -> Result<String, Error> {
     let name = selector.container_name.as_deref().unwrap_or(own_container);
     let container = facts::find_container(pod, name).ok_or_else(|| Error::NoContainer(name.to_owned()))?;
-    let resources = container.resources.as_ref();
+    let resources =
+        Some(&super::resources::effective(container.resources.as_ref(), facts::spec(pod).resources.as_ref()));
     let unsupported = || Error::UnsupportedResource(selector.resource.clone());
     let (list, kind) = selector.resource.split_once('.').ok_or_else(unsupported)?;
     let default = match kind {
         "cpu" => Quantity::from_millis(node.allocatable_cpu_millis),
         "memory" => Quantity::from_bytes(node.allocatable_memory_bytes),
         "ephemeral-storage" => Quantity::from_bytes(node.allocatable_ephemeral_storage_bytes),
+        _ if kind.starts_with("hugepages-") => Quantity::ZERO,
         _ => return Err(unsupported()),
     };
     let value = match list {

@@ -5,7 +5,6 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 use super::facts::{self, RestartPolicy};
 use super::observed::{Container, State};
 use super::plan::{ENDING, KillReason, Plan, RuntimeOp, World, holds};
-use crate::limits;
 
 /// Every container ended for good, or an init container failed for good.
 pub fn is_over(world: &World<'_>) -> bool {
@@ -75,7 +74,8 @@ pub(super) fn release(world: &World<'_>, plan: &mut Plan) {
 }
 
 pub(super) fn kill(world: &World<'_>, plan: &mut Plan, container: &Container, reason: KillReason) {
-    let most = if world.memory.eviction.is_some() { limits::EVICTION_GRACE_SECONDS } else { i64::MAX };
+    let most =
+        if world.memory.eviction.is_some() { world.memory.eviction_terms.grace_seconds } else { i64::MAX };
     let grace_seconds = grace_seconds(world.pod, &container.name, &reason).min(most);
     // A stop under way is repeated only to make it shorter.
     if world.memory.killing.get(&container.id).is_none_or(|given| grace_seconds < *given) {

@@ -228,8 +228,12 @@ pub fn qos_class(pod: &Pod) -> QosClass {
     let is_set = |quantity: Option<Quantity>| quantity.is_some_and(|q| !q.is_zero());
     let mut any = false;
     let mut guaranteed = true;
+    let of_pod = spec(pod)
+        .resources
+        .as_ref()
+        .filter(|all| ["cpu", "memory"].iter().any(|name| request(Some(all), name).is_some()));
     for container in all_containers(pod) {
-        let resources = container.resources.as_ref();
+        let resources = of_pod.or(container.resources.as_ref());
         for name in ["cpu", "memory"] {
             let (request, limit) = (request(resources, name), limit(resources, name));
             any |= is_set(request) || is_set(limit);

@@ -14,6 +14,7 @@ use super::backoff::BackoffTable;
 use super::{facts, registry_auth};
 use crate::api_link::ApiLink;
 use crate::event::{Level, Recorder};
+use crate::image_gc::Record;
 use crate::limits;
 use crate::runtime::Runtime;
 
@@ -31,6 +32,7 @@ pub struct Refused {
 pub struct Images {
     runtime: Arc<dyn Runtime>,
     link: Arc<dyn ApiLink>,
+    record: Option<Record>,
     events: Recorder,
     slots: Semaphore,
     failures: Mutex<Failures>,
@@ -48,10 +50,15 @@ impl Images {
         Self {
             runtime,
             link,
+            record: None,
             events,
             slots: Semaphore::new(limits::PARALLEL_PULLS),
             failures: Mutex::new(failures),
         }
+    }
+
+    pub(crate) fn with_record(self, record: Record) -> Self {
+        Self { record: Some(record), ..self }
     }
 
     pub fn with_parallel_pulls(self, count: usize) -> Self {
@@ -73,6 +80,9 @@ impl Images {
             self.warn(pod, container, "InspectFailed", &message);
             Refused { reason: "ImageInspectError", message, until: None }
         })?;
+        if let Some((record, found)) = self.record.as_ref().zip(present.as_ref()) {
+            record.used(&found.id).await;
+        }
         match (present, policy) {
             (Some(found), "IfNotPresent" | "Never") => {
                 let message = format!(
@@ -125,6 +135,9 @@ impl Images {
                 );
                 self.events.container(pod, &container.name, Level::Normal, "Pulled", message);
                 self.failures.lock().forget(&key);
+                if let Some(record) = &self.record {
+                    record.pulled(&found.id).await;
+                }
                 Ok(found)
             }
             Err(error) => {

@@ -19,7 +19,7 @@ use super::facts;
 use super::observed::{Container, Observed, State};
 use super::resize::Resize;
 use crate::admission::REJECTED;
-use crate::eviction::EVICTED;
+use crate::eviction::Terms;
 use crate::limits;
 
 /// Everything a plan looks at.
@@ -45,6 +45,7 @@ pub struct Memory {
     pub is_preempted: bool,
     /// The message of its eviction.
     pub eviction: Option<String>,
+    pub eviction_terms: Terms,
     pub started_at: Timestamp,
     pub crash_loop: BackoffTable,
     pub resize: Resize,
@@ -80,6 +81,7 @@ impl Memory {
             refusal_reason: String::new(),
             is_preempted: false,
             eviction: None,
+            eviction_terms: Terms::HARD,
             started_at,
             crash_loop: BackoffTable::new(limits::CRASH_LOOP),
             resize: Resize::default(),
@@ -213,7 +215,10 @@ fn deadline(world: &World<'_>) -> Option<Timestamp> {
 
 /// The reason and message of a pod that is preempted or evicted.
 pub(super) fn displacement(memory: &Memory) -> (&'static str, &str) {
-    memory.eviction.as_deref().map_or((PREEMPTING, PREEMPTED), |message| (EVICTED, message))
+    memory
+        .eviction
+        .as_deref()
+        .map_or((PREEMPTING, PREEMPTED), |message| (memory.eviction_terms.reason, message))
 }
 
 /// A pod that has ended stays as it ended.

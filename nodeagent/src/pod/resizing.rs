@@ -28,7 +28,7 @@ impl Worker {
         }
         self.event(Level::Normal, "ResizeStarted", "Pod resize started".to_owned());
         self.pod = self.asked.clone();
-        self.memory.resize.is_due = true;
+        self.memory.resize.begin(&self.pod);
         self.went_well(RESIZE);
         // Resources may be files of a volume.
         self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
@@ -38,7 +38,9 @@ impl Worker {
     pub(super) async fn resize(&mut self, observed: &Observed) {
         match self.try_resize(observed).await {
             Ok(()) => {
-                self.memory.resize.is_due = false;
+                if self.memory.resize.settle(&self.pod, observed) {
+                    self.event(Level::Normal, "ResizeCompleted", "Pod resize completed".to_owned());
+                }
                 self.went_well(RESIZE);
             }
             Err(message) => {
@@ -58,7 +60,7 @@ impl Worker {
                 self.update(spec, id)
                     .await
                     .map_err(|why| format!("resize container {}: {why}", spec.name))?;
-                self.memory.resize.in_force.insert(id.clone(), spec.resources.clone().unwrap_or_default());
+                self.memory.resize.updated(spec, id);
             }
         }
         self.fit_cgroup(observed).await

@@ -3,10 +3,16 @@
 //! The numbers are the stock kubelet's, so that a pod behaves the same on either.
 
 use balsa_proto::cri as api;
-use k8s_openapi::api::core::v1::{Container, Pod};
+use balsa_proto::meta::Quantity;
+use balsa_proto::quota::{self, Amounts, Side};
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
+use serde_json::{Value, json};
 
 use super::facts::{self, QosClass};
-use crate::cgroup::{CPU_PERIOD_MICROS, PodLimits};
+use crate::cgroup::{self, CPU_PERIOD_MICROS, Limit, PodLimits};
+use crate::node::capacity::ResourceList;
+use crate::node::huge_pages::PageSize;
 
 const SHARES_PER_CPU: i64 = 1024;
 const LEAST_SHARES: i64 = 2;
@@ -23,22 +29,48 @@ pub struct NodeResources {
     pub kills_whole_container: bool,
 }
 
-fn shares(millis: i64) -> i64 {
-    if millis == 0 { LEAST_SHARES } else { (millis * SHARES_PER_CPU / 1000).clamp(LEAST_SHARES, MOST_SHARES) }
+pub(crate) fn shares(millis: i64) -> i64 {
+    (millis.saturating_mul(SHARES_PER_CPU) / 1000).clamp(LEAST_SHARES, MOST_SHARES)
 }
 
 fn quota_micros(millis: i64) -> i64 {
     let period = i64::try_from(CPU_PERIOD_MICROS).unwrap_or(i64::MAX);
-    (millis * period / 1000).max(LEAST_QUOTA_MICROS)
+    (millis.saturating_mul(period) / 1000).max(LEAST_QUOTA_MICROS)
+}
+
+/// A limit of zero is no limit.
+pub(crate) fn set_limit(resources: Option<&ResourceRequirements>, name: &str) -> Option<Quantity> {
+    facts::limit(resources, name).filter(|limit| !limit.is_zero())
+}
+
+/// A container's resources, with the pod-level limit where it has none of its own (KEP-2837).
+pub(super) fn effective(
+    own: Option<&ResourceRequirements>,
+    of_pod: Option<&ResourceRequirements>,
+) -> ResourceRequirements {
+    let mut effective = own.cloned().unwrap_or_default();
+    for (name, limit) in limits_of(of_pod).filter(|(name, _)| set_limit(own, name).is_none()) {
+        effective.limits.get_or_insert_default().insert(name.clone(), limit.clone());
+    }
+    effective
+}
+
+fn limits_of(resources: Option<&ResourceRequirements>) -> impl Iterator<Item = (&String, &RawQuantity)> {
+    resources.into_iter().flat_map(|resources| resources.limits.iter().flatten())
 }
 
 pub fn container(pod: &Pod, container: &Container, node: NodeResources) -> api::LinuxContainerResources {
-    let resources = container.resources.as_ref();
+    let resources = Some(&effective(container.resources.as_ref(), facts::spec(pod).resources.as_ref()));
+    let huge_pages = limits_of(resources).filter_map(|(name, _)| {
+        let page_size = PageSize::of_resource(name)?.kernel_name();
+        Some(api::HugepageLimit { page_size, limit: facts::limit(resources, name)?.value().cast_unsigned() })
+    });
     let millis = facts::request(resources, "cpu").map_or(0, |q| q.milli_value());
     let mut linux = api::LinuxContainerResources {
         cpu_shares: shares(millis),
         oom_score_adj: oom_score(pod, container, node.memory_bytes),
         memory_limit_in_bytes: facts::limit(resources, "memory").map_or(0, |q| q.value()),
+        hugepage_limits: huge_pages.collect(),
         ..Default::default()
     };
     let limit = facts::limit(resources, "cpu").map_or(0, |q| q.milli_value());
@@ -62,8 +94,7 @@ fn oom_score(pod: &Pod, container: &Container, node_memory_bytes: i64) -> i64 {
         QosClass::Guaranteed => -997,
         QosClass::BestEffort => 1000,
         QosClass::Burstable => {
-            let requests = container.resources.as_ref().and_then(|r| r.requests.as_ref());
-            let request = facts::quantity(requests, "memory").map_or(0, |q| q.value());
+            let request = protected_memory(pod, container);
             let score = 1000
                 - i64::try_from(i128::from(request) * 1000 / i128::from(node_memory_bytes.max(1)))
                     .unwrap_or(1000);
@@ -71,6 +102,19 @@ fn oom_score(pod: &Pod, container: &Container, node_memory_bytes: i64) -> i64 {
             score.clamp(3, 999)
         }
     }
+}
+
+/// The container's request, and an equal part of the pod-level request that no container claims. A sidecar counts at least as
+/// much as the smallest container that it serves, so that it is not killed first.
+fn protected_memory(pod: &Pod, container: &Container) -> i64 {
+    let request = |it: &Container| facts::request(it.resources.as_ref(), "memory").map_or(0, |q| q.value());
+    let is_sidecar =
+        facts::init_containers(pod).iter().any(|it| it.name == container.name && facts::is_sidecar(it));
+    let least = facts::containers(pod).iter().map(request).min().filter(|_| is_sidecar).unwrap_or(0);
+    let claimed = quota::amount_of(&sum(pod, None, Side::Requests), "memory");
+    let unclaimed = quota::amount_of(&total(pod, Side::Requests), "memory") - claimed;
+    let count = i64::try_from(facts::all_containers(pod).count()).unwrap_or(1).max(1);
+    request(container).max(least).saturating_add(unclaimed.value().max(0) / count)
 }
 
 /// Where the pod's containers live, or empty where there are no cgroups to write.
@@ -83,33 +127,105 @@ pub fn cgroup_parent(pod: &Pod) -> String {
     }
 }
 
-/// Ordinary containers and sidecars run together, other init containers before them and alone.
-fn most_at_once(pod: &Pod, amount: impl Fn(&Container) -> i64) -> i64 {
-    let sidecars = facts::init_containers(pod).iter().filter(|spec| facts::is_sidecar(spec));
-    let together: i64 = facts::containers(pod).iter().chain(sidecars).map(&amount).sum();
-    let alone = facts::init_containers(pod).iter().filter(|spec| !facts::is_sidecar(spec)).map(&amount);
-    together.max(alone.max().unwrap_or(0))
+/// The pod-level amounts, or else the most that its containers need at once; without the overhead.
+pub(crate) fn total(pod: &Pod, side: Side) -> Amounts {
+    sum(pod, facts::spec(pod).resources.as_ref(), side)
 }
 
-/// The pod's group: limits only where every container has one.
+fn sum(pod: &Pod, pod_level: Option<&ResourceRequirements>, side: Side) -> Amounts {
+    let brief = |list: &[Container]| -> Value {
+        list.iter()
+            .map(|it| json!({ "resources": it.resources, "restartPolicy": it.restart_policy }))
+            .collect()
+    };
+    let (containers, inits) = (brief(facts::containers(pod)), brief(facts::init_containers(pod)));
+    let value =
+        json!({ "spec": { "containers": containers, "initContainers": inits, "resources": pod_level } });
+    // No API server has defaulted the requests of a static pod to its limits.
+    let of = |it: &Value| {
+        quota::of_container(it, Side::Limits).into_iter().chain(quota::of_container(it, side)).collect()
+    };
+    quota::amounts(&value, "/spec/resources/limits")
+        .into_iter()
+        .chain(quota::of_pod(&value, side, of))
+        .collect()
+}
+
+fn overhead_of(pod: &Pod) -> Amounts {
+    quota::amounts(&json!(facts::spec(pod).overhead), "")
+}
+
+fn with_overhead(pod: &Pod, side: Side) -> Amounts {
+    let mut amounts = total(pod, side);
+    quota::add(&mut amounts, &overhead_of(pod));
+    amounts
+}
+
+/// The pod's group has a limit only if the pod or every container has one. The overhead of its RuntimeClass comes on top.
 pub fn pod_limits(pod: &Pod, node: NodeResources) -> PodLimits {
-    let request = |name: &'static str| {
-        move |c: &Container| facts::request(c.resources.as_ref(), name).map_or(0, |q| q.milli_value())
+    let limits = with_overhead(pod, Side::Limits);
+    let limit = |name: &str| {
+        let is_set = match facts::limit(facts::spec(pod).resources.as_ref(), name) {
+            Some(of_pod) => !of_pod.is_zero(),
+            None => facts::all_containers(pod).all(|it| set_limit(it.resources.as_ref(), name).is_some()),
+        };
+        limits.get(name).filter(|_| is_set)
     };
-    let has_limit = |name: &str| {
-        facts::all_containers(pod)
-            .all(|c| facts::limit(c.resources.as_ref(), name).is_some_and(|q| !q.is_zero()))
+    let millis = match facts::qos_class(pod) {
+        QosClass::BestEffort => 0,
+        QosClass::Guaranteed | QosClass::Burstable => {
+            quota::amount_of(&with_overhead(pod, Side::Requests), "cpu").milli_value()
+        }
     };
-    let cpu_limit =
-        most_at_once(pod, |c| facts::limit(c.resources.as_ref(), "cpu").map_or(0, |q| q.milli_value()));
-    let memory_limit =
-        most_at_once(pod, |c| facts::limit(c.resources.as_ref(), "memory").map_or(0, |q| q.value()));
-    let positive = |value: i64| u64::try_from(value).unwrap_or_default();
     PodLimits {
-        cpu_shares: positive(shares(most_at_once(pod, request("cpu")))),
-        cpu_quota_micros: (node.enforces_cpu_quota && has_limit("cpu"))
-            .then(|| positive(quota_micros(cpu_limit))),
-        memory_bytes: has_limit("memory").then(|| positive(memory_limit)),
+        cpu_shares: shares(millis).cast_unsigned(),
+        cpu_quota_micros: limit("cpu")
+            .filter(|_| node.enforces_cpu_quota)
+            .map(|cpu| quota_micros(cpu.milli_value()).cast_unsigned()),
+        memory_bytes: limit("memory").map(|memory| memory.value().cast_unsigned()),
+    }
+}
+
+/// The limits of the pod's group that no resize changes. A pod gets only the huge pages that it requests.
+pub(super) fn fixed_limits(pod: &Pod, settings: &cgroup::Settings, pools: &[(PageSize, i64)]) -> Vec<Limit> {
+    let huge_pages = pools.iter().filter(|(_, bytes)| *bytes > 0).map(|(size, _)| {
+        let requested = quota::amount_of(&with_overhead(pod, Side::Requests), &size.resource());
+        Limit::HugePageBytes(*size, requested.value().cast_unsigned())
+    });
+    huge_pages.chain([Limit::Pids(settings.pod_pids)]).collect()
+}
+
+/// `status.allocatedResources` of a pod with pod-level resources.
+pub(super) fn allocated(pod: &Pod) -> Option<ResourceList> {
+    facts::spec(pod).resources.as_ref()?;
+    Some(
+        with_overhead(pod, Side::Requests)
+            .into_iter()
+            .map(|(name, it)| (name, RawQuantity(it.to_string())))
+            .collect(),
+    )
+}
+
+/// A runtime such as Kata sizes its machine by this and by [`overhead`].
+pub(super) fn sandbox(pod: &Pod) -> api::LinuxContainerResources {
+    to_linux(&total(pod, Side::Requests), &total(pod, Side::Limits))
+}
+
+pub(super) fn overhead(pod: &Pod) -> Option<api::LinuxContainerResources> {
+    let overhead = overhead_of(pod);
+    (!overhead.is_empty()).then(|| to_linux(&overhead, &overhead))
+}
+
+fn to_linux(requests: &Amounts, limits: &Amounts) -> api::LinuxContainerResources {
+    api::LinuxContainerResources {
+        cpu_shares: shares(quota::amount_of(requests, "cpu").milli_value()),
+        cpu_period: CPU_PERIOD_MICROS.cast_signed(),
+        cpu_quota: limits
+            .get("cpu")
+            .filter(|cpu| !cpu.is_zero())
+            .map_or(0, |cpu| quota_micros(cpu.milli_value())),
+        memory_limit_in_bytes: quota::amount_of(limits, "memory").value(),
+        ..Default::default()
     }
 }
 
@@ -127,6 +243,52 @@ mod tests {
         let first = &facts::containers(&pod)[0];
         assert_eq!(oom_score(&pod, first, 4 << 30), 750);
         assert_eq!(cgroup_parent(&pod), "/kubepods/burstable/pod");
+    }
+
+    const NODE: NodeResources =
+        NodeResources { memory_bytes: 1000, enforces_cpu_quota: true, kills_whole_container: false };
+
+    fn pod(spec: &str) -> Pod {
+        serde_saphyr::from_str(&format!("spec: {{{spec}}}")).unwrap()
+    }
+
+    #[test]
+    fn pod_level_resources_and_overhead_reach_the_kernel() {
+        let free = "containers: [{name: a}]";
+        let sized = "containers: [{name: a, resources: {limits: {cpu: 500m, memory: '100'}}}]";
+        let overhead = "overhead: {cpu: 500m, memory: '50'}";
+        let whole = "resources: {limits: {cpu: '2', memory: '400'}}";
+        let request = "resources: {requests: {memory: '300'}}, initContainers: [{name: i}]";
+        let sidecar = "initContainers: [{name: s, restartPolicy: Always}]";
+        // The class; shares, quota and memory of the pod; quota, memory and OOM score of its first container.
+        for (containers, more, expected) in [
+            (free, overhead, "BestEffort 2 None None, 0 0 1000"),
+            (sized, overhead, "Guaranteed 1024 Some(100000) Some(150), 50000 100 -997"),
+            (free, whole, "Guaranteed 2048 Some(200000) Some(400), 200000 400 -997"),
+            (sized, request, "Burstable 512 None None, 0 0 900"),
+            (sized, sidecar, "Burstable 512 None None, 0 0 900"),
+        ] {
+            let pod = pod(&format!("{containers}, {more}"));
+            let PodLimits { cpu_shares, cpu_quota_micros, memory_bytes } = pod_limits(&pod, NODE);
+            let first = container(&pod, facts::all_containers(&pod).next().unwrap(), NODE);
+            let first =
+                format!("{} {} {}", first.cpu_quota, first.memory_limit_in_bytes, first.oom_score_adj);
+            let class = facts::qos_class(&pod).as_str();
+            assert_eq!(
+                format!("{class} {cpu_shares} {cpu_quota_micros:?} {memory_bytes:?}, {first}"),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn a_pod_gets_only_the_huge_pages_that_it_asks_for() {
+        let pod = pod("containers: [{name: a, resources: {limits: {hugepages-2Mi: 4Mi}}}]");
+        let [small, large] = [PageSize(2 << 20), PageSize(1 << 30)];
+        let limits = fixed_limits(&pod, &cgroup::Settings::default(), &[(small, 1 << 30), (large, 1 << 30)]);
+        assert_eq!(limits[..2], [Limit::HugePageBytes(small, 4 << 20), Limit::HugePageBytes(large, 0)]);
+        let own = container(&pod, &facts::containers(&pod)[0], NODE).hugepage_limits;
+        assert_eq!(own, [api::HugepageLimit { page_size: "2MB".into(), limit: 4 << 20 }]);
     }
 
     #[test]

@@ -108,6 +108,8 @@ fn linux(input: &SandboxInput<'_>) -> api::LinuxPodSandboxConfig {
     let sysctls = context.and_then(|c| c.sysctls.as_ref()).into_iter().flatten();
     api::LinuxPodSandboxConfig {
         cgroup_parent: input.cgroup_parent.clone(),
+        overhead: super::resources::overhead(pod),
+        resources: Some(super::resources::sandbox(pod)),
         security_context: Some(api::LinuxSandboxSecurityContext {
             namespace_options: Some(namespaces(pod)),
             run_as_user: context.and_then(|c| c.run_as_user).map(|value| api::Int64Value { value }),
@@ -119,7 +121,6 @@ fn linux(input: &SandboxInput<'_>) -> api::LinuxPodSandboxConfig {
             ..Default::default()
         }),
         sysctls: sysctls.map(|sysctl| (with_dots(&sysctl.name), sysctl.value.clone())).collect(),
-        ..Default::default()
     }
 }
 

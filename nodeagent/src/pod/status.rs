@@ -45,6 +45,8 @@ pub fn compute(world: &World<'_>, plan: &Plan, node: &NodeSide, previous: &PodSt
         pod_ips: (!ips.is_empty()).then(|| ips.into_iter().map(|ip| PodIP { ip }).collect()),
         start_time: Some(Time(world.memory.started_at)),
         qos_class: Some(facts::qos_class(pod).as_str().to_owned()),
+        resources: world.memory.resize.pod_level_in_force(pod),
+        allocated_resources: super::resources::allocated(pod),
         nominated_node_name: previous.nominated_node_name.clone(),
         reason: failure.map(|(reason, _)| reason.clone()).or_else(|| previous.reason.clone()),
         message: failure.map(|(_, message)| message.clone()).or_else(|| previous.message.clone()),
@@ -305,7 +307,7 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
         conditions.extend(resize_conditions(world, old));
     }
     conditions.extend(old.iter().filter(|c| !is_own_condition(&c.type_)).cloned());
-    if world.memory.is_preempted {
+    if world.memory.is_preempted && world.memory.eviction_terms.is_disruption {
         let preempted = "Pod was preempted by Kubelet to accommodate a critical pod.";
         conditions.retain(|condition| condition.type_ != "DisruptionTarget");
         conditions.push(PodCondition {

@@ -33,7 +33,7 @@ pub async fn keep_current(shared: Arc<Shared>, pod: Arc<Pod>, names: BTreeSet<St
 
 /// Frees the cgroup and the volumes of a pod of which nothing runs.
 pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
-    shared.cgroups.remove_pod(uid).await;
+    shared.cgroup_tree().remove_pod(uid).await;
     let failed = |error: Reason| format!("UnmountVolume.TearDown failed: {error}");
     image::tear_down(&shared.volumes, shared.runtime.as_ref(), uid).await.map_err(failed)?;
     shared.volumes.release(uid).await.map_err(failed)

@@ -54,6 +54,7 @@ pub struct Shared {
     pub resources: NodeResources,
     pub cgroups: Hierarchy,
     pub cgroup_driver: Driver,
+    pub cgroup_settings: crate::cgroup::Settings,
     pub sysctls: sysctls::Allowed,
     /// Why pods with their own network cannot start; `None`: they can.
     pub network_problem: watch::Receiver<Option<String>>,
@@ -236,14 +237,15 @@ impl Worker {
         let desired = self.desired.borrow_and_update().clone();
         if !Arc::ptr_eq(&self.asked, &desired.pod) {
             self.asked = desired.pod;
-            self.pod =
-                resize::with_resources(&self.asked, |spec| Some(resize::resources_of(&self.pod, &spec.name)));
+            self.pod = resize::sized_like(&self.asked, &self.pod);
             // Labels and annotations may be files of a volume.
             self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
         }
         self.memory.is_removed |= desired.is_removed;
         if self.ticket.preempted.is_cancelled() && !std::mem::replace(&mut self.memory.is_preempted, true) {
-            self.memory.eviction = self.ticket.eviction.get().cloned();
+            if let Some((message, terms)) = self.ticket.eviction.get().cloned() {
+                (self.memory.eviction, self.memory.eviction_terms) = (Some(message), terms);
+            }
             let (reason, message) = plan::displacement(&self.memory);
             warn!(reason, why = message, "the node ends the pod");
             self.event(Level::Warning, reason, message.to_owned());

@@ -63,6 +63,7 @@ fn start() -> Running {
         node_side: NodeSide::default(),
         resources: NodeResources { memory_bytes: 1, enforces_cpu_quota: true, kills_whole_container: false },
         cgroups: Hierarchy::Absent,
+        cgroup_settings: Default::default(),
         cgroup_driver: Driver::Cgroupfs,
         sysctls: Allowed::default(),
         network_problem: watch::channel(None).1,

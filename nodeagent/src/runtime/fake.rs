@@ -353,7 +353,11 @@ impl Runtime for Fake {
 
     async fn list_images(&self) -> Result<Vec<api::Image>> {
         let state = self.state.lock();
-        let image = |name: &String| api::Image { repo_tags: vec![name.clone()], ..Default::default() };
+        let image = |name: &String| api::Image {
+            id: name.clone(),
+            repo_tags: vec![name.clone()],
+            ..Default::default()
+        };
         Ok(state.images.iter().map(image).collect())
     }
 

@@ -1,11 +1,12 @@
 //! Log rotation: a log beyond its size is renamed and the runtime told to open a new one; old ones are compressed, then
-//! dropped. Only logs of this node's pods: others may use the runtime, too.
+//! dropped. Only logs of this node's pods: others may use the runtime, too. The logs of removed containers go as well.
+//! The runtime is asked only about a pod with a large log.
 
-use std::io::{Read, Write};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::cri::Container;
+use balsa_proto::cri::ContainerState;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;
@@ -15,7 +16,7 @@ use tracing::{info, warn};
 
 use crate::limits;
 use crate::pod::paths::Paths;
-use crate::runtime::{Runtime, label};
+use crate::runtime::Runtime;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Policy {
@@ -36,41 +37,95 @@ pub async fn run(runtime: Arc<dyn Runtime>, paths: Paths, policy: Policy, shutdo
 }
 
 async fn look(runtime: &dyn Runtime, paths: &Paths, policy: Policy) {
-    let Ok(containers) = runtime.list_containers(None).await else { return };
-    let running = balsa_proto::cri::ContainerState::ContainerRunning;
-    let is_ours = |c: &Container| c.labels.get(label::POD_UID).is_some_and(|uid| paths.holds(uid));
-    for container in containers.into_iter().filter(|c| c.state() == running && is_ours(c)) {
-        let Ok(status) = runtime.container_status(&container.id).await else { continue };
-        let path = PathBuf::from(&status.log_path);
-        let is_large = std::fs::metadata(&path).is_ok_and(|meta| meta.len() > policy.max_bytes);
-        if is_large && let Err(error) = rotate(runtime, &container.id, &path, policy).await {
+    let paths = paths.clone();
+    for (uid, path) in tokio::task::spawn_blocking(move || sweep(&paths, policy)).await.unwrap_or_default() {
+        if let Some(id) = writer(runtime, &uid, &path).await
+            && let Err(error) = rotate(runtime, &id, &path, policy).await
+        {
             warn!(log = %path.display(), error, "log not rotated");
         }
     }
 }
 
+/// Removes old attempts, and returns the large logs that still grow, each with its pod's uid.
+fn sweep(paths: &Paths, policy: Policy) -> Vec<(String, PathBuf)> {
+    let is_due = |log: &PathBuf| {
+        let large = log.metadata().ok().filter(|file| file.len() > policy.max_bytes);
+        large
+            .and_then(|file| file.modified().ok())
+            .is_some_and(|at| at.elapsed().unwrap_or_default() < limits::RESYNC)
+    };
+    let mut due = Vec::new();
+    for pod in entries(&paths.pod_logs_dir) {
+        let uid = pod.to_str().and_then(|name| name.rsplit('_').next());
+        let Some(uid) = uid.filter(|uid| paths.holds(uid)) else { continue };
+        let logs = entries(&pod).filter_map(|container| remove_old_attempts(&container));
+        due.extend(logs.filter(is_due).map(|log| (uid.to_owned(), log)));
+    }
+    due
+}
+
+/// Keeps as many attempts as the pod's worker keeps containers. Returns the log of the newest.
+fn remove_old_attempts(container: &Path) -> Option<PathBuf> {
+    let attempt = |file: &Path| file.file_name()?.to_str()?.split_once(".log")?.0.parse::<u32>().ok();
+    let files: Vec<_> = entries(container).filter_map(|file| Some((attempt(&file)?, file))).collect();
+    let attempts: BTreeSet<u32> = files.iter().map(|(attempt, _)| *attempt).collect();
+    let oldest_kept = attempts.iter().nth_back(limits::DEAD_CONTAINERS_KEPT);
+    for (_, file) in files.iter().filter(|(attempt, _)| Some(attempt) < oldest_kept) {
+        std::fs::remove_file(file).ok();
+    }
+    let log = container.join(format!("{}.log", attempts.last()?));
+    if !log.exists() {
+        // The agent ended in the middle of a rotation, and the container still writes into the renamed file.
+        let renamed =
+            rotated_files(&log).pop().filter(|file| file.extension().is_some_and(|it| it != "gz"))?;
+        std::fs::hard_link(&renamed, &log).and_then(|()| std::fs::remove_file(renamed)).ok()?;
+    }
+    Some(log)
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+/// The id of the running container that writes this log.
+async fn writer(runtime: &dyn Runtime, uid: &str, log: &Path) -> Option<String> {
+    for container in runtime.list_containers(Some(uid)).await.ok()? {
+        let runs = container.state() == ContainerState::ContainerRunning;
+        if runs
+            && runtime.container_status(&container.id).await.is_ok_and(|it| Path::new(&it.log_path) == log)
+        {
+            return Some(container.id);
+        }
+    }
+    None
+}
+
 async fn rotate(runtime: &dyn Runtime, id: &str, path: &Path, policy: Policy) -> Result<(), String> {
     let stamp = Timestamp::now().strftime("%Y%m%d-%H%M%S");
     let rotated = PathBuf::from(format!("{}.{stamp}", path.display()));
-    let old = rotated_files(path);
-    std::fs::rename(path, &rotated).map_err(|error| error.to_string())?;
+    tokio::fs::rename(path, &rotated).await.map_err(|error| error.to_string())?;
     if let Err(error) = runtime.reopen_log(id).await {
         // Without a reopened log the container would write into the renamed file: undo.
-        std::fs::rename(&rotated, path).map_err(|undo| format!("{error}; undo: {undo}"))?;
+        tokio::fs::rename(&rotated, path).await.map_err(|undo| format!("{error}; undo: {undo}"))?;
         return Err(error.to_string());
     }
     info!(log = %path.display(), "log rotated");
-    let compressed = tokio::task::spawn_blocking(move || {
-        let mut plain = old.iter().filter(|path| path.extension().is_none_or(|ext| ext != "gz"));
-        plain.try_for_each(|path| compress(path))
-    });
-    compressed.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+    let path = path.to_owned();
+    let thinned = tokio::task::spawn_blocking(move || thin_out(&path, policy)).await;
+    thinned.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}
+
+/// Deletes before it compresses, which fails on a full disk. The newest file stays plain for collectors that still read it.
+fn thin_out(path: &Path, policy: Policy) -> std::io::Result<()> {
     let files = rotated_files(path);
-    let surplus = (files.len() + 1).saturating_sub(policy.max_files);
-    for file in &files[..surplus.min(files.len())] {
-        std::fs::remove_file(file).map_err(|error| error.to_string())?;
-    }
-    Ok(())
+    let (surplus, kept) = files.split_at(files.len().saturating_sub(policy.max_files.saturating_sub(1)));
+    surplus.iter().try_for_each(std::fs::remove_file)?;
+    kept.iter()
+        .rev()
+        .skip(1)
+        .filter(|file| file.extension().is_none_or(|it| it != "gz"))
+        .try_for_each(|file| compress(file))
 }
 
 /// Oldest first: the stamp sorts.
@@ -90,16 +145,8 @@ fn compress(path: &Path) -> std::io::Result<()> {
     let target = PathBuf::from(format!("{}.gz", path.display()));
     let mut input = std::fs::File::open(path)?;
     let mut output = GzEncoder::new(std::fs::File::create(&target)?, Compression::fast());
-    let mut block = vec![0; 64 << 10];
-    loop {
-        let read = input.read(&mut block)?;
-        if read == 0 {
-            break;
-        }
-        output.write_all(&block[..read])?;
-    }
-    output.finish()?;
-    std::fs::remove_file(path)
+    let written = std::io::copy(&mut input, &mut output).and_then(|_| output.try_finish());
+    std::fs::remove_file(if written.is_ok() { path } else { &target }).and(written)
 }
 
 #[cfg(test)]
@@ -108,6 +155,7 @@ mod tests {
 
     use super::*;
     use crate::runtime::fake::Fake;
+    use crate::runtime::label;
 
     #[tokio::test]
     async fn logs_of_others_stay_as_they_are() {
@@ -116,9 +164,13 @@ mod tests {
             Paths { root_dir: folder.path().join("kubelet"), pod_logs_dir: folder.path().join("logs") };
         std::fs::create_dir_all(paths.pod("ours")).unwrap();
         let runtime = Fake::default();
-        let [ours, theirs] = ["ours", "theirs"].map(|uid| (uid, folder.path().join(uid)));
+        let [ours, theirs] = ["ours", "theirs"]
+            .map(|uid| (uid, paths.pod_logs_dir.join(format!("default_p_{uid}/web/10.log"))));
         for (uid, log) in [&ours, &theirs] {
-            std::fs::write(log, "a long line\n").unwrap();
+            std::fs::create_dir_all(log.parent().unwrap()).unwrap();
+            for name in ["8.log", "8.log.20260101-000000.gz", "9.log", "10.log"] {
+                std::fs::write(log.with_file_name(name), "a long line\n").unwrap();
+            }
             let config = ContainerConfig {
                 labels: [(label::POD_UID.to_owned(), (*uid).to_owned())].into(),
                 log_path: log.display().to_string(),
@@ -129,6 +181,10 @@ mod tests {
         }
         look(&runtime, &paths, Policy { max_bytes: 1, max_files: 3 }).await;
         assert!(!ours.1.exists() && theirs.1.exists());
+        assert_eq!([&ours, &theirs].map(|(_, log)| entries(log.parent().unwrap()).count()), [2, 4]);
+        // The fake opens no new log, as if the agent had ended before it asked for one.
+        look(&runtime, &paths, Policy { max_bytes: 99, max_files: 3 }).await;
+        assert!(ours.1.exists() && ours.1.with_file_name("9.log").exists());
     }
 
     #[tokio::test]

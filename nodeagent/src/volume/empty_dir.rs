@@ -1,17 +1,49 @@
-//! emptyDir: a folder or a tmpfs that lives as long as its pod runs.
+//! emptyDir: a folder, a tmpfs or a hugetlbfs that lives as long as its pod runs.
 
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
-use k8s_openapi::api::core::v1::EmptyDirVolumeSource;
+use balsa_proto::quota::Side;
+use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Pod};
+use nix::mount::{MsFlags, mount};
 
 use super::{Reason, Site, io, make_dir, mounts};
+use crate::node::huge_pages::PageSize;
+use crate::pod::resources;
 
 pub const KIND: &str = "kubernetes.io~empty-dir";
 
 pub async fn set_up(site: &Site<'_>, source: &EmptyDirVolumeSource) -> Result<PathBuf, Reason> {
     let (path, source, group) = (site.folder(KIND, site.name), source.clone(), site.fs_group());
+    if let Some(medium) = source.medium.as_ref().filter(|medium| medium.starts_with("HugePages")) {
+        let size = page_size(site.pod, medium)?;
+        return site.held.blocking(move || make_huge(&path, size, group).map(|()| path)).await;
+    }
     site.held.blocking(move || make(&path, &source, group).map(|()| path)).await
+}
+
+/// The medium `HugePages` means the only size that the pod requests.
+fn page_size(pod: &Pod, medium: &str) -> Result<PageSize, Reason> {
+    let named = PageSize::of_resource(&medium.replace("HugePages", "hugepages"));
+    let requested =
+        resources::total(pod, Side::Requests).into_keys().filter_map(|name| PageSize::of_resource(&name));
+    match requested.filter(|size| medium == "HugePages" || named == Some(*size)).collect::<Vec<_>>()[..] {
+        [size] => Ok(size),
+        [] => Err(Reason::Refused(format!("the medium {medium} needs a request for such pages"))),
+        _ => Err(Reason::Refused(
+            "the pod requests several page sizes: name one, as in HugePages-2Mi".to_owned(),
+        )),
+    }
+}
+
+fn make_huge(path: &Path, size: PageSize, fs_group: Option<u32>) -> Result<(), Reason> {
+    make_dir(path)?;
+    if !mounts::is_mount_point(path).map_err(io("look for a mount at", path))? {
+        let (flags, options) = (MsFlags::MS_NODEV | MsFlags::MS_NOSUID, format!("pagesize={}", size.0));
+        let mounted = mount(Some("nodev"), path, Some("hugetlbfs"), flags, Some(options.as_str()));
+        mounted.map_err(std::io::Error::from).map_err(io("mount hugetlbfs at", path))?;
+    }
+    open_to_all(path, fs_group).map_err(io("set the mode of", path))
 }
 
 fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Result<(), Reason> {

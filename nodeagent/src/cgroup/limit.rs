@@ -1,0 +1,86 @@
+//! One limit of a group, and the files that hold it in each hierarchy. Pure.
+
+use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, weight_of_shares};
+use crate::node::huge_pages::PageSize;
+
+/// `None` lifts a limit that was set before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Limit {
+    CpuShares(u64),
+    CpuQuotaMicros(Option<u64>),
+    MemoryBytes(Option<u64>),
+    Pids(Option<u64>),
+    HugePageBytes(PageSize, u64),
+}
+
+impl PodLimits {
+    pub(crate) fn to_list(&self) -> Vec<Limit> {
+        vec![
+            Limit::CpuShares(self.cpu_shares),
+            Limit::CpuQuotaMicros(self.cpu_quota_micros),
+            Limit::MemoryBytes(self.memory_bytes),
+        ]
+    }
+}
+
+impl Limit {
+    pub(super) fn controller(self) -> &'static str {
+        match self {
+            Self::CpuShares(_) | Self::CpuQuotaMicros(_) => "cpu",
+            Self::MemoryBytes(_) => "memory",
+            Self::Pids(_) => "pids",
+            Self::HugePageBytes(..) => "hugetlb",
+        }
+    }
+
+    /// Whether pods may run on a kernel that lacks the file.
+    pub(super) fn is_optional(self) -> bool {
+        matches!(
+            self,
+            Self::CpuQuotaMicros(None) | Self::MemoryBytes(None) | Self::Pids(None) | Self::HugePageBytes(..)
+        )
+    }
+
+    /// The name of the file and its content.
+    pub(super) fn file(self, hierarchy: Hierarchy) -> (String, String) {
+        let or = |limit: Option<u64>, none: &str| limit.map_or(none.to_owned(), |limit| limit.to_string());
+        let is_v1 = hierarchy == Hierarchy::V1;
+        let (name, value) = match self {
+            Self::CpuShares(shares) if is_v1 => ("cpu.shares", shares.to_string()),
+            Self::CpuShares(shares) => ("cpu.weight", weight_of_shares(shares).to_string()),
+            // A new group has our period already.
+            Self::CpuQuotaMicros(quota) if is_v1 => ("cpu.cfs_quota_us", or(quota, "-1")),
+            Self::CpuQuotaMicros(quota) => ("cpu.max", format!("{} {CPU_PERIOD_MICROS}", or(quota, "max"))),
+            Self::MemoryBytes(bytes) if is_v1 => ("memory.limit_in_bytes", or(bytes, "-1")),
+            Self::MemoryBytes(bytes) => ("memory.max", or(bytes, "max")),
+            Self::Pids(count) => ("pids.max", or(count, "max")),
+            Self::HugePageBytes(size, bytes) => {
+                let ending = if is_v1 { "limit_in_bytes" } else { "max" };
+                return (format!("hugetlb.{}.{ending}", size.kernel_name()), bytes.to_string());
+            }
+        };
+        (name.to_owned(), value)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_hierarchies_are_told_the_same() {
+        for (limit, v1, v2) in [
+            (Limit::CpuShares(512), "cpu.shares 512", "cpu.weight 20"),
+            (Limit::CpuShares(2), "cpu.shares 2", "cpu.weight 1"),
+            (Limit::CpuQuotaMicros(Some(50_000)), "cpu.cfs_quota_us 50000", "cpu.max 50000 100000"),
+            (Limit::CpuQuotaMicros(None), "cpu.cfs_quota_us -1", "cpu.max max 100000"),
+            (Limit::MemoryBytes(Some(4096)), "memory.limit_in_bytes 4096", "memory.max 4096"),
+            (Limit::MemoryBytes(None), "memory.limit_in_bytes -1", "memory.max max"),
+            (Limit::Pids(None), "pids.max max", "pids.max max"),
+            (Limit::HugePageBytes(PageSize(2 << 20), 0), "hugetlb.2MB.limit_in_bytes 0", "hugetlb.2MB.max 0"),
+        ] {
+            let files = [Hierarchy::V1, Hierarchy::V2].map(|hierarchy| limit.file(hierarchy));
+            assert_eq!(files.map(|(name, value)| format!("{name} {value}")), [v1, v2]);
+        }
+    }
+}
