@@ -20,7 +20,7 @@ use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInf
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
-    ConfigMap, Event, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service,
+    ConfigMap, Event, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount,
 };
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, VolumeAttachment};
@@ -79,6 +79,9 @@ pub trait ApiLink: Send + Sync + 'static {
     /// Services of the namespace, and of `default` for the API server's own.
     async fn services(&self, _namespace: &str) -> Vec<Arc<Service>> {
         Vec::new()
+    }
+    async fn service_account(&self, _key: &ObjectKey) -> Result<ServiceAccount, Error> {
+        nobody()
     }
     async fn service_account_token(
         &self,
@@ -387,6 +390,10 @@ impl ApiLink for Link {
             services.extend(self.services.get(&ObjectKey::new("default", "kubernetes")));
         }
         services
+    }
+
+    async fn service_account(&self, key: &ObjectKey) -> Result<ServiceAccount, Error> {
+        self.client.get(&key.namespace, &key.name).await
     }
 
     async fn service_account_token(

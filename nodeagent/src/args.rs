@@ -83,6 +83,8 @@ pub struct Args {
     /// Loopback port of /healthz in plain HTTP; 0 for none
     #[arg(long)]
     pub healthz_port: Option<u16>,
+    #[command(flatten)]
+    pub pods: crate::pod::settings::PodFlags,
     /// Pull one image at a time
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub serialize_image_pulls: Option<bool>,
@@ -111,6 +113,7 @@ impl Args {
             kubelet_config::apply(path, &mut config)?;
         }
         self.apply_identity(&mut config)?;
+        config.pods.apply_flags(&self.pods)?;
         self.apply_paths(&mut config)?;
         self.apply_behaviour(&mut config);
         if let Some(path) = &self.kubeconfig {

@@ -119,7 +119,7 @@ impl Hierarchy {
         Ok(())
     }
 
-    fn group(self, controller: &str, parent: &str) -> PathBuf {
+    pub(crate) fn group(self, controller: &str, parent: &str) -> PathBuf {
         self.controller_root(controller).join(parent.trim_start_matches('/'))
     }
 

@@ -60,6 +60,7 @@ pub struct Config {
     pub enforces_cpu_quota: bool,
     /// With `allowedUnsafeSysctls`.
     pub sysctls: sysctls::Allowed,
+    pub pods: crate::pod::settings::Settings,
     pub log_rotation: rotate::Policy,
     /// Service proxy, cluster DNS and pod network.
     pub services: services::Args,
@@ -112,6 +113,7 @@ impl Config {
             thresholds: Thresholds::default(),
             enforces_cpu_quota: true,
             sysctls: sysctls::Allowed::default(),
+            pods: Default::default(),
             log_rotation: rotate::Policy { max_bytes: 10 << 20, max_files: 5 },
             services: services::Args::default(),
             proxy_client: None,

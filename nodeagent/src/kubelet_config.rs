@@ -76,6 +76,9 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
             let allowed = sysctls::Allowed::with_unsafe(&patterns.unwrap_or_default());
             config.sysctls = allowed.map_err(|error| format!("field {name}: {error}"))?;
         }
+        _ if crate::pod::settings::Settings::FIELDS.contains(&name) => {
+            config.pods.apply_field(name, value)?
+        }
         "containerLogMaxSize" => config.log_rotation.max_bytes = bytes(name, value)?,
         "containerLogMaxFiles" => config.log_rotation.max_files = typed(name, value)?,
         "containerRuntimeEndpoint" => {

@@ -149,6 +149,20 @@ pub const TOKEN_REFRESH_LONGEST_SECONDS: i64 = 24 * 3600;
 pub const TOKEN_REFRESH_LEAST_SECONDS: i64 = 10;
 /// A token that lives an hour, when the volume does not say.
 pub const TOKEN_SECONDS: i64 = 3600;
+/// One call of an image credential provider (stock).
+pub(crate) const CREDENTIAL_PROVIDER: Duration = Duration::from_secs(60);
+/// Answers kept for each credential provider: some for each pod of a full node.
+pub(crate) const CACHED_CREDENTIALS: usize = 512;
+/// The output of a program that is asked a question.
+pub(crate) const ANSWER_BYTES: u64 = 1 << 20;
+/// A file of `fileKeyRef`. The kernel takes about as much for a whole environment.
+pub(crate) const ENV_FILE_BYTES: u64 = 2 << 20;
+/// A hung runtime delays the Node's status by this much.
+pub(crate) const RUNTIME_FEATURES: Duration = Duration::from_secs(2);
+/// The figures of a volume are used again for this long (stock's `volumeStatsAggPeriod`).
+pub(crate) const VOLUME_USAGE_AGE: Duration = Duration::from_secs(60);
+/// A request waits this long for new figures of volumes; a scrape usually has 10 s.
+pub(crate) const VOLUME_USAGE_WAIT: Duration = Duration::from_secs(2);
 
 /// Log rotation: looked at this often (stock `containerLogMonitorInterval`).
 pub const LOG_ROTATION: Duration = Duration::from_secs(10);

@@ -16,7 +16,8 @@ use crate::pod::facts;
 
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-const RELIST_BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+/// The default of Prometheus, in seconds.
+pub const DEFAULT_BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 const CONTAINER_STATES: [(ContainerState, &str); 4] = [
     (ContainerState::ContainerCreated, "created"),
     (ContainerState::ContainerRunning, "running"),
@@ -64,7 +65,7 @@ impl Metrics {
                 to,
                 "kubelet_pleg_relist_duration_seconds",
                 "Time to list the runtime's pods",
-                Histogram::new(RELIST_BUCKETS),
+                Histogram::new(DEFAULT_BUCKETS),
             ),
             relisted_at: add(to, "kubelet_pleg_last_seen_seconds", "Last good relist", Gauge::default()),
             operations: add(to, "kubelet_runtime_operations", "Calls of the runtime", Family::default()),

@@ -143,6 +143,7 @@ async fn run_on(
             link: config.client.is_some().then(|| link.clone()),
             pods,
             generation,
+            usage: crate::observe::usage::Usage::new(shared.clone()),
             paths: shared.paths.clone(),
             node_name: config.node_name.clone(),
         },
@@ -259,6 +260,7 @@ fn shared(
     let Parts { runtime, link, events, statuses } = parts;
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
+            .with_providers(&config.pods.credential_providers)
             .with_parallel_pulls(config.parallel_pulls()),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime,
@@ -280,6 +282,7 @@ fn shared(
         },
         cgroups,
         cgroup_driver: config.cgroup_driver,
+        settings: config.pods.clone(),
         sysctls: config.sysctls.clone(),
         network_problem,
         sandbox_slots: Semaphore::new(limits::PARALLEL_SANDBOXES),

@@ -78,6 +78,7 @@ impl Agent {
             },
             cgroups: Hierarchy::detect(),
             cgroup_driver: Driver::Cgroupfs,
+            settings: Default::default(),
             sysctls: Allowed::default(),
             network_problem,
             sandbox_slots: Semaphore::new(4),

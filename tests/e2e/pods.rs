@@ -164,7 +164,7 @@ fn waiting_is_explained(cluster: &Cluster) -> Result<()> {
     event("waits-for-a-folder", "hostPath type check failed")?;
     event(
         "own-users",
-        "can't set `spec.hostUsers: false`, this node agent does not support user namespaces",
+        "can't set `spec.hostUsers: false`, runtime does not support user namespaces",
     )?;
     cluster.kubectl_ok(&["create", "configmap", "later", "--from-literal=a=b"])?;
     std::fs::create_dir(cluster.scratch().join("absent")).context("make the folder")?;

@@ -29,10 +29,11 @@ pub const BALSA_DIR: &str = "balsa";
 pub const ETC_DIR: &str = "etc";
 
 /// Each machine has its own copy of these places, in a folder below its data.
-const OWN_FOLDERS: [(&str, &str); 4] = [
+const OWN_FOLDERS: [(&str, &str); 5] = [
     ("/var/lib/balsa", BALSA_DIR),
     ("/etc/balsa", ETC_DIR),
     ("/var/log/pods", "pod-logs"),
+    ("/var/log/containers", "log-links"),
     ("/var/lib/cni", "cni"),
 ];
 

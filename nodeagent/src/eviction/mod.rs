@@ -9,7 +9,7 @@ mod rank;
 mod reclaim;
 mod run;
 pub(crate) mod signals;
-mod usage;
+pub(crate) mod usage;
 
 pub use pressure::Pressure;
 pub(crate) use run::Evictor;

@@ -62,7 +62,7 @@ fn device(path: &Path) -> Option<u64> {
 }
 
 /// Follows no link and enters no other file system.
-fn total(mut folders: Vec<PathBuf>, device: Option<u64>, weigh: fn(&Metadata) -> u64) -> u64 {
+pub(crate) fn total(mut folders: Vec<PathBuf>, device: Option<u64>, weigh: fn(&Metadata) -> u64) -> u64 {
     let (mut total, mut left) = (0, limits::EVICTION_FILES);
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).into_iter().flatten().take(left).flatten() {

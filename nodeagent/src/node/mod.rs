@@ -3,6 +3,7 @@
 pub mod capacity;
 pub mod cloud;
 pub mod conditions;
+mod features;
 pub mod heartbeat;
 pub mod info;
 pub mod ready;

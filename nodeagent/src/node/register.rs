@@ -74,6 +74,7 @@ impl Registration {
             if !is_due && !differs(&status, node.status.as_ref()) {
                 continue;
             }
+            let status = super::features::added(status, self.runtime.as_ref()).await;
             match self.link.patch_node_status(&self.name, status_patch(&status, node.status.as_ref())).await {
                 Ok(written) => {
                     self.tell_changes(reported.map(|_| &node), &written);

@@ -2,10 +2,13 @@
 
 pub mod grpc;
 pub mod http;
+mod page;
 pub mod probe;
+pub(crate) mod probe_metrics;
 pub mod relist;
 pub mod resource_metrics;
 pub mod stats;
+pub mod usage;
 
 #[cfg(test)]
 mod grpc_test;

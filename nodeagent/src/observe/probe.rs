@@ -85,7 +85,7 @@ impl Prober {
         let mut told = None;
         loop {
             tick.tick().await;
-            match self.attempt().await {
+            match self.counted_attempt().await {
                 Outcome::Passed => (passed, failed) = (passed + 1, 0),
                 Outcome::Failed(output) => {
                     (passed, failed) = (0, failed + 1);
@@ -122,10 +122,27 @@ impl Prober {
         self.events.container(&self.pod, &self.container.name, Level::Warning, reason, message);
     }
 
+    async fn counted_attempt(&self) -> Outcome {
+        let (began, outcome) = (Instant::now(), self.attempt().await);
+        let result = match outcome {
+            Outcome::Passed => "successful",
+            Outcome::Failed(_) => "failed",
+            Outcome::Broken(_) => "unknown",
+        };
+        super::probe_metrics::count(
+            &self.pod,
+            &self.container.name,
+            self.kind.title(),
+            result,
+            began.elapsed(),
+        );
+        outcome
+    }
+
     async fn attempt(&self) -> Outcome {
         let timeout = seconds(self.probe.timeout_seconds, 1);
         if let Some(action) = &self.probe.exec {
-            return self.exec(action.command.as_deref().unwrap_or_default(), timeout).await;
+            return self.exec(&crate::pod::env::probe_command(action, &self.container), timeout).await;
         }
         match tokio::time::timeout(timeout, self.over_network()).await {
             Ok(outcome) => outcome,

@@ -20,7 +20,7 @@ use super::observed::{Observed, Sandbox};
 use super::plan::{ENDING, Hold, KillReason, RuntimeOp, SANDBOX, VOLUMES};
 use super::sandbox_config::{self, SandboxInput};
 use super::worker::Worker;
-use super::{facts, hosts, resources, storage};
+use super::{env_file, facts, hosts, log_links, resources, restart, storage};
 use crate::event::Level;
 use crate::volume;
 
@@ -204,23 +204,13 @@ impl Worker {
     }
 
     async fn try_create_sandbox(&self, attempt: u32) -> Result<String, String> {
-        if facts::spec(&self.pod).host_users == Some(false) {
-            let sentence =
-                "can't set `spec.hostUsers: false`, this node agent does not support user namespaces";
-            return Err(sentence.to_owned());
-        }
+        let config = self.confined_sandbox(attempt).await?;
         let logs = self.shared.paths.logs(&self.pod);
         std::fs::create_dir_all(&logs).map_err(|error| format!("create {}: {error}", logs.display()))?;
         self.ensure_cgroup(&self.pod).await?;
-        let handler = match &facts::spec(&self.pod).runtime_class_name {
-            Some(name) => {
-                let class = self.shared.link.runtime_class(name).await;
-                class.map_err(|error| format!("failed to get RuntimeClass {name}: {error}"))?.handler
-            }
-            None => String::new(),
-        };
+        let handler = self.runtime_handler().await?;
         let slot = self.shared.sandbox_slots.acquire().await.map_err(|error| error.to_string())?;
-        let created = self.shared.runtime.run_sandbox(self.sandbox_config(attempt), &handler).await;
+        let created = self.shared.runtime.run_sandbox(config, &handler).await;
         drop(slot);
         created.map_err(|error| error.to_string())
     }
@@ -274,6 +264,7 @@ impl Worker {
             self.memory.resize.restarting.insert(id.clone());
         }
         let kill = Kill {
+            turn: self.stop_order.turn(&self.pod, observed, &id, &reason),
             runtime: self.shared.runtime.clone(),
             events: self.shared.events.clone(),
             pod: self.pod.clone(),
@@ -328,7 +319,7 @@ impl Worker {
         observed: &Observed,
     ) -> Result<(), NotStarted> {
         let shared = &self.shared;
-        let sandbox_config = self.sandbox_config(sandbox.attempt);
+        let mut sandbox_config = self.sandbox_config(sandbox.attempt);
         let image = shared.images.ensure(&self.pod, spec, &sandbox_config).await?;
         let failed = |reason: &'static str, message: String| {
             shared.events.container(
@@ -340,8 +331,12 @@ impl Worker {
             );
             NotStarted::new(reason, message)
         };
+        let mut by_runtime = volume::image::ByRuntime::default();
         for (target, wanted) in volume::image::missing(&shared.volumes, &self.pod, spec) {
             let id = shared.images.ensure(&self.pod, &wanted, &sandbox_config).await?.id;
+            if by_runtime.takes(shared.runtime.as_ref(), &target, &id).await {
+                continue;
+            }
             let mount = volume::image::set_up(
                 &shared.volumes,
                 shared.runtime.clone(),
@@ -351,8 +346,16 @@ impl Worker {
             );
             mount.await.map_err(|error| failed("ImageVolumeMountFailed", error.to_string()))?;
         }
-        let config = self.container_config(spec, attempt, sandbox, &image, observed).await;
-        let config = config.map_err(|message| failed("CreateContainerConfigError", message))?;
+        let config = async {
+            let plain = env_file::resolved(by_runtime.without_mounts(spec), &self.mounted).await?;
+            let mut config = self.container_config(&plain, attempt, sandbox, &image, observed).await?;
+            by_runtime.add_mounts(spec, &mut config).map_err(|error| error.to_string())?;
+            config
+                .annotations
+                .insert(restart::ROUND.to_owned(), restart::round(&self.world(observed)).to_string());
+            self.confine(spec, &mut config, &mut sandbox_config).await.map(|()| config)
+        };
+        let config = config.await.map_err(|message| failed("CreateContainerConfigError", message))?;
         let slot = shared.start_slots.acquire().await;
         let created = shared.runtime.create_container(&sandbox.id, config, sandbox_config).await;
         let id = created.map_err(|error| failed("CreateContainerError", error.message))?;
@@ -361,6 +364,7 @@ impl Worker {
         drop(slot);
         started.map_err(|error| failed("RunContainerError", error.message))?;
         shared.events.container(&self.pod, &spec.name, Level::Normal, "Started", "Container started");
+        log_links::add(&shared.paths, &self.pod, &spec.name, attempt, &id).await;
         self.post_start(spec, &id, observed).await
     }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use balsa_proto::cri as api;
 use k8s_openapi::api::core::v1::{Container, Pod, SeccompProfile, SecurityContext};
 
+use super::confinement::app_armor;
 use super::expand::expand;
 use super::paths::Paths;
 use super::resources::{self, NodeResources};
@@ -126,7 +127,7 @@ fn mount(bound: &BoundMount) -> api::Mount {
         Some(_) | None => Propagation::PropagationPrivate,
     };
     api::Mount {
-        container_path: bound.container_path.clone(),
+        container_path: absolute(&bound.container_path),
         host_path: bound.host_path.display().to_string(),
         readonly: bound.read_only,
         propagation: propagation as i32,
@@ -134,8 +135,13 @@ fn mount(bound: &BoundMount) -> api::Mount {
     }
 }
 
+/// A relative `mountPath` starts at the container's root.
+pub(crate) fn absolute(path: &str) -> String {
+    format!("/{}", path.strip_prefix('/').unwrap_or(path))
+}
+
 /// What runc masks by default, which CRI wants to be told.
-const MASKED: [&str; 11] = [
+const MASKED: [&str; 12] = [
     "/proc/asound",
     "/proc/acpi",
     "/proc/interrupts",
@@ -147,6 +153,7 @@ const MASKED: [&str; 11] = [
     "/proc/sched_debug",
     "/proc/scsi",
     "/sys/firmware",
+    "/sys/devices/virtual/powercap",
 ];
 const READ_ONLY: [&str; 5] = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
 
@@ -181,12 +188,17 @@ fn security(input: &ContainerInput<'_>) -> api::LinuxContainerSecurityContext {
         run_as_group: wrapped(group),
         readonly_rootfs: own.read_only_root_filesystem == Some(true),
         supplemental_groups: sandbox_config::supplemental_groups(pod),
+        supplemental_groups_policy: sandbox_config::groups_policy(input.pod) as i32,
         no_new_privs: own.allow_privilege_escalation == Some(false),
         masked_paths: paths(&MASKED),
         readonly_paths: paths(&READ_ONLY),
-        seccomp: Some(seccomp(input, own)),
-        apparmor: app_armor(input, own),
-        selinux_options: selinux(input, own),
+        seccomp: Some(seccomp(input)),
+        apparmor: app_armor::profile(input.pod, input.container),
+        selinux_options: own
+            .se_linux_options
+            .as_ref()
+            .or(pod.and_then(|pod| pod.se_linux_options.as_ref()))
+            .map(sandbox_config::selinux),
         ..Default::default()
     }
 }
@@ -198,31 +210,6 @@ fn image_user(image: &api::Image) -> (Option<i64>, String) {
         (None, "") => (Some(0), String::new()),
         (None, name) => (None, name.to_owned()),
     }
-}
-
-fn app_armor(input: &ContainerInput<'_>, own: &SecurityContext) -> Option<api::SecurityProfile> {
-    use api::security_profile::ProfileType;
-    let pod = facts::spec(input.pod).security_context.as_ref();
-    let profile = own.app_armor_profile.as_ref().or(pod.and_then(|pod| pod.app_armor_profile.as_ref()))?;
-    let kind = match profile.type_.as_str() {
-        "RuntimeDefault" => ProfileType::RuntimeDefault,
-        "Localhost" => ProfileType::Localhost,
-        _ => ProfileType::Unconfined,
-    };
-    let localhost_ref = profile.localhost_profile.clone().unwrap_or_default();
-    Some(api::SecurityProfile { profile_type: kind as i32, localhost_ref })
-}
-
-fn selinux(input: &ContainerInput<'_>, own: &SecurityContext) -> Option<api::SeLinuxOption> {
-    let pod = facts::spec(input.pod).security_context.as_ref();
-    let options = own.se_linux_options.as_ref().or(pod.and_then(|pod| pod.se_linux_options.as_ref()))?;
-    let text = |field: &Option<String>| field.clone().unwrap_or_default();
-    Some(api::SeLinuxOption {
-        user: text(&options.user),
-        role: text(&options.role),
-        r#type: text(&options.type_),
-        level: text(&options.level),
-    })
 }
 
 /// A target matters only where containers do not see each other's processes anyway.
@@ -238,11 +225,14 @@ fn namespaces(input: &ContainerInput<'_>) -> api::NamespaceOption {
     }
 }
 
-fn seccomp(input: &ContainerInput<'_>, own: &SecurityContext) -> api::SecurityProfile {
+pub(super) fn seccomp_profile<'a>(pod: &'a Pod, container: &'a Container) -> Option<&'a SeccompProfile> {
+    let own = container.security_context.as_ref().and_then(|own| own.seccomp_profile.as_ref());
+    own.or_else(|| facts::spec(pod).security_context.as_ref()?.seccomp_profile.as_ref())
+}
+
+fn seccomp(input: &ContainerInput<'_>) -> api::SecurityProfile {
     use api::security_profile::ProfileType;
-    let pod = facts::spec(input.pod).security_context.as_ref();
-    let profile: Option<&SeccompProfile> =
-        own.seccomp_profile.as_ref().or(pod.and_then(|pod| pod.seccomp_profile.as_ref()));
+    let profile = seccomp_profile(input.pod, input.container);
     let plain =
         |kind: ProfileType| api::SecurityProfile { profile_type: kind as i32, localhost_ref: String::new() };
     match profile.map(|profile| profile.type_.as_str()) {

@@ -89,7 +89,10 @@ pub fn hostname(pod: &Pod, domain: &str) -> (String, Option<String>) {
     let own = spec.hostname_override.as_deref().or(spec.hostname.as_deref()).unwrap_or(facts::name(pod));
     let name: String = own.chars().take(HOSTNAME_BYTES).collect();
     let name = name.trim_end_matches(['-', '.']).to_owned();
-    let subdomain = spec.subdomain.as_deref().filter(|subdomain| !subdomain.is_empty());
+    let subdomain = spec
+        .subdomain
+        .as_deref()
+        .filter(|subdomain| !subdomain.is_empty() && spec.hostname_override.is_none());
     let full = subdomain.map(|sub| format!("{name}.{sub}.{}.svc.{domain}", facts::namespace(pod)));
     (name, full)
 }

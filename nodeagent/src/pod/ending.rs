@@ -2,9 +2,9 @@
 
 use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 
-use super::facts::{self, RestartPolicy};
 use super::observed::{Container, State};
 use super::plan::{ENDING, KillReason, Plan, RuntimeOp, World, holds};
+use super::{facts, restart};
 use crate::limits;
 
 /// Every container ended for good, or an init container failed for good.
@@ -18,38 +18,21 @@ pub fn is_over(world: &World<'_>) -> bool {
 
 /// Ended, and its policy says that this was the last time.
 fn is_done(world: &World<'_>, spec: &Spec) -> bool {
-    let policy = facts::restart_policy_of(world.pod, spec);
     let newest = world.observed.container(&spec.name);
     let newest = newest.filter(|c| !world.memory.resize.restarting.contains(&c.id));
-    newest.is_some_and(|c| c.state == State::Exited && !policy.restarts(c.exit_code))
+    newest.is_some_and(|c| c.state == State::Exited && !restart::is_due(world, spec, c.exit_code))
 }
 
 fn failed_init(world: &World<'_>) -> bool {
     facts::init_containers(world.pod).iter().filter(|spec| !facts::is_sidecar(spec)).any(|spec| {
-        let never = facts::restart_policy_of(world.pod, spec) == RestartPolicy::Never;
-        let newest = world.observed.container(&spec.name);
-        never && newest.is_some_and(|c| c.state == State::Exited && c.exit_code != 0)
+        is_done(world, spec) && world.observed.container(&spec.name).is_some_and(|c| c.exit_code != 0)
     })
 }
 
-/// Kills in order: ordinary containers, then sidecars from the last to the first, then the sandbox.
+/// Kills the containers, then the sandbox. [`super::stop_order`] holds back the signals of sidecars.
 pub(super) fn end(world: &World<'_>, plan: &mut Plan, finish: bool) {
-    let sidecars: Vec<&str> = facts::init_containers(world.pod)
-        .iter()
-        .filter(|spec| facts::is_sidecar(spec))
-        .map(|spec| spec.name.as_str())
-        .collect();
-    let is_sidecar = |container: &&Container| sidecars.contains(&container.name.as_str());
-    let ordinary: Vec<&Container> = world.observed.alive().filter(|c| !is_sidecar(c)).collect();
-    let last_sidecar =
-        sidecars.iter().rev().find_map(|name| world.observed.alive().find(|c| c.name == **name));
-    let victims = match (ordinary.is_empty(), last_sidecar) {
-        (false, _) => ordinary,
-        (true, Some(sidecar)) => vec![sidecar],
-        (true, None) => Vec::new(),
-    };
-    if !victims.is_empty() {
-        for victim in victims {
+    if world.observed.alive().next().is_some() {
+        for victim in world.observed.alive() {
             kill(world, plan, victim, KillReason::PodEnds);
         }
         return;
@@ -86,11 +69,18 @@ pub(super) fn kill(world: &World<'_>, plan: &mut Plan, container: &Container, re
 
 /// A probe may set its own grace for the kill that it causes.
 fn grace_seconds(pod: &Pod, name: &str, reason: &KillReason) -> i64 {
+    if *reason == KillReason::AllRestart {
+        return 0;
+    }
     let spec = facts::find_container(pod, name);
     let probe = spec.as_deref().and_then(|spec| match reason {
         KillReason::LivenessFailed => spec.liveness_probe.as_ref(),
         KillReason::StartupFailed => spec.startup_probe.as_ref(),
-        KillReason::PodEnds | KillReason::SpecChanged | KillReason::Resized | KillReason::SandboxLost => None,
+        KillReason::PodEnds
+        | KillReason::SpecChanged
+        | KillReason::Resized
+        | KillReason::SandboxLost
+        | KillReason::AllRestart => None,
     });
     let own = probe.and_then(|probe| probe.termination_grace_period_seconds);
     own.unwrap_or_else(|| facts::grace_seconds(pod))

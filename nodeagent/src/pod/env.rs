@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use balsa_proto::client::ObjectKey;
-use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, Pod, Service};
+use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ExecAction, Pod, Service};
 
 use super::expand::expand;
 use super::{downward, facts};
@@ -49,6 +49,17 @@ pub async fn environment(
         }
     }
     Ok(variables)
+}
+
+/// Expands `$(NAME)` in the command of a probe. As in stock, only the values that stand in the spec count.
+pub(crate) fn probe_command(action: &ExecAction, container: &Container) -> Vec<String> {
+    let known = container
+        .env
+        .iter()
+        .flatten()
+        .map(|it| (it.name.clone(), it.value.clone().unwrap_or_default()))
+        .collect();
+    action.command.iter().flatten().map(|word| expand(word, &known)).collect()
 }
 
 async fn env_from(
@@ -143,7 +154,7 @@ async fn from_source(
             (None, Some(_), false) => Err(no_key("secret", &from.name, &from.key)),
         };
     }
-    Err(Error::Unsupported { name: variable.to_owned(), source_name: "fileKeyRef" })
+    Err(Error::Unsupported { name: variable.to_owned(), source_name: "its valueFrom" })
 }
 
 /// The variables of Docker links, which Kubernetes keeps: `REDIS_SERVICE_HOST`, `REDIS_PORT_6379_TCP_ADDR`, …

@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::backoff::BackoffTable;
+use super::credential_provider::Plugin;
+use super::credential_provider::config::Provider;
 use super::{facts, registry_auth};
 use crate::api_link::ApiLink;
 use crate::event::{Level, Recorder};
@@ -32,6 +34,7 @@ pub struct Images {
     runtime: Arc<dyn Runtime>,
     link: Arc<dyn ApiLink>,
     events: Recorder,
+    providers: Vec<Plugin>,
     slots: Semaphore,
     failures: Mutex<Failures>,
 }
@@ -49,8 +52,16 @@ impl Images {
             runtime,
             link,
             events,
+            providers: Vec::new(),
             slots: Semaphore::new(limits::PARALLEL_PULLS),
             failures: Mutex::new(failures),
+        }
+    }
+
+    pub(crate) fn with_providers(self, providers: &[Provider]) -> Self {
+        Self {
+            providers: providers.iter().map(|it| Plugin::new(it.clone(), self.link.clone())).collect(),
+            ..self
         }
     }
 
@@ -166,11 +177,35 @@ impl Images {
         self.runtime.pull_image(image, Some(last.clone()), sandbox.clone()).await
     }
 
+    /// The pod's own secrets come first. A source that fails is reported, and the pull goes on without it.
     async fn credentials(&self, pod: &Pod, image: &str) -> Vec<api::AuthConfig> {
-        let mut secrets = Vec::new();
+        let mut found = self.of_secrets(pod, image).await;
+        for plugin in &self.providers {
+            match plugin.credentials(pod, image).await {
+                Ok(more) => found.extend(more),
+                Err(error) => {
+                    // The program's words are for the operator, not for the pod's owner.
+                    let name = &plugin.provider.name;
+                    tracing::warn!(provider = name, image, error, "credential provider failed");
+                    let message = format!("Credential provider {name} failed; the node's log has the cause");
+                    self.events.pod(pod, Level::Warning, "FailedCredentialProvider", message);
+                }
+            }
+        }
+        found
+    }
+
+    async fn of_secrets(&self, pod: &Pod, image: &str) -> Vec<api::AuthConfig> {
+        let (mut secrets, mut missing) = (Vec::new(), Vec::new());
         for reference in facts::spec(pod).image_pull_secrets.iter().flatten() {
-            let key = ObjectKey::new(facts::namespace(pod), &reference.name);
-            secrets.extend(self.link.secret(&key).await);
+            match self.link.secret(&ObjectKey::new(facts::namespace(pod), &reference.name)).await {
+                Some(secret) => secrets.push(secret),
+                None => missing.push(reference.name.as_str()),
+            }
+        }
+        if !missing.is_empty() {
+            let message = format!("Unable to retrieve some image pull secrets ({})", missing.join(", "));
+            self.events.pod(pod, Level::Warning, "FailedToRetrieveImagePullSecret", message);
         }
         registry_auth::matching(secrets.iter().map(AsRef::as_ref), image)
     }

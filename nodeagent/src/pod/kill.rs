@@ -9,6 +9,7 @@ use tracing::warn;
 use super::facts;
 use super::hooks::Hooks;
 use super::plan::KillReason;
+use super::stop_order::Turn;
 use crate::event::{Level, Recorder};
 use crate::limits;
 use crate::runtime::Runtime;
@@ -22,6 +23,7 @@ pub struct Kill {
     pub name: String,
     pub grace_seconds: i64,
     pub reason: KillReason,
+    pub turn: Turn,
 }
 
 impl Kill {
@@ -39,7 +41,7 @@ impl Kill {
             KillReason::SpecChanged => {
                 format!("Container {} definition changed, will be restarted", self.name)
             }
-            KillReason::SandboxLost => format!("Stopping container {}", self.name),
+            KillReason::SandboxLost | KillReason::AllRestart => format!("Stopping container {}", self.name),
         };
         self.events.container(&self.pod, &self.name, Level::Normal, "Killing", message);
         let grace = Duration::from_secs(u64::try_from(self.grace_seconds).unwrap_or_default());
@@ -47,12 +49,14 @@ impl Kill {
         if !grace.is_zero() {
             self.pre_stop(grace).await;
         }
+        tokio::time::timeout(grace.saturating_sub(started.elapsed()), self.turn.wait()).await.ok();
         // The hook's time counts, but every container gets a moment to end by itself.
         let left = grace.saturating_sub(started.elapsed()).max(limits::LEAST_GRACE);
         if let Err(error) = self.runtime.stop_container(&self.container_id, left).await {
             warn!(container = %self.name, id = %self.container_id, %error, "container not stopped; tried again");
-            tokio::time::sleep(limits::RELIST).await;
+            return tokio::time::sleep(limits::RELIST).await;
         }
+        self.turn.pass_on();
     }
 
     async fn pre_stop(&self, grace: Duration) {

@@ -13,6 +13,7 @@ pub mod facts;
 pub mod observed;
 pub mod plan;
 pub mod resize;
+mod restart;
 pub mod status;
 
 pub mod act;
@@ -22,23 +23,29 @@ pub mod orphan;
 mod resizing;
 pub mod static_pods;
 pub mod status_writer;
+pub mod stop_order;
 mod storage;
 pub mod worker;
 
 pub mod backoff;
+mod confinement;
 pub mod container_config;
+pub(crate) mod credential_provider;
 pub mod dns;
 pub mod downward;
 pub mod env;
+mod env_file;
 pub mod expand;
 pub mod hooks;
 pub mod hosts;
 pub mod image;
+mod log_links;
 pub mod paths;
 pub mod references;
 pub mod registry_auth;
 pub mod resources;
 pub mod sandbox_config;
+pub mod settings;
 pub mod sysctls;
 mod termination_message;
 

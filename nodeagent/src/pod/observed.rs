@@ -48,6 +48,11 @@ pub struct Container {
     pub image: String,
     pub image_ref: String,
     pub hash: String,
+    /// How often all containers of the pod had been restarted together when this one was made.
+    pub round: u32,
+    pub user: Option<api::LinuxContainerUser>,
+    /// The paths of its recursively read-only mounts.
+    pub recursive_read_only: Vec<String>,
 }
 
 impl Observed {
@@ -161,6 +166,18 @@ fn container(sandbox_id: String, status: api::ContainerStatus) -> Container {
         message,
         image: status.image.clone().map(|image| image.image).unwrap_or_default(),
         hash: status.annotations.get(label::CONTAINER_HASH).cloned().unwrap_or_default(),
+        round: status
+            .annotations
+            .get(super::restart::ROUND)
+            .and_then(|it| it.parse().ok())
+            .unwrap_or_default(),
+        user: status.user.and_then(|user| user.linux),
+        recursive_read_only: status
+            .mounts
+            .into_iter()
+            .filter(|it| it.recursive_read_only)
+            .map(|it| it.container_path)
+            .collect(),
         reason: status.reason,
         image_ref: status.image_ref,
         id: status.id,

@@ -93,6 +93,7 @@ impl Paths {
 
     /// By the uid alone, which ends the names of log folders, when nothing else is known of the pod any more.
     pub fn remove_logs(&self, uid: &str) {
+        super::log_links::remove(self, uid);
         let suffix = format!("_{uid}");
         for entry in std::fs::read_dir(&self.pod_logs_dir).into_iter().flatten().flatten() {
             if is_name(uid) && entry.file_name().to_string_lossy().ends_with(&suffix) {

@@ -15,9 +15,9 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 
 use super::backoff::BackoffTable;
 use super::ending::{end, is_over, kill, release};
-use super::facts;
 use super::observed::{Container, Observed, State};
 use super::resize::Resize;
+use super::{facts, restart};
 use crate::admission::REJECTED;
 use crate::eviction::EVICTED;
 use crate::limits;
@@ -121,6 +121,8 @@ pub enum KillReason {
     SpecChanged,
     Resized,
     SandboxLost,
+    /// A rule restarts all containers of the pod.
+    AllRestart,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -253,7 +255,7 @@ fn run(world: &World<'_>, plan: &mut Plan) {
     }
     start_ephemeral(world, plan);
     let sandbox_id = sandbox.id.as_str();
-    if initialize(world, plan, sandbox_id) {
+    if restart::clear_round(world, plan) && initialize(world, plan, sandbox_id) {
         for spec in facts::containers(world.pod) {
             keep(world, plan, spec, sandbox_id);
         }
@@ -309,7 +311,12 @@ fn start_ephemeral(world: &World<'_>, plan: &mut Plan) {
 
 /// Starts init containers one after the other. True: all are done (or running, for sidecars).
 fn initialize(world: &World<'_>, plan: &mut Plan, sandbox_id: &str) -> bool {
-    let in_sandbox = |name: &str| world.observed.container(name).filter(|c| c.sandbox_id == sandbox_id);
+    let in_sandbox = |name: &str| {
+        world
+            .observed
+            .container(name)
+            .filter(|c| c.sandbox_id == sandbox_id && !restart::is_outdated(world, c))
+    };
     // Once an ordinary container was started here, initialization is history; its containers may be gone.
     let is_history = facts::containers(world.pod).iter().any(|spec| in_sandbox(&spec.name).is_some());
     for spec in facts::init_containers(world.pod) {
@@ -345,9 +352,12 @@ fn keep(world: &World<'_>, plan: &mut Plan, spec: &Spec, sandbox_id: &str) {
             }
         }
         Some(ended) if ended.state == State::Exited && ended.sandbox_id == sandbox_id => {
-            if world.memory.resize.restarting.contains(&ended.id) {
+            // Only the container that restarts all others backs off.
+            let is_bystander =
+                restart::is_outdated(world, ended) && !restart::restarts_all(spec, ended.exit_code);
+            if is_bystander || world.memory.resize.restarting.contains(&ended.id) {
                 start(world, plan, spec, attempt, None);
-            } else if facts::restart_policy_of(world.pod, spec).restarts(ended.exit_code) {
+            } else if restart::is_due(world, spec, ended.exit_code) {
                 restart(world, plan, spec, ended);
             }
         }

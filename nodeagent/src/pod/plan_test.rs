@@ -2,7 +2,8 @@
 //!
 //! The runtime's side is written one thing per word: `s0` a ready sandbox of attempt 0 (`s0!` a stopped one, `s0?` one that
 //! died by itself), `web:run`,
-//! `web:exit=1@50` (ended at second 50), `web:created`; `~web:run` is a container of an older sandbox.
+//! `web:exit=1@50` (ended at second 50), `web:created`; `~web:run` is a container of an older sandbox, and `web:run/1` one of
+//! the round after a restart of all containers.
 
 use expect_test::{Expect, expect};
 use jiff::{SignedDuration, Timestamp};
@@ -46,6 +47,7 @@ fn observed(pod: &Pod, text: &str) -> Observed {
 }
 
 fn container(pod: &Pod, word: &str, number: usize) -> Container {
+    let (word, round) = word.split_once('/').unwrap_or((word, "0"));
     let (name, state) = word.split_once(':').unwrap();
     let sandbox_id = if name.starts_with('~') { "old" } else { "s0" };
     let name = name.trim_start_matches('~');
@@ -72,6 +74,9 @@ fn container(pod: &Pod, word: &str, number: usize) -> Container {
         message: String::new(),
         image: "i".to_owned(),
         image_ref: "i".to_owned(),
+        round: round.parse().unwrap(),
+        user: None,
+        recursive_read_only: Vec::new(),
         hash: if state == "edited" { "other".to_owned() } else { hash },
     }
 }
@@ -136,6 +141,57 @@ fn ended_containers_follow_the_restart_policy() {
     check(&web("OnFailure"), "s0 web:exit=0@50", expect!["stop-sandbox s0"]);
     check(&web("Never"), "s0 web:exit=1@50", expect!["stop-sandbox s0"]);
     check(&web("Never"), "s0! web:exit=1@50", expect![""]);
+}
+
+fn ruled(name: &str, policy: &str, action: &str) -> serde_json::Value {
+    let rule = json!({ "action": action, "exitCodes": { "operator": "NotIn", "values": [0, 1] } });
+    json!({ "name": name, "restartPolicy": policy, "restartPolicyRules": [rule] })
+}
+
+#[test]
+fn rules_come_before_the_restart_policy() {
+    let [init, web] = ["init", "web"].map(|name| ruled(name, "Never", "Restart"));
+    let pod = pod(json!({ "initContainers": [init], "containers": [web] }));
+    check(&pod, "s0 init:exit=42", expect!["start init 1"]);
+    check(&pod, "s0 init:exit=1", expect!["stop-sandbox s0"]);
+    check(&pod, "s0 web:exit=42", expect!["start web 1"]);
+    check(&pod, "s0 web:exit=1", expect!["stop-sandbox s0"]);
+}
+
+#[test]
+fn a_rule_restarts_all_containers_from_the_first() {
+    let inits = json!([{ "name": "init" }, ruled("side", "Always", "RestartAllContainers")]);
+    let pod =
+        pod(json!({ "restartPolicy": "Never", "initContainers": inits, "containers": [{ "name": "web" }] }));
+    for (text, expected) in [
+        ("s0 init:exit side:exit=42@50 web:run", "kill c2 web 0s AllRestart"),
+        ("s0 init:exit side:exit=42@50 web:exit=137@52", "start init 1"),
+        ("s0 init#1:run/1 side:exit=42@50 web:exit=137@52", ""),
+        ("s0 init#1:exit/1 side:exit=42@50 web:exit=137@52", "start side 1"),
+        ("s0 init#1:exit/1 side#1:run/1 web:exit=137@52", "start web 1"),
+        ("s0 init#1:exit=1/1 side:exit=42@50 web:exit=137@52", "stop-sandbox s0"),
+        // The sidecar was stopped because the pod was over.
+        ("s0 init:exit side:exit=143@52 web:exit=0@50", "stop-sandbox s0"),
+    ] {
+        let ops =
+            plan(&World { pod: &pod, observed: &observed(&pod, text), memory: &memory(), now: at(100) }).ops;
+        assert_eq!(render(&Plan { ops, ..Plan::default() }), expected, "{text}");
+    }
+}
+
+#[test]
+fn sidecars_get_their_signal_last_and_in_reverse() {
+    use futures::FutureExt;
+    let sidecars = ["a", "b"].map(|name| json!({ "name": name, "restartPolicy": "Always" }));
+    let pod = pod(json!({ "initContainers": sidecars, "containers": [{ "name": "web" }] }));
+    let (observed, mut order) =
+        (observed(&pod, "s0 web:run b:run a:run"), super::stop_order::StopOrder::default());
+    assert!(order.turn(&pod, &observed, "c2", &KillReason::LivenessFailed).wait().now_or_never().is_some());
+    let turns = ["c0", "c1", "c2"].map(|id| order.turn(&pod, &observed, id, &KillReason::PodEnds));
+    for (at, turn) in turns.iter().enumerate() {
+        assert_eq!(turns.iter().rposition(|it| it.wait().now_or_never().is_some()), Some(at));
+        turn.pass_on();
+    }
 }
 
 #[test]

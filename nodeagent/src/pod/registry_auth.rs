@@ -20,8 +20,13 @@ const DOCKER_LOGIN: &str = "index.docker.io";
 
 /// In the order in which they are to be tried.
 pub fn matching<'a>(secrets: impl Iterator<Item = &'a Secret>, image: &str) -> Vec<AuthConfig> {
+    among(secrets.flat_map(entries), image)
+}
+
+/// The same for the entries of any source, by their keys.
+pub(super) fn among(entries: impl IntoIterator<Item = (String, Value)>, image: &str) -> Vec<AuthConfig> {
     let mut by_registry: BTreeMap<String, Vec<AuthConfig>> = BTreeMap::new();
-    for (key, entry) in secrets.flat_map(entries) {
+    for (key, entry) in entries {
         if let Some(auth) = auth(&entry) {
             by_registry.entry(registry(&key)).or_default().push(auth);
         }
@@ -78,7 +83,7 @@ fn registry(key: &str) -> String {
 }
 
 /// The image's full name without tag and digest: `busybox:1` is `docker.io/library/busybox`.
-fn repository(image: &str) -> String {
+pub(super) fn repository(image: &str) -> String {
     let image = image.split('@').next().unwrap_or(image);
     let (folder, name) = image.rsplit_once('/').unwrap_or(("", image));
     let name = name.split(':').next().unwrap_or(name);
@@ -97,7 +102,7 @@ fn split(name: &str) -> (&str, &str) {
     name.split_at(name.find('/').unwrap_or(name.len()))
 }
 
-fn matches(key: &str, image: &str) -> bool {
+pub(super) fn matches(key: &str, image: &str) -> bool {
     let ((key_host, key_path), (host, path)) = (split(key), split(image));
     let (key_host, key_port) = split_port(key_host);
     let (host, port) = split_port(host);

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use balsa_proto::cri as api;
-use k8s_openapi::api::core::v1::{Pod, PodSecurityContext};
+use k8s_openapi::api::core::v1::{Pod, PodSecurityContext, SELinuxOptions};
 
 use super::dns::{self, ClusterDns};
 use super::facts;
@@ -113,6 +113,8 @@ fn linux(input: &SandboxInput<'_>) -> api::LinuxPodSandboxConfig {
             run_as_user: context.and_then(|c| c.run_as_user).map(|value| api::Int64Value { value }),
             run_as_group: group(context),
             supplemental_groups: supplemental_groups(context),
+            supplemental_groups_policy: groups_policy(pod) as i32,
+            selinux_options: context.and_then(|c| c.se_linux_options.as_ref()).map(selinux),
             privileged: facts::all_containers(pod).any(is_privileged),
             // The sandbox's own process needs no more than the default profile.
             seccomp: Some(api::SecurityProfile::default()),
@@ -128,6 +130,23 @@ fn group(context: Option<&PodSecurityContext>) -> Option<api::Int64Value> {
     let context = context?;
     context.run_as_user?;
     context.run_as_group.map(|value| api::Int64Value { value })
+}
+
+pub(super) fn selinux(options: &SELinuxOptions) -> api::SeLinuxOption {
+    let text = |field: &Option<String>| field.clone().unwrap_or_default();
+    api::SeLinuxOption {
+        user: text(&options.user),
+        role: text(&options.role),
+        r#type: text(&options.type_),
+        level: text(&options.level),
+    }
+}
+
+pub(super) fn groups_policy(pod: &Pod) -> api::SupplementalGroupsPolicy {
+    match facts::spec(pod).security_context.as_ref().and_then(|it| it.supplemental_groups_policy.as_deref()) {
+        Some("Strict") => api::SupplementalGroupsPolicy::Strict,
+        Some(_) | None => api::SupplementalGroupsPolicy::Merge,
+    }
 }
 
 pub fn supplemental_groups(context: Option<&PodSecurityContext>) -> Vec<i64> {

@@ -5,14 +5,15 @@
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     Container as Spec, ContainerState, ContainerStateRunning, ContainerStateTerminated,
-    ContainerStateWaiting, ContainerStatus, HostIP, PodCondition, PodIP, PodStatus,
+    ContainerStateWaiting, ContainerStatus, ContainerUser, HostIP, LinuxContainerUser, PodCondition, PodIP,
+    PodStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::facts::{self, RestartPolicy};
+use super::container_config::absolute;
 use super::observed::{Container, State};
 use super::plan::{Plan, RESIZE, World, is_ready, is_started};
-use super::resize;
+use super::{facts, resize, restart};
 
 /// What a node adds to every pod's status.
 #[derive(Debug, Clone, Default)]
@@ -99,7 +100,8 @@ fn container_status(
     let mut status = ContainerStatus {
         name: spec.name.clone(),
         image: spec.image.clone().unwrap_or_default(),
-        volume_mounts: mounts(spec),
+        volume_mounts: mounts(spec, newest),
+        user: newest.and_then(user),
         allocated_resources: spec.resources.as_ref().and_then(|resources| resources.requests.clone()),
         resources: Some(in_force.or(spec.resources.as_ref()).cloned().unwrap_or_default()),
         ..ContainerStatus::default()
@@ -132,7 +134,9 @@ fn container_status(
     }
     // An init container that ended well is ready; that is how its condition reads.
     if is_init(world, spec) && !facts::is_sidecar(spec) {
-        status.ready = container.state == State::Exited && container.exit_code == 0;
+        status.ready = container.state == State::Exited
+            && container.exit_code == 0
+            && !restart::is_outdated(world, container);
     }
     // Nothing waits for an ephemeral container.
     if facts::is_ephemeral(world.pod, &spec.name) {
@@ -163,14 +167,31 @@ fn never_observed(
     status
 }
 
-fn mounts(spec: &Spec) -> Option<Vec<k8s_openapi::api::core::v1::VolumeMountStatus>> {
+fn user(container: &Container) -> Option<ContainerUser> {
+    let user = container.user.clone()?;
+    let supplemental_groups = Some(user.supplemental_groups).filter(|groups| !groups.is_empty());
+    Some(ContainerUser {
+        linux: Some(LinuxContainerUser { uid: user.uid, gid: user.gid, supplemental_groups }),
+    })
+}
+
+fn mounts(
+    spec: &Spec,
+    container: Option<&Container>,
+) -> Option<Vec<k8s_openapi::api::core::v1::VolumeMountStatus>> {
     let mounts = spec.volume_mounts.as_ref().filter(|mounts| !mounts.is_empty())?;
+    let recursion =
+        |path: &str| match container.is_some_and(|it| it.recursive_read_only.contains(&absolute(path))) {
+            true => "Enabled",
+            false => "Disabled",
+        };
     let one =
         |mount: &k8s_openapi::api::core::v1::VolumeMount| k8s_openapi::api::core::v1::VolumeMountStatus {
             name: mount.name.clone(),
             mount_path: mount.mount_path.clone(),
             read_only: mount.read_only,
-            recursive_read_only: (mount.read_only == Some(true)).then(|| "Disabled".to_owned()),
+            recursive_read_only: (mount.read_only == Some(true))
+                .then(|| recursion(&mount.mount_path).to_owned()),
             volume_status: None,
         };
     Some(mounts.iter().map(one).collect())
@@ -243,7 +264,9 @@ fn phase_of_containers(
     if plan.failure.is_some() {
         return "Failed";
     }
-    let policy = facts::restart_policy(world.pod);
+    let is_due = |status: &ContainerStatus, code| {
+        facts::find_container(world.pod, &status.name).is_some_and(|spec| restart::is_due(world, &spec, code))
+    };
     let exit = |status: &ContainerStatus| {
         let state = status.state.as_ref()?;
         let ended = state.terminated.as_ref();
@@ -255,7 +278,7 @@ fn phase_of_containers(
         facts::find_container(world.pod, &status.name).is_some_and(|spec| facts::is_sidecar(&spec))
     };
     let plain_inits = || inits.iter().filter(|status| !sidecar(status));
-    if policy == RestartPolicy::Never && plain_inits().any(|s| exit(s).is_some_and(|code| code != 0)) {
+    if plain_inits().any(|s| exit(s).is_some_and(|code| code != 0 && !is_due(s, code))) {
         return "Failed";
     }
     let any_started = containers.iter().any(|s| is_running(s) || exit(s).is_some());
@@ -267,10 +290,8 @@ fn phase_of_containers(
     let ends = world.pod.metadata.deletion_timestamp.is_some() || world.memory.is_removed;
     let all_ended = !containers.iter().any(is_running) && !unknown;
     let restarts = |(status, code): (&ContainerStatus, &Option<i32>)| {
-        let spec = facts::find_container(world.pod, &status.name);
-        let policy = spec.map_or(policy, |spec| facts::restart_policy_of(world.pod, &spec));
         let newest = world.observed.container(&status.name);
-        policy.restarts(code.unwrap_or_default())
+        is_due(status, code.unwrap_or_default())
             || newest.is_some_and(|it| world.memory.resize.restarting.contains(&it.id))
     };
     if unknown {
@@ -304,6 +325,7 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
     if matches!(status.phase.as_deref(), Some("Pending" | "Running")) {
         conditions.extend(resize_conditions(world, old));
     }
+    conditions.extend(restart::can_restart_all(world.pod).then(|| restart_condition(world, status, old)));
     conditions.extend(old.iter().filter(|c| !is_own_condition(&c.type_)).cloned());
     if world.memory.is_preempted {
         let preempted = "Pod was preempted by Kubelet to accommodate a critical pod.";
@@ -315,6 +337,21 @@ fn conditions(world: &World<'_>, status: &PodStatus, previous: &PodStatus) -> Ve
         });
     }
     conditions
+}
+
+fn restart_condition(world: &World<'_>, status: &PodStatus, old: &[PodCondition]) -> PodCondition {
+    let is_false =
+        |reason: &str| condition(restart::CONDITION, Err((reason.to_owned(), String::new())), old, world);
+    match status.phase.as_deref() {
+        Some("Succeeded") => is_false("PodCompleted"),
+        Some("Failed") => is_false("PodFailed"),
+        _ if restart::is_triggered(world) => PodCondition {
+            reason: Some("RestartAllContainersStarted".to_owned()),
+            message: Some("container exited with restart policy rule".to_owned()),
+            ..condition(restart::CONDITION, Ok(()), old, world)
+        },
+        _ => is_false(""),
+    }
 }
 
 fn resize_conditions(world: &World<'_>, old: &[PodCondition]) -> Vec<PodCondition> {
@@ -342,7 +379,7 @@ const OWN_CONDITIONS: [&str; 5] =
 pub const PASSING_CONDITIONS: [&str; 2] = [resize::PENDING, resize::IN_PROGRESS];
 
 pub fn is_own_condition(kind: &str) -> bool {
-    OWN_CONDITIONS.contains(&kind) || PASSING_CONDITIONS.contains(&kind)
+    OWN_CONDITIONS.contains(&kind) || PASSING_CONDITIONS.contains(&kind) || kind == restart::CONDITION
 }
 
 /// Whether the API server has another verdict than ours, as controllers write it while a node is silent.

@@ -39,6 +39,9 @@ fn container(state: State, exit_code: i32) -> Container {
         image: "i".to_owned(),
         image_ref: "sha256:1".to_owned(),
         hash: String::new(),
+        round: 0,
+        user: None,
+        recursive_read_only: Vec::new(),
     }
 }
 

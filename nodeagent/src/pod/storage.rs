@@ -34,6 +34,8 @@ pub async fn keep_current(shared: Arc<Shared>, pod: Arc<Pod>, names: BTreeSet<St
 /// Frees the cgroup and the volumes of a pod of which nothing runs.
 pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
     shared.cgroups.remove_pod(uid).await;
+    crate::observe::probe_metrics::forget(uid);
+    super::confinement::id_ranges::release(&shared.paths, uid).await;
     let failed = |error: Reason| format!("UnmountVolume.TearDown failed: {error}");
     image::tear_down(&shared.volumes, shared.runtime.as_ref(), uid).await.map_err(failed)?;
     shared.volumes.release(uid).await.map_err(failed)
@@ -44,7 +46,10 @@ pub async fn remove(shared: &Arc<Shared>, uid: &str) -> Result<(), String> {
     release(shared, uid).await?;
     let held = shared.volumes.locks.hold(uid).await;
     let (shared, uid) = (shared.clone(), uid.to_owned());
-    held.blocking(move || shared.volumes.remove(&uid))
-        .await
-        .map_err(|error| format!("remove volumes: {error}"))
+    held.blocking(move || {
+        super::log_links::remove(&shared.paths, &uid);
+        shared.volumes.remove(&uid)
+    })
+    .await
+    .map_err(|error| format!("remove volumes: {error}"))
 }

@@ -54,6 +54,7 @@ pub struct Shared {
     pub resources: NodeResources,
     pub cgroups: Hierarchy,
     pub cgroup_driver: Driver,
+    pub settings: super::settings::Settings,
     pub sysctls: sysctls::Allowed,
     /// Why pods with their own network cannot start; `None`: they can.
     pub network_problem: watch::Receiver<Option<String>>,
@@ -94,6 +95,7 @@ pub struct Worker {
     inbox: mpsc::Receiver<Signal>,
     signals: mpsc::Sender<Signal>,
     kills: JoinSet<String>,
+    pub(super) stop_order: super::stop_order::StopOrder,
     probes: HashMap<(String, Kind), AbortHandle>,
     /// Crash loops that were told, by container and attempt.
     announced: BTreeMap<String, u32>,
@@ -141,6 +143,7 @@ impl Worker {
         let message = status.message.as_deref().filter(|_| facts::is_terminal(&pod));
         let refusal = message.and_then(|message| message.strip_prefix(REJECTED)).map(str::to_owned);
         let needs_release = shared.paths.holds(facts::uid(&pod));
+        let crash_loop = BackoffTable::new(shared.settings.crash_loop);
         let worker = Self {
             ticket: if is_new { ledger.enqueue(&pod) } else { ledger.restore(&pod) },
             is_new,
@@ -149,7 +152,7 @@ impl Worker {
             desired,
             asked,
             pod,
-            memory: Memory { refusal, needs_release, ..Memory::new(started_at) },
+            memory: Memory { refusal, needs_release, crash_loop, ..Memory::new(started_at) },
             mounted: Mounted::default(),
             upkeep: None,
             status,
@@ -157,6 +160,7 @@ impl Worker {
             inbox,
             signals: signals.clone(),
             kills: JoinSet::new(),
+            stop_order: Default::default(),
             probes: HashMap::new(),
             announced: BTreeMap::new(),
             is_adopted: false,
@@ -200,8 +204,9 @@ impl Worker {
 
     async fn admit(&mut self) {
         let shared = &self.shared;
-        let verdict = match shared.sysctls.refusal(&self.pod) {
-            Some(sentence) => Err(Refusal::new(sysctls::FORBIDDEN, sentence)),
+        let forbidden = shared.sysctls.refusal(&self.pod).map(|it| Refusal::new(sysctls::FORBIDDEN, it));
+        let verdict = match forbidden.or(self.unenforceable().await) {
+            Some(refusal) => Err(refusal),
             None => tokio::select! {
                 biased;
                 () = self.told_to_end() => return self.ticket.release(),

@@ -64,6 +64,7 @@ fn start() -> Running {
         resources: NodeResources { memory_bytes: 1, enforces_cpu_quota: true, kills_whole_container: false },
         cgroups: Hierarchy::Absent,
         cgroup_driver: Driver::Cgroupfs,
+        settings: Default::default(),
         sysctls: Allowed::default(),
         network_problem: watch::channel(None).1,
         sandbox_slots: Semaphore::new(1),

@@ -18,6 +18,7 @@ use tokio::net::UnixStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
+use super::features::Features;
 use super::image_mount::ImageMounts;
 use super::metered::Metered;
 use super::{Error, Result, Runtime, Streams, label, network_namespace};
@@ -126,6 +127,11 @@ impl Runtime for Cri {
         let answer = self.runtime.clone().status(request(api::StatusRequest::default(), CALL)).await;
         let status = answer.map_err(failed("Status"))?.into_inner().status;
         Ok(status.map(|s| s.conditions).unwrap_or_default())
+    }
+
+    async fn features(&self) -> Result<Features> {
+        let answer = self.runtime.clone().status(request(api::StatusRequest::default(), CALL)).await;
+        Ok(answer.map_err(failed("Status"))?.into_inner().into())
     }
 
     async fn update_pod_cidr(&self, pod_cidr: &str) -> Result<()> {

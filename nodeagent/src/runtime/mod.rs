@@ -17,6 +17,7 @@ pub mod carried;
 pub mod containerd;
 pub mod cri;
 pub mod fake;
+pub mod features;
 mod image_mount;
 mod metered;
 mod network_namespace;
@@ -67,6 +68,9 @@ pub struct Streams {
 pub trait Runtime: Send + Sync + 'static {
     async fn version(&self) -> Result<api::VersionResponse>;
     async fn status(&self) -> Result<Vec<api::RuntimeCondition>>;
+    async fn features(&self) -> Result<features::Features> {
+        Ok(features::Features::default())
+    }
     async fn update_pod_cidr(&self, pod_cidr: &str) -> Result<()>;
 
     async fn run_sandbox(&self, config: api::PodSandboxConfig, handler: &str) -> Result<String>;

@@ -49,16 +49,16 @@ pub async fn by_token(context: &Context, headers: &HeaderMap) -> Option<User> {
     }
 }
 
-/// The stock mapping of the agent's paths to subresources of `nodes`.
-fn subresource(path: &str) -> &'static str {
+/// The stock mapping of the agent's paths to subresources of `nodes`. The right to one of them is enough.
+fn subresources(path: &str) -> &'static [&'static str] {
     match path.trim_start_matches('/').split('/').next().unwrap_or_default() {
-        "stats" => "stats",
-        "metrics" => "metrics",
-        "logs" => "log",
-        "healthz" => "healthz",
-        "pods" | "runningpods" => "pods",
-        "configz" => "configz",
-        _ => "proxy",
+        "stats" => &["stats"],
+        "metrics" => &["metrics"],
+        "logs" => &["log"],
+        "healthz" => &["healthz", "proxy"],
+        "pods" | "runningpods" => &["pods", "proxy"],
+        "configz" => &["configz", "proxy"],
+        _ => &["proxy"],
     }
 }
 
@@ -77,12 +77,21 @@ pub async fn authorize(context: &Context, user: &User, method: &Method, path: &s
     if user.is_trusted {
         return Ok(());
     }
-    let (verb, subresource) = (verb(method), subresource(path));
-    let refused = format!(
-        "Forbidden (user={}, verb={verb}, resource=nodes, subresource(s)=[{subresource}])",
-        user.name
-    );
-    let Some(link) = &context.link else { return Err(refused) };
+    let (verb, subresources) = (verb(method), subresources(path));
+    for subresource in subresources {
+        if is_allowed(context, user, verb, subresource).await {
+            return Ok(());
+        }
+    }
+    Err(format!(
+        "Forbidden (user={}, verb={verb}, resource=nodes, subresource(s)=[{}])",
+        user.name,
+        subresources.join(" ")
+    ))
+}
+
+async fn is_allowed(context: &Context, user: &User, verb: &str, subresource: &str) -> bool {
+    let Some(link) = &context.link else { return false };
     let review = SubjectAccessReviewSpec {
         user: Some(user.name.clone()),
         groups: Some(user.groups.iter().cloned().chain(["system:authenticated".to_owned()]).collect()),
@@ -96,8 +105,5 @@ pub async fn authorize(context: &Context, user: &User, method: &Method, path: &s
         }),
         ..SubjectAccessReviewSpec::default()
     };
-    match link.is_allowed(review).await {
-        Ok(true) => Ok(()),
-        Ok(false) | Err(_) => Err(refused),
-    }
+    link.is_allowed(review).await.unwrap_or(false)
 }

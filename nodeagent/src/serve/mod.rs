@@ -59,6 +59,7 @@ pub struct Context {
     pub pods: watch::Receiver<Pods>,
     /// Counts changes in the runtime, so that a followed log ends with its container.
     pub generation: watch::Receiver<u64>,
+    pub usage: crate::observe::usage::Usage,
     pub paths: Paths,
     pub node_name: String,
 }

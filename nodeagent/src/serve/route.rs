@@ -19,7 +19,8 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::auth::{self, User};
 use super::{Context, logs, stream};
-use crate::observe::{resource_metrics, stats};
+use crate::observe::{probe_metrics, resource_metrics, stats};
+use crate::pod::dispatch::Pods;
 use crate::pod::facts;
 use crate::runtime::{Streams, label};
 
@@ -124,9 +125,13 @@ pub async fn answer(
     let is_get = request.method() == Method::GET;
     let result = match words.as_slice() {
         ["pods"] => Ok(pods(&context)),
-        ["stats", "summary"] => summary(&context).await,
-        ["metrics"] => Ok(metrics(&context)),
-        ["metrics", "resource"] => Ok(resource_metrics(&context).await),
+        ["stats", "summary"] => summary(&context, &asked).await,
+        ["metrics"] => Ok(metrics(&context).await),
+        ["metrics", "cadvisor"] => {
+            context.usage.cadvisor(known_pods(&context)).await.map(samples).map_err(broken)
+        }
+        ["metrics", "probes"] => Ok(samples(probe_metrics::text(&known_pods(&context)))),
+        ["metrics", "resource"] => Ok(samples(resource_metrics::text(context.runtime.as_ref()).await)),
         ["containerLogs", namespace, pod, container] if is_get => {
             let logs = container_logs(&context, (namespace, pod, container), &asked).await;
             Ok(logs.unwrap_or_else(|(status, text)| failure(status, &text)))
@@ -181,26 +186,38 @@ fn broken(error: impl std::fmt::Display) -> (StatusCode, String) {
 }
 
 fn pods(context: &Context) -> Response<Body> {
-    let pods = context.pods.borrow().clone();
+    let pods = known_pods(context);
     let items: Vec<&Pod> = pods.values().map(AsRef::as_ref).collect();
     json(&json!({ "kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items }))
 }
 
-async fn summary(context: &Context) -> Answer {
+fn known_pods(context: &Context) -> Pods {
+    context.pods.borrow().clone()
+}
+
+async fn summary(context: &Context, asked: &Asked) -> Answer {
+    if asked.all("only_cpu_and_memory") != ["true"] {
+        return context
+            .usage
+            .summary(known_pods(context))
+            .await
+            .map(|summary| json(&summary))
+            .map_err(broken);
+    }
     let summary = stats::summary(context.runtime.as_ref(), &context.node_name).await;
     summary.map(|summary| json(&summary)).map_err(broken)
 }
 
-fn metrics(context: &Context) -> Response<Body> {
-    let mut response = Response::new(full(crate::metrics::text(&context.pods.borrow())));
+async fn metrics(context: &Context) -> Response<Body> {
+    let text = context.usage.volume_metrics().await + &crate::metrics::text(&known_pods(context));
+    let mut response = Response::new(full(text));
     let kind = http::HeaderValue::from_static(crate::metrics::CONTENT_TYPE);
     response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
     response
 }
 
-/// For metrics-server, from which `kubectl top` and autoscalers read.
-async fn resource_metrics(context: &Context) -> Response<Body> {
-    let mut response = Response::new(full(resource_metrics::text(context.runtime.as_ref()).await));
+fn samples(text: String) -> Response<Body> {
+    let mut response = Response::new(full(text));
     let kind = http::HeaderValue::from_static(resource_metrics::CONTENT_TYPE);
     response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
     response

@@ -57,7 +57,7 @@ fn fill(folder: &Path, files: &Files, group: Option<u32>) -> io::Result<()> {
             std::fs::create_dir_all(parent)?;
         }
         std::fs::write(&target, &file.content)?;
-        chown(&target, None, group)?;
+        chown(&target, file.owner, group)?;
         // Members of fsGroup may read what the owner may read.
         let mode = if group.is_some() { file.mode | 0o440 } else { file.mode };
         std::fs::set_permissions(&target, std::fs::Permissions::from_mode(mode))?;
@@ -122,7 +122,7 @@ mod tests {
     use crate::volume::payload::File;
 
     fn files(pairs: &[(&str, &str)]) -> Files {
-        let file = |content: &str| File { content: content.as_bytes().to_vec(), mode: 0o644 };
+        let file = |content: &str| File { content: content.as_bytes().to_vec(), mode: 0o644, owner: None };
         pairs.iter().map(|(path, content)| ((*path).to_owned(), file(content))).collect()
     }
 

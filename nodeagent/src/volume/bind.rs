@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use balsa_proto::cri;
-use k8s_openapi::api::core::v1::{Container, Pod};
+use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 
 use super::{Error, Mounted, Reason, Volumes, sub_path};
 use crate::pod::container_config::BoundMount;
@@ -32,12 +32,7 @@ impl Volumes {
                     "its volumeMode is Block: name it in volumeDevices, not in volumeMounts",
                 )));
             }
-            let sub = match (&mount.sub_path, &mount.sub_path_expr) {
-                (Some(path), _) if !path.is_empty() => Some(path.clone()),
-                (_, Some(path)) if !path.is_empty() => Some(expand(path, environment)),
-                (_, _) => None,
-            };
-            let host_path = match sub {
+            let host_path = match sub_path_of(mount, environment).map_err(fail)? {
                 None => host_path.clone(),
                 Some(sub) => {
                     let target = self.paths.subpaths(facts::uid(pod));
@@ -54,6 +49,22 @@ impl Volumes {
             });
         }
         Ok(bound)
+    }
+}
+
+/// A variable without a value is an error: pods that were meant to have a folder each would share one.
+pub fn sub_path_of(
+    mount: &VolumeMount,
+    environment: &BTreeMap<String, String>,
+) -> Result<Option<String>, Reason> {
+    let Some(pattern) = mount.sub_path_expr.as_deref().filter(|it| !it.is_empty()) else {
+        return Ok(mount.sub_path.clone().filter(|it| !it.is_empty()));
+    };
+    let references = pattern.split("$$").flat_map(|part| part.split("$(").skip(1));
+    let mut names = references.filter_map(|rest| Some(rest.split_once(')')?.0));
+    match names.find(|name| environment.get(*name).is_none_or(String::is_empty)) {
+        Some(name) => Err(Reason::Refused(format!("missing value for {name}"))),
+        None => Ok(Some(expand(pattern, environment))),
     }
 }
 

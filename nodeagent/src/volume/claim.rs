@@ -81,7 +81,7 @@ pub async fn set_up(site: &Site<'_>, bound: &Bound, mounted: &mut Mounted) -> Re
     }
 }
 
-fn claim_key(pod: &Pod, volume: &Volume) -> Option<ObjectKey> {
+pub fn claim_key(pod: &Pod, volume: &Volume) -> Option<ObjectKey> {
     let named = volume.persistent_volume_claim.as_ref().map(|source| source.claim_name.clone());
     let generated = volume.ephemeral.as_ref().map(|_| format!("{}-{}", facts::name(pod), volume.name));
     Some(ObjectKey::new(facts::namespace(pod), named.or(generated)?))

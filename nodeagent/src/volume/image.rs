@@ -1,15 +1,59 @@
-//! image: the files of a container image, mounted read-only once for each pod.
+//! image: the files of a container image, mounted read-only by the runtime if it can, and else once for each pod.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use balsa_proto::cri;
 use k8s_openapi::api::core::v1::{Container, Pod};
 
-use super::{Reason, Volumes, entries, io, make_dir, mounts};
+use super::{Reason, Volumes, bind, entries, io, make_dir, mounts, sub_path};
+use crate::pod::container_config::absolute;
 use crate::pod::facts;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, features};
 
 pub const KIND: &str = "kubernetes.io~image";
+
+/// The image volumes of one container that are passed to the runtime: image ids by volume name.
+#[derive(Default)]
+pub struct ByRuntime(BTreeMap<String, String>);
+
+impl ByRuntime {
+    /// False: the agent must mount the volume at `target` itself.
+    pub async fn takes(&mut self, runtime: &dyn Runtime, target: &Path, image_id: &str) -> bool {
+        let is_able = runtime.version().await.is_ok_and(|version| features::mounts_images(&version));
+        if is_able {
+            self.0.insert(target.file_name().unwrap_or_default().display().to_string(), image_id.to_owned());
+        }
+        is_able
+    }
+
+    pub fn without_mounts(&self, container: &Container) -> Container {
+        let mut rest = container.clone();
+        rest.volume_mounts.get_or_insert_default().retain(|mount| !self.0.contains_key(&mount.name));
+        rest
+    }
+
+    pub fn add_mounts(&self, container: &Container, config: &mut cri::ContainerConfig) -> Result<(), Reason> {
+        for mount in container.volume_mounts.iter().flatten() {
+            let Some(id) = self.0.get(&mount.name) else { continue };
+            let variables = config
+                .envs
+                .iter()
+                .map(|it| (it.key.clone(), String::from_utf8_lossy(&it.value).into_owned()));
+            let image_sub_path = bind::sub_path_of(mount, &variables.collect())?.unwrap_or_default();
+            sub_path::check_relative(&image_sub_path)?;
+            config.mounts.push(cri::Mount {
+                container_path: absolute(&mount.mount_path),
+                readonly: true,
+                image: Some(cri::ImageSpec { image: id.clone(), ..Default::default() }),
+                image_sub_path,
+                ..Default::default()
+            });
+        }
+        Ok(())
+    }
+}
 
 /// The image volumes of `container` that are not mounted yet. Each comes as a container, which is what pulls are made for.
 pub fn missing(volumes: &Volumes, pod: &Pod, container: &Container) -> Vec<(PathBuf, Container)> {

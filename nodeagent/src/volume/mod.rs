@@ -30,10 +30,12 @@ mod nfs;
 mod ownership;
 pub mod payload;
 mod provisioned;
+pub(crate) mod relabel;
 mod release;
 mod site;
 pub mod sub_path;
 pub mod token;
+pub(crate) mod usage;
 
 #[cfg(test)]
 mod claim_test;
@@ -96,6 +98,8 @@ pub struct Mounted {
     pub blocks: BTreeSet<String>,
     /// These need [`Volumes::refresh_csi`].
     pub csi: BTreeSet<String>,
+    /// The handles and paths of the CSI volumes.
+    pub records: BTreeMap<String, csi::Record>,
     /// Groups that containers need to use the volumes.
     pub groups: BTreeSet<i64>,
 }
@@ -105,6 +109,7 @@ pub struct Volumes {
     link: Arc<dyn ApiLink>,
     node: NodeFacts,
     tokens: token::Tokens,
+    meters: usage::Meters,
     /// By pod uid, and by the name of a volume that pods share. A pod's lock is taken first.
     pub(crate) locks: Locks,
     drivers: csi::Drivers,
@@ -113,7 +118,15 @@ pub struct Volumes {
 impl Volumes {
     pub fn new(paths: Paths, link: Arc<dyn ApiLink>, node: NodeFacts) -> Self {
         let tokens = token::Tokens::new(link.clone());
-        Self { tokens, paths, link, node, locks: Locks::default(), drivers: csi::Drivers::default() }
+        Self {
+            tokens,
+            meters: Default::default(),
+            paths,
+            link,
+            node,
+            locks: Locks::default(),
+            drivers: csi::Drivers::default(),
+        }
     }
 
     /// Registers CSI drivers and serves the local provisioner. Never returns.
@@ -148,6 +161,7 @@ impl Volumes {
                 Ok(path) => drop(mounted.paths.insert(volume.name.clone(), path)),
                 Err(reason) => failure = failure.or(Some(Error { volume: volume.name.clone(), reason })),
             }
+            self.meters.add(&site, volume, &mounted);
         }
         failure.map_or(Ok(mounted), Err)
     }
@@ -189,6 +203,11 @@ fn is_read_only(volume: &Volume) -> bool {
     ];
     // A container's writes to a volume of files would be lost with the next refresh.
     asked.contains(&Some(true)) || volume.image.is_some() || files::is_of_files(volume)
+}
+
+/// Whether `path` is an emptyDir or a volume of files in a pod's folder of volumes.
+fn is_filled_by_agent(folder: &Path, path: &Path) -> bool {
+    files::KINDS.iter().chain([&empty_dir::KIND]).any(|kind| path.starts_with(folder.join(kind)))
 }
 
 fn fs_group(pod: &Pod) -> Option<u32> {

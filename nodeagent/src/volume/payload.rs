@@ -35,6 +35,8 @@ pub enum Error {
 pub struct File {
     pub content: Vec<u8>,
     pub mode: u32,
+    /// `None`: root.
+    pub owner: Option<u32>,
 }
 
 /// By path within the volume.
@@ -146,7 +148,7 @@ fn select(
     let Some(items) = wanted.items.filter(|items| !items.is_empty()) else {
         for key in keys {
             let content = value(&key).unwrap_or_default();
-            files.insert(key, File { content, mode: mode(wanted.mode) });
+            files.insert(key, File { content, mode: mode(wanted.mode), owner: None });
         }
         return Ok(());
     };
@@ -154,7 +156,7 @@ fn select(
         match value(&item.key) {
             Some(content) => {
                 let mode = mode(item.mode.unwrap_or(wanted.mode));
-                files.insert(item.path.clone(), File { content, mode });
+                files.insert(item.path.clone(), File { content, mode, owner: None });
             }
             None if wanted.optional => {}
             None => return Err(Error::NoKey { kind, key: item.key.clone() }),
@@ -182,9 +184,18 @@ fn downward_files(
             continue;
         };
         let mode = mode(item.mode.unwrap_or(default_mode));
-        files.insert(item.path.clone(), File { content: text.into_bytes(), mode });
+        files.insert(item.path.clone(), File { content: text.into_bytes(), mode, owner: None });
     }
     Ok(())
+}
+
+/// The `runAsUser` of all containers, if they have the same.
+fn sole_user(pod: &Pod) -> Option<u32> {
+    let of_pod = facts::spec(pod).security_context.as_ref().and_then(|it| it.run_as_user);
+    let mut users = facts::all_containers(pod)
+        .map(|it| it.security_context.as_ref().and_then(|own| own.run_as_user).or(of_pod));
+    let first = users.next()??;
+    u32::try_from(first).ok().filter(|_| users.all(|user| user == Some(first)))
 }
 
 async fn projected(
@@ -207,7 +218,10 @@ async fn projected(
             let token = context.tokens.get(context.pod, volume, from).await?;
             payload.renew_at =
                 Some(payload.renew_at.map_or(token.renew_at, |earlier| earlier.min(token.renew_at)));
-            let file = File { content: token.token.into_bytes(), mode: mode(default_mode) };
+            let owner = sole_user(context.pod);
+            let is_private = owner.is_some() || super::fs_group(context.pod).is_some();
+            let mode = if is_private { 0o600 } else { mode(default_mode) };
+            let file = File { content: token.token.into_bytes(), mode, owner };
             payload.files.insert(from.path.clone(), file);
         } else if part.cluster_trust_bundle.is_some() {
             return Err(Error::UnsupportedSource("clusterTrustBundle"));

@@ -12,6 +12,7 @@ impl Volumes {
     pub async fn release(&self, uid: &str) -> Result<(), Reason> {
         self.tokens.forget(uid);
         let held = self.locks.hold(uid).await;
+        self.meters.forget(uid);
         if !self.paths.holds(uid) {
             return Ok(());
         }

@@ -29,9 +29,7 @@ fn io(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Error
 
 /// Binds `volume/sub` to `target`. What is there already from an earlier start of the container is replaced.
 pub fn bind(volume: &Path, sub: &str, target: &Path) -> Result<(), Error> {
-    if sub.starts_with('/') || sub.split('/').any(|part| part == "..") {
-        return Err(Error::NotRelative(sub.to_owned()));
-    }
+    check_relative(sub)?;
     let root = volume.canonicalize().map_err(io("resolve", volume))?;
     let source = resolve(&root, sub)?;
     // A place in the tree and no more: opening a pipe would wait for its writer, and a socket cannot be opened.
@@ -47,6 +45,13 @@ pub fn bind(volume: &Path, sub: &str, target: &Path) -> Result<(), Error> {
     }
     prepare(target, kind.is_dir()).map_err(io("create", target))?;
     mounts::bind(&handle, target).map_err(io("bind to", target))
+}
+
+pub(super) fn check_relative(sub: &str) -> Result<(), Error> {
+    if sub.starts_with('/') || sub.split('/').any(|part| part == "..") {
+        return Err(Error::NotRelative(sub.to_owned()));
+    }
+    Ok(())
 }
 
 /// The existing path, or a new folder inside the volume.

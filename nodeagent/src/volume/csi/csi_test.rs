@@ -199,3 +199,21 @@ async fn a_failed_expansion_is_finished_while_the_pod_runs() {
     assert_eq!(rig.api.at("/claim/status/capacity/storage"), "2Gi");
     assert_eq!(rig.driver.take_calls(), "stage publish expand expand");
 }
+
+#[tokio::test]
+async fn statistics_are_cached_and_a_stalled_driver_holds_up_nothing() {
+    let rig = Rig::new();
+    let volumes = rig.agent().await;
+    volumes.mount(&claiming("a"), &[]).await.unwrap();
+    rig.driver.take_calls();
+    let used = async || Vec::from_iter(volumes.usage(|_| true).await.iter().map(|it| it.space.used_bytes));
+    while used().await.is_empty() {}
+    assert_eq!((used().await, rig.driver.take_calls()), (vec![4], "stats".to_owned()));
+    *rig.driver.fault.lock() = Some(("stats", Stalls));
+    tokio::time::pause();
+    tokio::time::advance(limits::VOLUME_USAGE_AGE).await;
+    assert_eq!(used().await, [4]);
+    tokio::time::resume();
+    rig.assert_released(&volumes, "a").await;
+    assert!(used().await.is_empty());
+}

@@ -8,9 +8,12 @@ use parking_lot::Mutex;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
+use super::record::Record;
+use super::request::staging_path;
 use super::wire::node_client::NodeClient;
-use super::wire::{Empty, Feature, NodeInfo};
+use super::wire::{Empty, Feature, NodeInfo, StatsRequest, Unit};
 use crate::limits;
+use crate::observe::usage::space::Space;
 use crate::runtime::cri;
 use crate::volume::{Held, Reason};
 
@@ -45,6 +48,30 @@ impl Driver {
 
     pub fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    /// `None`: the driver has no figures of the volume.
+    pub(crate) async fn space(&self, record: &Record) -> Option<Space> {
+        if !self.has(Feature::GetVolumeStats) {
+            return None;
+        }
+        let request = StatsRequest {
+            volume_id: record.volume_handle.clone(),
+            volume_path: record.target_path.display().to_string(),
+            staging_target_path: staging_path(record),
+        };
+        let stats = answer("NodeGetVolumeStats", self.client.clone().node_get_volume_stats(request)).await;
+        let usage = stats
+            .inspect_err(|error| tracing::warn!(driver = self.name, %error, "volume not measured"))
+            .ok()?
+            .usage;
+        let figures = |unit| {
+            let found = usage.iter().find(|it| it.unit() == unit)?;
+            Some([found.available, found.total, found.used].map(|it| u64::try_from(it).unwrap_or_default()))
+        };
+        let [available_bytes, capacity_bytes, used_bytes] = figures(Unit::Bytes)?;
+        let [inodes_free, inodes, inodes_used] = figures(Unit::Inodes).unwrap_or_default();
+        Some(Space { available_bytes, capacity_bytes, used_bytes, inodes_free, inodes, inodes_used })
     }
 
     /// Keeps the volume's lock until the driver answers or the deadline passes.

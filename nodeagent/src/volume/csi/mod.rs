@@ -5,7 +5,7 @@
 //! NodeUnpublish ─► NodeUnstage (by the last pod) ─► record removed ─► volumesInUse
 //! ```
 //! Invariants: the record is on disk before the driver is called and until it has undone everything, so a call of unknown
-//! outcome is undone too, also after a crash. One call for a volume is under way at a time. The agent neither unmounts
+//! outcome is undone too, also after a crash. One call that changes a volume is under way at a time. The agent neither unmounts
 //! nor empties a folder of a driver.
 
 mod attachment;
@@ -31,6 +31,7 @@ mod wire {
 
 pub use driver::Drivers;
 pub use publish::set_up;
+pub use record::Record;
 pub use source::Source;
 pub use unpublish::tear_down;
 

@@ -40,6 +40,7 @@ pub async fn set_up(site: &Site<'_>, source: &Source<'_>, mounted: &mut Mounted)
         warn!(volume = source.name, %error, "volume not expanded; tried again while the pod runs");
     }
     mounted.csi.insert(site.name.to_owned());
+    mounted.records.insert(site.name.to_owned(), record.clone());
     Ok(record.target_path)
 }
 

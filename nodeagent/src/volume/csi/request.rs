@@ -213,6 +213,6 @@ impl<'a> Usage<'a> {
     }
 }
 
-fn staging_path(record: &Record) -> String {
+pub fn staging_path(record: &Record) -> String {
     record.staging_path.as_ref().map(|path| path.display().to_string()).unwrap_or_default()
 }

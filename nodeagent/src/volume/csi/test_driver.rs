@@ -95,7 +95,7 @@ impl node_server::Node for TestDriver {
     }
 
     async fn node_get_capabilities(&self, _: Request<Empty>) -> Answer<Capabilities> {
-        let features = [Feature::StageUnstageVolume, Feature::ExpandVolume];
+        let features = [Feature::StageUnstageVolume, Feature::ExpandVolume, Feature::GetVolumeStats];
         let all = features.map(|feature| Capability { rpc: Some(Rpc { feature: feature.into() }) });
         self.answer("capabilities", || Capabilities { capabilities: all.into() }).await
     }
@@ -120,6 +120,12 @@ impl node_server::Node for TestDriver {
 
     async fn node_unpublish_volume(&self, request: Request<UndoRequest>) -> Answer {
         self.answer("unpublish", || clear(&request.get_ref().path)).await
+    }
+
+    async fn node_get_volume_stats(&self, request: Request<StatsRequest>) -> Answer<Stats> {
+        let used = Path::new(&request.get_ref().volume_path).join("data").metadata()?.len().cast_signed();
+        let bytes = VolumeUsage { available: 10 - used, total: 10, used, unit: Unit::Bytes.into() };
+        self.answer("stats", || Stats { usage: vec![bytes] }).await
     }
 
     async fn node_expand_volume(&self, _: Request<ExpandRequest>) -> Answer {
