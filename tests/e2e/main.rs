@@ -22,6 +22,7 @@ mod stock_etcd;
 mod store;
 mod streams;
 mod unfit;
+mod usage;
 mod verbs;
 mod volumes;
 mod workloads;
@@ -86,6 +87,8 @@ fn main() -> ExitCode {
         shared.trial("components_are_healthy", workloads::components_are_healthy),
         shared.trial("one_of_two_controllers_leads", workloads::one_of_two_controllers_leads),
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),
+        shared.trial("node_restarts_all_containers_by_rule", pods::rules_restart_all_containers),
+        shared.trial("node_shows_pods_to_monitoring", usage::monitoring_sees_pods),
         shared.trial("probes_and_hooks_decide", probes::probes_and_hooks_decide),
         shared.trial("streams_reach_containers", streams::streams_reach_containers),
         shared.trial("services_of_every_kind", services::services_of_every_kind),

@@ -27,6 +27,23 @@ pub fn containers_get_what_their_pods_say(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["delete", "configmap", "later"]).map(drop)
 }
 
+pub fn rules_restart_all_containers(cluster: &mut Cluster) -> Result<()> {
+    let (manifest, path) =
+        (include_str!("manifests/rounds.yaml"), format!("{}/rounds.yaml", cluster.scratch().display()));
+    std::fs::write(
+        &path,
+        manifest.replace("RestartAllContainers", "Again").replace("volumeName: work", "volumeName: other"),
+    )?;
+    let refusal = cluster.kubectl_fails(&["create", "-f", &path])?;
+    ensure!(refusal.contains("action: Unsupported value") && refusal.contains("emptyDir"), "{refusal}");
+    std::fs::write(&path, manifest)?;
+    cluster.kubectl_ok(&["create", "-f", &path])?;
+    said(cluster, "rounds")?;
+    let counts = cluster.kubectl_ok(&["get", "pod/rounds", "-o", "jsonpath={..restartCount}"])?;
+    ensure!(counts == "1 1", "restarts: {counts}");
+    cluster.kubectl_ok(&["delete", "-f", &path, "--timeout=60s"]).map(drop)
+}
+
 /// The log of a pod that has run to its end.
 fn said(cluster: &Cluster, pod: &str) -> Result<String> {
     let phase = ["get", "pod", pod, "-o", "jsonpath={.status.phase}"];
@@ -162,10 +179,7 @@ fn waiting_is_explained(cluster: &Cluster) -> Result<()> {
             .map(drop)
     };
     event("waits-for-a-folder", "hostPath type check failed")?;
-    event(
-        "own-users",
-        "can't set `spec.hostUsers: false`, runtime does not support user namespaces",
-    )?;
+    event("own-users", "can't set `spec.hostUsers: false`, runtime does not support user namespaces")?;
     cluster.kubectl_ok(&["create", "configmap", "later", "--from-literal=a=b"])?;
     std::fs::create_dir(cluster.scratch().join("absent")).context("make the folder")?;
     cluster

@@ -36,7 +36,7 @@ async fn value(source: &FileKeySelector, mounted: &Mounted) -> Result<Option<Str
     let volume = mounted.paths.get(volume_name).cloned();
     let volume =
         volume.ok_or_else(|| format!("cannot find the volume {volume_name:?} referenced by FileKeyRef"))?;
-    let file = volume.join(path);
+    let file = volume.join(path.trim_start_matches('/'));
     let text =
         tokio::task::spawn_blocking(move || read(&volume, &file)).await.map_err(|it| it.to_string())?;
     let text = match text {

@@ -271,7 +271,7 @@ fn sidecars_start_first_and_end_last() {
     check(&pod, "s0 s:exit=1 a:exit=0 web:run", expect!["start s 1"]);
     check(&pod, "s0 s:run a:exit=0 web:exit=0", expect!["kill c0 s 5s PodEnds"]);
     pod.metadata.deletion_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(99)));
-    check(&pod, "s0 s:run a:exit=0 web:run", expect!["kill c2 web 5s PodEnds"]);
+    check(&pod, "s0 s:run a:exit=0 web:run", expect!["kill c0 s 5s PodEnds; kill c2 web 5s PodEnds"]);
 }
 
 #[test]

@@ -14,6 +14,7 @@ pub(super) mod resize;
 pub(super) mod resources;
 pub(super) mod scheduling;
 mod security;
+mod startup;
 mod sysctl;
 mod update;
 pub(super) mod validate;

@@ -7,7 +7,7 @@ use super::super::cursor::{Cursor, judge_at};
 use super::super::network::ADDRESS;
 use super::super::walk::{entries, items, join, text};
 use super::super::{lifecycle, names, pod_group, selector};
-use super::{container, mount, resources, scheduling, security, sysctl, volume};
+use super::{container, mount, resources, scheduling, security, startup, sysctl, volume};
 use crate::error::FieldError;
 
 const RESTART_POLICIES: &[&str] = &["Always", "OnFailure", "Never"];
@@ -36,6 +36,7 @@ pub(super) fn spec(spec: &Value, path: &str, errors: &mut Errors) {
         mount::validate(spec);
         resources::validate(spec);
         security::validate(spec);
+        startup::validate(spec);
         resolver(spec.at("dnsConfig"));
         spec.at("schedulingGroup").if_set(pod_group::membership);
         spec.at("readinessGates").items().for_each(|gate| gate.at("conditionType").name(names::qualified));
