@@ -6,8 +6,11 @@ use crate::limits;
 use crate::runtime::Runtime;
 
 /// A stock control plane keeps pods that need one of these away from nodes that do not declare it. Sorted.
-const DECLARED: &[&str] =
-    &["InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits"];
+const DECLARED: &[&str] = &[
+    "InPlacePodLevelResourcesVerticalScaling",
+    "InPlacePodVerticalScalingInitContainers",
+    "RestartAllContainersOnContainerExits",
+];
 
 /// If the runtime does not answer, its fields stay unset, and a patch leaves them as they are.
 pub async fn added(mut status: NodeStatus, runtime: &dyn Runtime) -> NodeStatus {
