@@ -141,6 +141,7 @@ async fn run_on(
             link: config.client.is_some().then(|| link.clone()),
             pods,
             generation,
+            usage: crate::observe::usage::Usage::new(shared.clone()),
             paths: shared.paths.clone(),
             node_name: config.node_name.clone(),
         },
@@ -269,6 +270,7 @@ pub(crate) fn shared(
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
             .with_record(crate::image_gc::Record::under(&config.root_dir))
+            .with_providers(&config.pods.credential_providers)
             .with_parallel_pulls(config.parallel_pulls()),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime,
@@ -292,6 +294,7 @@ pub(crate) fn shared(
         cgroups,
         cgroup_driver: config.cgroup_driver,
         cgroup_settings: config.resources.cgroups.clone(),
+        settings: config.pods.clone(),
         sysctls: config.sysctls.clone(),
         network_problem,
         sandbox_slots: Semaphore::new(limits::PARALLEL_SANDBOXES),

@@ -80,6 +80,7 @@ impl Agent {
             cgroups: Hierarchy::detect(),
             cgroup_settings: Default::default(),
             cgroup_driver: Driver::Cgroupfs,
+            settings: Default::default(),
             sysctls: Allowed::default(),
             network_problem,
             sandbox_slots: Semaphore::new(4),

@@ -3,6 +3,7 @@
 pub mod capacity;
 pub mod cloud;
 pub mod conditions;
+mod features;
 pub mod heartbeat;
 pub(crate) mod huge_pages;
 pub mod info;

@@ -63,6 +63,7 @@ pub(super) fn shared(folder: &std::path::Path, runtime: &Fake, link: Arc<dyn Api
         cgroups: Hierarchy::Absent,
         cgroup_settings: Default::default(),
         cgroup_driver: Driver::Cgroupfs,
+        settings: Default::default(),
         sysctls: Allowed::default(),
         network_problem: watch::channel(None).1,
         sandbox_slots: Semaphore::new(1),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::carried::PAUSE_IMAGE;
-use super::containerd::{Config, Error, cni_bin_dir};
+use super::containerd::{Config, Error};
 use super::handlers;
 use crate::{cgroup, limits};
 
@@ -89,7 +89,7 @@ fn runtime(config: &Config) -> Value {
         "disable_cgroup": !cgroup::Hierarchy::detect().is_writable(),
         "enable_cdi": true,
         "cni": {
-            "bin_dir": cni_bin_dir(),
+            "bin_dir": config.cni_bin_dir.to_string_lossy(),
             "conf_dir": config.cni_conf_dir.to_string_lossy(),
             // Saves one run of a plugin for each pod.
             "use_internal_loopback": true,

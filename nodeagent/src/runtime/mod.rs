@@ -22,6 +22,7 @@ pub mod containerd;
 pub mod cri;
 pub mod fake;
 mod handlers;
+pub mod features;
 mod image_mount;
 mod metered;
 mod network_namespace;
@@ -73,6 +74,9 @@ pub struct Streams {
 pub trait Runtime: Send + Sync + 'static {
     async fn version(&self) -> Result<api::VersionResponse>;
     async fn status(&self) -> Result<Vec<api::RuntimeCondition>>;
+    async fn features(&self) -> Result<features::Features> {
+        Ok(features::Features::default())
+    }
     async fn update_pod_cidr(&self, pod_cidr: &str) -> Result<()>;
 
     async fn run_sandbox(&self, config: api::PodSandboxConfig, handler: &str) -> Result<String>;
