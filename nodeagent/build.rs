@@ -10,11 +10,37 @@ use std::process::Command;
 const LINK_ARGUMENTS: [&str; 5] =
     ["-nostartfiles", "-nostdlib", "-static", "-Wl,--build-id=none", "-Wl,-z,noexecstack"];
 
+const WIRES: [&str; 6] = [
+    "csi.proto",
+    "registration.proto",
+    "device_plugin.proto",
+    "dra.proto",
+    "dra_beta.proto",
+    "pod_resources.proto",
+];
+const SERVED_BY_PLUGINS: [&str; 4] = ["csi.v1", "pluginregistration", "dra.v1", "dra.v1beta1"];
+/// These messages are part of a pod's `devices.json`, so their field names must not change.
+const SAVED: [&str; 6] = [
+    ".v1beta1.Edits",
+    ".v1beta1.Mount",
+    ".v1beta1.DeviceNode",
+    ".v1beta1.CdiDevice",
+    "dra.v1.Claim",
+    "dra.v1.Device",
+];
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     compile_pause();
     println!("cargo::rerun-if-changed=proto");
-    let descriptors = protox::compile(["csi.proto", "registration.proto"], ["proto"])?;
-    let builder = tonic_prost_build::configure().btree_map(".").server_mod_attribute(".", "#[cfg(test)]");
+    let descriptors = protox::compile(WIRES, ["proto"])?;
+    let mut builder = tonic_prost_build::configure().btree_map(".");
+    for package in SERVED_BY_PLUGINS {
+        builder = builder.server_mod_attribute(package, "#[cfg(test)]");
+    }
+    for message in SAVED {
+        builder = builder
+            .type_attribute(message, "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]");
+    }
     Ok(builder.compile_fds(descriptors)?)
 }
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_proto::client::{
-    Client, DeleteOptions, Error, Event as Seen, ObjectKey, ObjectRef, Patch, Reflector, Resource, Scope,
-    Store, SubresourceRef,
+    Client, DeleteOptions, Error, Event as Seen, ListOptions, ObjectKey, ObjectRef, Patch, Reflector,
+    Resource, Scope, Store, SubresourceRef,
 };
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
@@ -23,6 +23,7 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, Event, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service,
 };
 use k8s_openapi::api::node::v1::RuntimeClass;
+use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, VolumeAttachment};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use parking_lot::Mutex;
@@ -120,6 +121,16 @@ pub trait ApiLink: Send + Sync + 'static {
     }
     /// Creates an object without a resourceVersion, and updates one with it.
     async fn write_csi_node(&self, _object: &CSINode) -> Result<CSINode, Error> {
+        nobody()
+    }
+
+    async fn resource_claim(&self, _key: &ObjectKey) -> Result<ResourceClaim, Error> {
+        nobody()
+    }
+    async fn resource_slices(&self, _node: &str) -> Result<Vec<ResourceSlice>, Error> {
+        nobody()
+    }
+    async fn delete_resource_slice(&self, _name: &str) -> Result<(), Error> {
         nobody()
     }
 
@@ -446,6 +457,19 @@ impl ApiLink for Link {
             Some(_) => self.client.update(object).await,
             None => self.client.create(object).await,
         }
+    }
+
+    async fn resource_claim(&self, key: &ObjectKey) -> Result<ResourceClaim, Error> {
+        self.client.get(&key.namespace, &key.name).await
+    }
+
+    async fn resource_slices(&self, node: &str) -> Result<Vec<ResourceSlice>, Error> {
+        let own = ListOptions { field_selector: format!("spec.nodeName={node}"), ..Default::default() };
+        Ok(self.client.list("", &own).await?.items)
+    }
+
+    async fn delete_resource_slice(&self, name: &str) -> Result<(), Error> {
+        self.client.delete::<ResourceSlice>("", name, &DeleteOptions::default()).await
     }
 
     async fn create_event(&self, event: &Event) -> Result<(), Error> {

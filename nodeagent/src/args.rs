@@ -37,6 +37,8 @@ pub struct Args {
     pub register_with_taints: Vec<String>,
     #[command(flatten)]
     pub cloud: CloudFlags,
+    #[command(flatten)]
+    pub placement: crate::placement::settings::PlacementFlags,
     /// Whether to create the Node object
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub register_node: bool,
@@ -116,6 +118,7 @@ impl Args {
         if let Some(path) = &self.kubeconfig {
             config.client = Some(ClientConfig::from_kubeconfig(path, USER_AGENT)?);
         }
+        self.placement.apply(&mut config).map_err(Error::Flag)?;
         if config.client.is_none() && config.static_pod_dir.is_none() {
             let sentence =
                 "nothing to run: give --kubeconfig to join a cluster, or --pod-manifest-path for static pods";

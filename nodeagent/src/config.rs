@@ -58,6 +58,8 @@ pub struct Config {
     /// Below which the node is under pressure.
     pub thresholds: Thresholds,
     pub enforces_cpu_quota: bool,
+    /// The CPU, memory and topology managers.
+    pub placement: crate::placement::settings::Settings,
     /// With `allowedUnsafeSysctls`.
     pub sysctls: sysctls::Allowed,
     pub log_rotation: rotate::Policy,
@@ -111,6 +113,7 @@ impl Config {
             reserved: Reserved::default(),
             thresholds: Thresholds::default(),
             enforces_cpu_quota: true,
+            placement: Default::default(),
             sysctls: sysctls::Allowed::default(),
             log_rotation: rotate::Policy { max_bytes: 10 << 20, max_files: 5 },
             services: services::Args::default(),

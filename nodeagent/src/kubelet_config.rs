@@ -89,6 +89,7 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         }
         "kubeReserved" | "systemReserved" => reserve(name, value, config)?,
         "serializeImagePulls" => config.serializes_pulls = typed(name, value)?,
+        _ if config.placement.apply_field(name, value)? => {}
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
         "imageGCHighThresholdPercent" if value == 100 => {}

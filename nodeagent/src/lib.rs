@@ -10,6 +10,7 @@
 //! | [`pod`] | from what should run to what runs |
 //! | [`runtime`] | the container runtime behind CRI; containerd as a child; carried images |
 //! | [`volume`] | a pod's volumes |
+//! | [`devices`], [`placement`] | device plugins, resource claims, exclusive CPUs and NUMA memory |
 //! | [`observe`] | relist, probes, usage |
 //! | [`node`] | the Node object and its Lease |
 //! | [`serve`] | the agent's own port: logs, exec, port-forward |
@@ -30,12 +31,15 @@ pub mod admission;
 pub mod api_link;
 pub mod cgroup;
 mod command;
+pub mod devices;
 pub mod event;
 pub mod eviction;
 pub mod image_archive;
 mod metrics;
 pub mod node;
 pub mod observe;
+pub mod placement;
+mod plugins;
 pub mod pod;
 pub mod remove_tree;
 pub mod rotation;

@@ -53,10 +53,28 @@ pub const VOLUME_COMMAND: Duration = Duration::from_secs(600);
 /// An attachment is asked for this often, with this pause, before an event says that the pod waits for it.
 pub const ATTACH_LOOKS: usize = 15;
 pub const ATTACH_PAUSE: Duration = Duration::from_secs(1);
-/// The folder of plugin sockets is listed this often (the period of stock's reconciler).
+/// The folder of plugin sockets is listed this often if it cannot be watched; also the pause before a reconnection.
 pub const PLUGIN_LOOK: Duration = Duration::from_secs(1);
 /// Plugin sockets that are followed; a node has a handful.
 pub const PLUGINS: usize = 256;
+/// One call to a device plugin or a registration socket (stock's limit for PreStartContainer).
+pub(crate) const PLUGIN_CALL: Duration = Duration::from_secs(30);
+/// A device plugin must listen this soon after it registers (stock).
+pub(crate) const PLUGIN_DIAL: Duration = Duration::from_secs(10);
+/// The devices of a DRA driver, and after a restart of the agent those of any plugin, stay on offer this long without it.
+pub(crate) const PLUGIN_RETURN: Duration = Duration::from_secs(30);
+/// The devices of a lost device plugin stay in the capacity this long (stock).
+pub(crate) const DEVICE_GRACE: Duration = Duration::from_secs(300);
+/// A device whose health flaps causes at most one status of its pod in this time.
+pub(crate) const DEVICE_HEALTH_PAUSE: Duration = Duration::from_secs(1);
+/// One call to a DRA driver (stock).
+pub(crate) const DRA_CALL: Duration = Duration::from_secs(45);
+/// The default of `cpuManagerReconcilePeriod` (stock).
+pub(crate) const CPU_POOL_RETRY: Duration = Duration::from_secs(10);
+/// The default of `max-allowable-numa-nodes` (stock).
+pub(crate) const NUMA_NODES_DEFAULT: usize = 8;
+/// Alignment may compare all pairs of sets of NUMA nodes: 16 million for this many.
+pub(crate) const NUMA_NODES: usize = 12;
 /// The Node in memory is checked this often for requests of the local provisioner.
 pub const LOCAL_POOL_LOOK: Duration = Duration::from_secs(1);
 /// Levels of folders that fsGroup is applied to; each holds two file descriptors.

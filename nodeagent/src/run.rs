@@ -10,6 +10,7 @@
 //! | services: proxy, DNS, pod network | kernel state for services, which stays | the API side |
 //! | node registration, lease | the Node object | the API side |
 //! | volumes | CSI drivers' registrations, the local provisioner's folder | the API side |
+//! | devices | the sockets for device plugins and pod resources, the shared CPUs | first |
 //! | evictor, certificate rotation, healthz | the pressure conditions, the client certificate, a port | first |
 //! | server | the agent's own port | first |
 
@@ -25,6 +26,7 @@ use tracing::{info, warn};
 use crate::api_link::{self, ApiLink, Change, Offline};
 use crate::cgroup::{Driver, Hierarchy};
 use crate::config::{Config, RuntimeChoice};
+use crate::devices::Devices;
 use crate::error::Error;
 use crate::event;
 use crate::eviction::{Evictor, Pressure};
@@ -109,6 +111,7 @@ async fn run_on(
         .map_err(|source| Error::Runtime { endpoint: config.root_dir.clone(), source })?;
     let tasks = TaskTracker::new();
     let (link, changes) = start_link(&config, &tasks, &shutdown).await?;
+    let devices = Arc::new(Devices::open(&config, link.clone(), runtime.clone()).await?);
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
     tasks.spawn(poster.run(shutdown.clone()));
@@ -118,7 +121,7 @@ async fn run_on(
     let (network_in, network_problem) = watch::channel(ready::unknown().network_problem);
     tasks.spawn(ready::run(runtime.clone(), readiness_in, network_in, shutdown.clone()));
 
-    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses };
+    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses, devices };
     let shared = Arc::new(shared(&config, parts, network_problem, &version.runtime_name));
     let (looks_in, looks) = mpsc::channel(limits::WORKER_INBOX);
     let (relist, generation) = Relist::new(runtime.clone(), looks_in);
@@ -131,6 +134,7 @@ async fn run_on(
         has_static_pods: config.static_pod_dir.is_some(),
     };
     let (dispatch, pods) = Dispatch::new(shared.clone(), sources);
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(shared.devices.clone().run(pods.clone())));
     let evictor = Evictor::new(&config, shared.clone(), dispatch.ledger(), pods.clone());
     let pressure = evictor.pressure();
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(evictor.run()));
@@ -157,7 +161,8 @@ async fn run_on(
 
     if config.client.is_some() {
         let shared = shared.clone();
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(async move { shared.volumes.run().await }));
+        let plugins = async move { shared.volumes.run_with(shared.devices.handlers()).await };
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(plugins));
     }
 
     let (node_ready_in, mut node_ready) = watch::channel(false);
@@ -188,6 +193,7 @@ struct Parts {
     runtime: Arc<dyn Runtime>,
     link: Arc<dyn ApiLink>,
     events: event::Recorder,
+    devices: Arc<Devices>,
     statuses: status_writer::StatusWriter,
 }
 
@@ -256,7 +262,7 @@ fn shared(
         allocatable_ephemeral_storage_bytes: allocatable.ephemeral_storage_bytes,
     };
     let cgroups = Hierarchy::detect();
-    let Parts { runtime, link, events, statuses } = parts;
+    let Parts { runtime, link, events, statuses, devices } = parts;
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
             .with_parallel_pulls(config.parallel_pulls()),
@@ -264,6 +270,7 @@ fn shared(
         runtime,
         link,
         events,
+        devices,
         statuses,
         paths,
         dns: ClusterDns {
@@ -298,6 +305,7 @@ fn registration(
         link: shared.link.clone(),
         runtime: shared.runtime.clone(),
         events: shared.events.clone(),
+        devices: shared.devices.clone(),
         pressure,
         readiness,
         name: config.node_name.clone(),

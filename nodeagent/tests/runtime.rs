@@ -59,6 +59,8 @@ impl Agent {
         let (_, network_problem) = watch::channel(Some("no pod network in this test".to_owned()));
         let shared = Arc::new(Shared {
             images: Images::new(runtime.clone(), link.clone(), events.clone()),
+            devices: balsa_nodeagent::devices::Devices::new(paths.clone(), link.clone(), runtime.clone())
+                .into(),
             volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
             runtime: runtime.clone(),
             link,

@@ -7,6 +7,7 @@ mod batch;
 mod clients;
 mod config;
 mod crash;
+mod devices;
 mod down;
 mod hello;
 mod kube_rs;
@@ -99,6 +100,7 @@ fn main() -> ExitCode {
         shared.trial("down_leaves_nothing_in_the_kernel", down::down_leaves_nothing_in_the_kernel),
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),
         trial("kubeadms_file_starts_and_acts", config::kubeadms_file_starts_and_acts),
+        trial("exclusive_cpus_leave_the_shared_pool", devices::exclusive_cpus_leave_the_shared_pool),
         trial("packages_install_and_run", package::packages_install_and_run),
         trial("etcdctl_against_one_member", || store::etcdctl_against(1)),
         trial("etcdctl_against_three_members", || store::etcdctl_against(3)),

@@ -134,6 +134,7 @@ fn add_references(found: &mut Vec<(Target, String)>, pod_name: &str, pod: &Value
     for status in items(&pod["status"]["resourceClaimStatuses"]) {
         add(found, Target::ResourceClaim, &status["resourceClaimName"]);
     }
+    add(found, Target::ResourceClaim, &pod["status"]["extendedResourceClaimStatus"]["resourceClaimName"]);
     for claim in items(&spec["resourceClaims"]) {
         add(found, Target::ResourceClaim, &claim["resourceClaimName"]);
     }

@@ -69,7 +69,6 @@ fn verdicts() {
         (&rack("In"), &[], "NodeAffinity"),
         ("tolerations: [{key: hard, value: w}]", &[], "TaintToleration"),
         ("tolerations: [{operator: Exists}]", &[], "[]"),
-        ("resourceClaims: [{name: gpu}]", &[], "PodFeatureUnsupported"),
         ("os: {name: windows}", &[], "PodOSNotSupported"),
         (&critical("cpu: '1'"), &[guaranteed, &asks("cpu: '1'"), ""], "[1]"),
         (&critical(""), &[guaranteed, &asks("cpu: '1'"), ""], "[2]"),

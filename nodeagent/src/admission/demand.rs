@@ -47,6 +47,7 @@ impl Demand {
             amounts
         });
         quota::add(&mut total, &quota::amounts(&value, "/spec/overhead"));
+        total.retain(|name, _| !crate::devices::is_claimed(pod, name));
         total.insert("pods".to_owned(), Quantity::from_units(1));
         let priority = facts::spec(pod).priority;
         Self {

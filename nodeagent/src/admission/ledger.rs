@@ -169,6 +169,11 @@ impl Ticket {
         refusal.map_or(Ok(()), Err)
     }
 
+    /// Whether another pod has a share that the scheduler still counts.
+    pub fn is_staying(&self, uid: &str) -> bool {
+        self.book.borrow().shares.get(uid).is_some_and(|share| !share.is_leaving)
+    }
+
     pub fn mark_leaving(&self) {
         Ledger(self.book.clone()).mark_leaving(&self.uid);
     }

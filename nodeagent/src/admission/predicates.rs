@@ -20,18 +20,6 @@ pub fn operating_system(pod: &Pod) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The containers of such a pod would start without their devices.
-pub fn no_device_claims(pod: &Pod) -> Result<(), Refusal> {
-    let has_generated =
-        pod.status.as_ref().is_some_and(|status| status.extended_resource_claim_status.is_some());
-    if has_generated || facts::spec(pod).resource_claims.as_ref().is_some_and(|claims| !claims.is_empty()) {
-        let message =
-            "this node agent cannot prepare resource claims: run the pod on a node with a stock kubelet";
-        return Err(Refusal::new("PodFeatureUnsupported", message));
-    }
-    Ok(())
-}
-
 /// Memory pressure keeps out BestEffort pods that do not tolerate it. Other pressure keeps out all but critical pods.
 pub fn pressure(pod: &Pod, demand: &Demand, pressure: Pressure) -> Result<(), Refusal> {
     let key = "node.kubernetes.io/memory-pressure".to_owned();

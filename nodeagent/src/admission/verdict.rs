@@ -16,7 +16,6 @@ pub fn decide(
     node: Option<&Node>,
 ) -> Result<Vec<usize>, Refusal> {
     predicates::operating_system(pod)?;
-    predicates::no_device_claims(pod)?;
     let placement = predicates::placement(pod, demand, others, node);
     match demand.shortage(others, node) {
         None => placement.map(|()| Vec::new()),

@@ -34,6 +34,7 @@ pub struct Registration {
     pub link: Arc<dyn ApiLink>,
     pub runtime: Arc<dyn Runtime>,
     pub events: Recorder,
+    pub devices: Arc<crate::devices::Devices>,
     pub readiness: watch::Receiver<Readiness>,
     pub pressure: watch::Receiver<Option<Pressure>>,
     pub name: String,
@@ -63,13 +64,15 @@ impl Registration {
                 _ = tick.tick() => {}
                 Ok(()) = self.readiness.changed() => {}
                 Ok(()) = self.pressure.changed() => {}
+                () = self.devices.inventory.changed() => {}
                 () = shutdown.cancelled() => return,
             }
             // What the server holds is what counts: a control plane that lost sight of this node has written over it.
             if let Some(held) = self.link.followed_node(&self.name).await {
                 node = Node::clone(&held);
             }
-            let status = self.status(node.status.as_ref()).await;
+            let mut status = self.status(node.status.as_ref()).await;
+            self.devices.inventory.report(&mut status, node.status.as_ref()).await;
             let is_due = reported.is_none_or(|at| at.elapsed() >= limits::NODE_STATUS_REPORT);
             if !is_due && !differs(&status, node.status.as_ref()) {
                 continue;

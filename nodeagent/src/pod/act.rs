@@ -172,8 +172,9 @@ impl Worker {
 
     /// Gives the pod's group the limits of `sized`.
     pub(super) async fn ensure_cgroup(&self, sized: &Pod) -> Result<(), String> {
-        let (group, limits) =
+        let (group, mut limits) =
             (resources::cgroup_parent(&self.pod), resources::pod_limits(sized, self.shared.resources));
+        limits.cpu_quota_micros.take_if(|_| self.shared.devices.has_own_cpus(&self.pod));
         let made = self.shared.cgroup_driver.ensure_pod(self.shared.cgroups, &group, &limits).await;
         made.map_err(|error| format!("cgroup {group}: {error}"))
     }
@@ -189,6 +190,12 @@ impl Worker {
     }
 
     async fn create_sandbox(&mut self, attempt: u32) -> bool {
+        if let Err(cause) = self.shared.devices.prepare_claims(&self.pod).await {
+            let message = format!("Failed to prepare dynamic resources: {cause}");
+            self.event(Level::Warning, "FailedPrepareDynamicResources", message.clone());
+            self.back_off(SANDBOX, "FailedPrepareDynamicResources", message);
+            return false;
+        }
         match self.try_create_sandbox(attempt).await {
             Ok(id) => {
                 info!(sandbox = %id, "sandbox runs");
@@ -359,6 +366,7 @@ impl Worker {
         shared.events.container(&self.pod, &spec.name, Level::Normal, "Created", "Container created");
         let started = shared.runtime.start_container(&id).await;
         drop(slot);
+        shared.devices.started();
         started.map_err(|error| failed("RunContainerError", error.message))?;
         shared.events.container(&self.pod, &spec.name, Level::Normal, "Started", "Container started");
         self.post_start(spec, &id, observed).await
@@ -423,6 +431,7 @@ impl Worker {
         config.devices = self.mounted.devices_of(spec).map_err(|error| error.to_string())?;
         let security = config.linux.get_or_insert_default().security_context.get_or_insert_default();
         security.supplemental_groups.extend(&self.mounted.groups);
+        shared.devices.equip(&self.pod, spec, &mut config).await?;
         Ok(config)
     }
 

@@ -19,7 +19,8 @@ impl Worker {
             return;
         }
         let node = self.shared.link.followed_node(&self.shared.node.node_name).await;
-        if let Err(refusal) = self.ticket.resize(&self.asked, node.as_deref()) {
+        let allowed = self.shared.devices.placement.check_resize(&self.pod, &self.asked);
+        if let Err(refusal) = allowed.and_then(|()| self.ticket.resize(&self.asked, node.as_deref())) {
             if before.as_ref() != Some(&refusal) {
                 self.event(Level::Warning, &format!("Resize{}", refusal.reason), refusal.message.clone());
             }
@@ -65,7 +66,7 @@ impl Worker {
     }
 
     async fn update(&self, spec: &Spec, id: &str) -> Result<(), String> {
-        let wanted = resources::container(&self.pod, spec, self.shared.resources);
+        let mut wanted = resources::container(&self.pod, spec, self.shared.resources);
         let stats = self.shared.runtime.container_stats().await.map_err(|error| error.to_string())?;
         let own = stats.into_iter().find(|stats| stats.attributes.as_ref().is_some_and(|it| it.id == id));
         let used = own.and_then(|stats| stats.memory?.working_set_bytes).map_or(0, |bytes| bytes.value);
@@ -75,6 +76,7 @@ impl Worker {
                 "it uses more memory than its new limit; the limit is set when it uses less".to_owned()
             );
         }
+        self.shared.devices.lift_quota(&self.pod, &spec.name, &mut wanted);
         self.shared.runtime.update_container(id, wanted).await.map_err(|error| error.to_string())
     }
 

@@ -31,8 +31,9 @@ pub async fn keep_current(shared: Arc<Shared>, pod: Arc<Pod>, names: BTreeSet<St
     }
 }
 
-/// Frees the cgroup and the volumes of a pod of which nothing runs.
+/// Frees the devices, the cgroup and the volumes of a pod of which nothing runs.
 pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
+    shared.devices.release(uid).await?;
     shared.cgroups.remove_pod(uid).await;
     let failed = |error: Reason| format!("UnmountVolume.TearDown failed: {error}");
     image::tear_down(&shared.volumes, shared.runtime.as_ref(), uid).await.map_err(failed)?;

@@ -47,6 +47,7 @@ pub struct Shared {
     pub statuses: StatusWriter,
     pub images: Images,
     pub volumes: Volumes,
+    pub devices: Arc<crate::devices::Devices>,
     pub paths: Paths,
     pub dns: ClusterDns,
     pub node: downward::NodeFacts,
@@ -178,6 +179,7 @@ impl Worker {
         if self.is_new && shutdown.run_until_cancelled(self.admit()).await.is_none() {
             return;
         }
+        self.memory.needs_release |= self.shared.devices.holds(facts::uid(&self.pod));
         loop {
             self.take_desired();
             let next = tokio::select! {
@@ -205,7 +207,7 @@ impl Worker {
             None => tokio::select! {
                 biased;
                 () = self.told_to_end() => return self.ticket.release(),
-                verdict = self.ticket.admit(&self.pod, shared.link.as_ref(), &shared.node.node_name) => verdict,
+                verdict = self.take_share() => verdict,
             },
         };
         if let Err(Refusal { reason, message }) = verdict {
@@ -213,6 +215,11 @@ impl Worker {
             self.event(Level::Warning, &reason, message.clone());
             (self.memory.refusal_reason, self.memory.refusal) = (reason, Some(message));
         }
+    }
+
+    async fn take_share(&self) -> Result<(), Refusal> {
+        self.ticket.admit(&self.pod, self.shared.link.as_ref(), &self.shared.node.node_name).await?;
+        self.shared.devices.admit(&self.pod, |uid| self.ticket.is_staying(uid)).await
     }
 
     /// Completes when the pod is deleted, preempted or evicted.
@@ -259,6 +266,7 @@ impl Worker {
         });
         tokio::select! {
             Ok(()) = self.desired.changed() => {}
+            () = self.shared.devices.health_changed(&self.pod, &self.status) => {}
             Some(signal) = self.inbox.recv() => self.take(signal),
             Some(killed) = self.kills.join_next() => match killed {
                 Ok(id) => drop(self.memory.killing.remove(&id)),
@@ -382,7 +390,7 @@ impl Worker {
         if self.memory.is_removed {
             return;
         }
-        let status = self.compute_status(observed, plan);
+        let status = self.shared.devices.with_health(&self.pod, self.compute_status(observed, plan));
         if matches!(status.phase.as_deref(), Some("Succeeded" | "Failed")) {
             // The scheduler gives the share away as soon as it sees this status, but the sandbox still maps the host ports.
             if observed.ready_sandbox().is_some() {

@@ -52,6 +52,7 @@ fn start() -> Running {
     let node = NodeFacts::default();
     let shared = Shared {
         images: Images::new(Arc::new(runtime.clone()), link.clone(), events.clone()),
+        devices: crate::devices::Devices::new(paths.clone(), link.clone(), Arc::new(runtime.clone())).into(),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime: Arc::new(runtime.clone()),
         link,

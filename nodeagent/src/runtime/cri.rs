@@ -230,6 +230,12 @@ impl Runtime for Cri {
         answer.map(|_| ()).map_err(failed("UpdateContainerResources"))
     }
 
+    async fn has_cdi(&self) -> Result<bool> {
+        let version = self.version().await?;
+        let answer = self.runtime.clone().status(request(api::StatusRequest { verbose: true }, CALL)).await;
+        Ok(super::cdi::is_enabled(&version, &answer.map_err(failed("Status"))?.into_inner().info))
+    }
+
     async fn reopen_log(&self, id: &str) -> Result<()> {
         let message = api::ReopenContainerLogRequest { container_id: id.to_owned() };
         let answer = self.runtime.clone().reopen_container_log(request(message, CALL)).await;

@@ -309,6 +309,10 @@ impl Runtime for Fake {
         Ok(state.container(id)?.status.clone())
     }
 
+    async fn has_cdi(&self) -> Result<bool> {
+        Ok(!self.state.lock().broken.contains("CDI"))
+    }
+
     async fn reopen_log(&self, _id: &str) -> Result<()> {
         self.state.lock().step("ReopenContainerLog", None)
     }

@@ -14,6 +14,7 @@
 
 pub mod archive;
 pub mod carried;
+mod cdi;
 pub mod containerd;
 pub mod cri;
 pub mod fake;
@@ -94,6 +95,10 @@ pub trait Runtime: Send + Sync + 'static {
             tonic::Code::Unimplemented,
             "the runtime cannot resize containers",
         ))
+    }
+    /// Whether containers get the CDI devices of their configuration. A runtime without CDI leaves them out silently.
+    async fn has_cdi(&self) -> Result<bool> {
+        Ok(false)
     }
     async fn reopen_log(&self, id: &str) -> Result<()>;
     async fn container_stats(&self) -> Result<Vec<api::ContainerStats>>;

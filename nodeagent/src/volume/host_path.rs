@@ -16,7 +16,8 @@ pub enum Error {
 }
 
 pub(super) async fn set_up(site: &super::Site<'_>, source: &HostPathVolumeSource) -> Result<PathBuf, Error> {
-    let source = source.clone();
+    let path = crate::plugins::stock_path::of_volume(&site.volumes.paths.root_dir, site.pod, &source.path);
+    let source = HostPathVolumeSource { path, ..source.clone() };
     site.held.blocking(move || check(&source).map(|()| source.path.into())).await
 }
 

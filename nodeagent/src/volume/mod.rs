@@ -24,7 +24,7 @@ mod files;
 pub mod host_path;
 pub(crate) mod image;
 mod local;
-mod locks;
+pub(crate) mod locks;
 pub mod mounts;
 mod nfs;
 mod ownership;
@@ -50,6 +50,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Volume};
 
 use crate::api_link::ApiLink;
+use crate::plugins::registry::{Handler, Registry};
 use crate::pod::downward::NodeFacts;
 use crate::pod::facts;
 use crate::pod::paths::Paths;
@@ -118,7 +119,18 @@ impl Volumes {
 
     /// Registers CSI drivers and serves the local provisioner. Never returns.
     pub async fn run(&self) {
-        futures::join!(csi::registration::run(self), csi::report::run(self), provisioned::run(self));
+        self.run_with(Vec::new()).await;
+    }
+
+    /// Also registers the plugins of these other types.
+    pub(crate) async fn run_with(&self, others: Vec<&dyn Handler>) {
+        let registry = self.registry(others);
+        futures::join!(registry.run(), csi::report::run(self), provisioned::run(self));
+    }
+
+    fn registry<'a>(&'a self, mut handlers: Vec<&'a dyn Handler>) -> Registry<'a> {
+        handlers.push(self);
+        Registry { root_dir: &self.paths.root_dir, handlers }
     }
 
     /// Sets up every volume that can be, and returns the first error. `pod_ips` may still be empty.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::registration::{self, register};
 use super::report::{self, Absent};
 use super::test_driver::Fault::{Lies, LosesAnswer, Refuses, Stalls};
 use super::test_driver::TestDriver;
@@ -42,7 +41,7 @@ impl Rig {
     /// A new life of the agent, which knows only the disk.
     async fn agent(&self) -> Volumes {
         let volumes = self.api.volumes(self.folder.path());
-        std::mem::forget(register(&volumes, &self.socket).await.unwrap());
+        std::mem::forget(volumes.registry(Vec::new()).register(&self.socket).await.unwrap());
         self.driver.take_calls();
         volumes
     }
@@ -77,10 +76,14 @@ async fn a_driver_is_listed_while_it_is_registered() {
     let volumes = rig.api.volumes(rig.folder.path());
     for fault in [("plugin", Lies), ("plugin", Stalls), ("info", Lies), ("capabilities", Refuses)] {
         *rig.driver.fault.lock() = Some(fault);
-        assert!(rig.impatiently(register(&volumes, &rig.socket)).await.is_err(), "{fault:?}");
+        assert!(
+            rig.impatiently(volumes.registry(Vec::new()).register(&rig.socket)).await.is_err(),
+            "{fault:?}"
+        );
     }
+    let registry = volumes.registry(Vec::new());
     tokio::select! {
-        () = registration::run(&volumes) => {}
+        () = registry.run() => {}
         () = rig.driver.registered.notified() => {}
     }
     let entry = json!({ "name": "test", "nodeID": "id-1", "topologyKeys": ["test/zone"], "allocatable": { "count": 7 } });

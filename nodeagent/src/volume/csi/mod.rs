@@ -13,7 +13,7 @@ mod driver;
 mod expand;
 mod publish;
 mod record;
-pub mod registration;
+mod registration;
 pub mod report;
 mod request;
 mod source;
@@ -26,7 +26,6 @@ mod test_driver;
 
 mod wire {
     tonic::include_proto!("csi.v1");
-    tonic::include_proto!("pluginregistration");
 }
 
 pub use driver::Drivers;

@@ -12,6 +12,7 @@ use tokio_stream::wrappers::UnixListenerStream;
 use tonic::{Request, Response, Status};
 
 use super::wire::*;
+use crate::plugins::wire::*;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Fault {

@@ -1,0 +1,48 @@
+//! The health of a container's devices in its `allocatedResourcesStatus` (KEP-4680).
+
+use k8s_openapi::api::core::v1::{Pod, PodStatus, ResourceHealth, ResourceStatus};
+
+use super::Resources;
+use crate::devices::Devices;
+use crate::devices::records::Record;
+use crate::limits;
+use crate::pod::facts;
+
+impl Devices {
+    pub(crate) fn with_health(&self, pod: &Pod, mut status: PodStatus) -> PodStatus {
+        let (record, resources) = (self.records.get(facts::uid(pod)), self.inventory.resources.borrow());
+        for container in
+            status.init_container_statuses.iter_mut().chain(&mut status.container_statuses).flatten()
+        {
+            container.allocated_resources_status = health(&record, &container.name, &resources);
+        }
+        status
+    }
+
+    /// Completes when `told` is out of date.
+    pub(crate) async fn health_changed(&self, pod: &Pod, told: &PodStatus) {
+        let record = self.records.get(facts::uid(pod));
+        let differs = |resources: &Resources| {
+            let mut containers =
+                told.init_container_statuses.iter().chain(&told.container_statuses).flatten();
+            containers.any(|it| it.allocated_resources_status != health(&record, &it.name, resources))
+        };
+        self.inventory.resources.subscribe().wait_for(differs).await.ok();
+        tokio::time::sleep(limits::DEVICE_HEALTH_PAUSE).await;
+    }
+}
+
+fn health(record: &Record, container: &str, resources: &Resources) -> Option<Vec<ResourceStatus>> {
+    let of_device = |name: &str, id: &String| {
+        let health = resources
+            .device(name, id)
+            .map_or("Unknown", |it| if it.is_healthy { "Healthy" } else { "Unhealthy" });
+        ResourceHealth { resource_id: id.clone(), health: Some(health.to_owned()), ..Default::default() }
+    };
+    let seat = record.seat(container).filter(|seat| !seat.devices.is_empty())?;
+    let all = seat.devices.iter().map(|(name, ids)| ResourceStatus {
+        name: name.clone(),
+        resources: Some(ids.iter().map(|id| of_device(name, id)).collect()),
+    });
+    Some(all.collect())
+}

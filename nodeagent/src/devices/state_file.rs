@@ -1,0 +1,31 @@
+//! A JSON file that is either the old or the new one after a power cut. Both functions block.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::Path;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::Error;
+
+pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
+    match fs::read(path) {
+        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| Error::Parse {
+            path: path.to_owned(),
+            message: format!("{error}; remove the file, and then drain this node, because it no longer knows which devices are in use"),
+        }),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
+        Err(source) => Err(Error::Read { path: path.to_owned(), source }),
+    }
+}
+
+pub fn write(path: &Path, value: &impl Serialize) -> io::Result<()> {
+    let (folder, draft) = (path.with_file_name(""), path.with_extension("new"));
+    fs::create_dir_all(&folder)?;
+    let mut file = File::create(&draft)?;
+    file.write_all(&serde_json::to_vec(value)?)?;
+    file.sync_all()?;
+    fs::rename(draft, path)?;
+    File::open(folder)?.sync_all()
+}
