@@ -59,6 +59,8 @@ pub struct Config {
     /// Below which the node is under pressure.
     pub thresholds: Thresholds,
     pub enforces_cpu_quota: bool,
+    /// The CPU, memory and topology managers.
+    pub placement: crate::placement::settings::Settings,
     /// With `allowedUnsafeSysctls`.
     pub sysctls: sysctls::Allowed,
     pub pods: crate::pod::settings::Settings,
@@ -114,6 +116,7 @@ impl Config {
             resources: Default::default(),
             thresholds: Thresholds::default(),
             enforces_cpu_quota: true,
+            placement: Default::default(),
             sysctls: sysctls::Allowed::default(),
             pods: Default::default(),
             log_rotation: rotate::Policy { max_bytes: 10 << 20, max_files: 5 },

@@ -90,6 +90,7 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         _ if crate::resources::apply_field(name, value, config)
             .map_err(|why| format!("field {name}: {why}"))? => {}
         "serializeImagePulls" => config.serializes_pulls = typed(name, value)?,
+        _ if config.placement.apply_field(name, value)? => {}
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
         "failSwapOn" if value == false => {}

@@ -10,6 +10,7 @@
 //! | services: proxy, DNS, pod network | kernel state for services, which stays | the API side |
 //! | node registration, lease | the Node object | the API side |
 //! | volumes | CSI drivers' registrations, the local provisioner's folder | the API side |
+//! | devices | the sockets for device plugins and pod resources, the shared CPUs | first |
 //! | evictor, certificate rotation, healthz | the pressure conditions, the client certificate, a port | first |
 //! | resources | the cgroups above the pods', pulled images, logind's lock | first |
 //! | server | the agent's own port | first |
@@ -26,6 +27,7 @@ use tracing::{info, warn};
 use crate::api_link::{self, ApiLink, Change, Offline};
 use crate::cgroup::Hierarchy;
 use crate::config::{Config, RuntimeChoice};
+use crate::devices::Devices;
 use crate::error::Error;
 use crate::event;
 use crate::eviction::{Evictor, Pressure};
@@ -105,6 +107,7 @@ async fn run_on(
         .map_err(|source| Error::Runtime { endpoint: config.root_dir.clone(), source })?;
     let tasks = TaskTracker::new();
     let (link, changes, policies) = start_link(&config, &tasks, &shutdown).await?;
+    let devices = Arc::new(Devices::open(&config, link.clone(), runtime.clone()).await?);
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
     tasks.spawn(poster.run(shutdown.clone()));
@@ -114,7 +117,7 @@ async fn run_on(
     let (network_in, network_problem) = watch::channel(ready::unknown().network_problem);
     tasks.spawn(ready::run(runtime.clone(), readiness_in, network_in, shutdown.clone()));
 
-    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses, policies };
+    let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses, policies, devices };
     let shared = Arc::new(shared(&config, parts, network_problem, &version.runtime_name));
     let (looks_in, looks) = mpsc::channel(limits::WORKER_INBOX);
     let (relist, generation) = Relist::new(runtime.clone(), looks_in);
@@ -127,6 +130,7 @@ async fn run_on(
         has_static_pods: config.static_pod_dir.is_some(),
     };
     let (dispatch, pods) = Dispatch::new(shared.clone(), sources);
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(shared.devices.clone().run(pods.clone())));
     let evictor = Evictor::new(&config, shared.clone(), dispatch.ledger(), pods.clone());
     let (guards, readiness) = crate::resources::start(&config, &shared, dispatch.ledger(), &pods, readiness);
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(guards));
@@ -156,7 +160,8 @@ async fn run_on(
 
     if config.client.is_some() {
         let shared = shared.clone();
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(async move { shared.volumes.run().await }));
+        let plugins = async move { shared.volumes.run_with(shared.devices.handlers()).await };
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(plugins));
     }
 
     let readiness = cni::upkeep::start(&config, &shared, readiness, &tasks, &shutdown);
@@ -197,7 +202,8 @@ pub(crate) struct Parts {
     pub link: Arc<dyn ApiLink>,
     pub events: event::Recorder,
     pub statuses: status_writer::StatusWriter,
-    policies: Policies,
+    pub devices: Arc<Devices>,
+    pub policies: Policies,
 }
 
 async fn start_link(
@@ -266,7 +272,7 @@ pub(crate) fn shared(
         allocatable_ephemeral_storage_bytes: allocatable.ephemeral_storage_bytes,
     };
     let cgroups = Hierarchy::detect();
-    let Parts { runtime, link, events, statuses, policies } = parts;
+    let Parts { runtime, link, events, statuses, policies, devices } = parts;
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
             .with_record(crate::image_gc::Record::under(&config.root_dir))
@@ -276,6 +282,7 @@ pub(crate) fn shared(
         runtime,
         link,
         events,
+        devices,
         statuses,
         policies,
         paths,
@@ -313,6 +320,7 @@ fn registration(
         link: shared.link.clone(),
         runtime: shared.runtime.clone(),
         events: shared.events.clone(),
+        devices: shared.devices.clone(),
         pressure,
         readiness,
         name: config.node_name.clone(),

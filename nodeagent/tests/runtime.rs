@@ -60,6 +60,8 @@ impl Agent {
         let shared = Arc::new(Shared {
             policies: Default::default(),
             images: Images::new(runtime.clone(), link.clone(), events.clone()),
+            devices: balsa_nodeagent::devices::Devices::new(paths.clone(), link.clone(), runtime.clone())
+                .into(),
             volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
             runtime: runtime.clone(),
             link,

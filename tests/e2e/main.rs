@@ -7,6 +7,7 @@ mod batch;
 mod clients;
 mod config;
 mod crash;
+mod devices;
 mod down;
 mod faults;
 mod hello;
@@ -115,6 +116,7 @@ fn main() -> ExitCode {
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),
         trial("kubeadms_file_starts_and_acts", config::kubeadms_file_starts_and_acts),
         trial("node_limits_hold_and_a_full_disk_passes", limits::hold_and_a_full_disk_passes),
+        trial("exclusive_cpus_leave_the_shared_pool", devices::exclusive_cpus_leave_the_shared_pool),
         trial("packages_install_and_run", package::packages_install_and_run),
         trial("etcdctl_against_one_member", || store::etcdctl_against(1)),
         trial("etcdctl_against_three_members", || store::etcdctl_against(3)),

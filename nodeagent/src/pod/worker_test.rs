@@ -50,6 +50,7 @@ pub(super) fn shared(folder: &std::path::Path, runtime: &Fake, link: Arc<dyn Api
     let shared = Shared {
         policies: Default::default(),
         images: Images::new(Arc::new(runtime.clone()), link.clone(), events.clone()),
+        devices: crate::devices::Devices::new(paths.clone(), link.clone(), Arc::new(runtime.clone())).into(),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),
         runtime: Arc::new(runtime.clone()),
         link,

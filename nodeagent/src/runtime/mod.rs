@@ -16,13 +16,14 @@
 
 pub mod archive;
 pub mod carried;
+mod cdi;
 pub(crate) mod cgroup_driver;
 mod configuration;
 pub mod containerd;
 pub mod cri;
 pub mod fake;
-mod handlers;
 pub mod features;
+mod handlers;
 mod image_mount;
 mod metered;
 mod network_namespace;
@@ -104,6 +105,10 @@ pub trait Runtime: Send + Sync + 'static {
             tonic::Code::Unimplemented,
             "the runtime cannot resize containers",
         ))
+    }
+    /// Whether containers get the CDI devices of their configuration. A runtime without CDI leaves them out silently.
+    async fn has_cdi(&self) -> Result<bool> {
+        Ok(false)
     }
     async fn reopen_log(&self, id: &str) -> Result<()>;
     async fn container_stats(&self) -> Result<Vec<api::ContainerStats>>;
