@@ -7,8 +7,6 @@ pub(crate) const POLICY_WAIT: Duration = Duration::from_secs(10);
 /// The least pause between two plans of those rules.
 pub(crate) const POLICY_PAUSE: Duration = Duration::from_millis(20);
 pub(crate) const POLICY_RETRY: Duration = Duration::from_secs(5);
-/// Pods are unprotected at most this long after another program has flushed the ruleset.
-pub(crate) const POLICY_REWRITE: Duration = Duration::from_secs(30);
 /// A watch of peers that sends nothing of its first state for this long counts as refused.
 pub(crate) const POLICY_PEER_SILENCE: Duration = Duration::from_secs(8);
 /// The first and the longest pause before the node asks again whether it may read policies.

@@ -73,7 +73,7 @@ impl Metrics {
                 to,
                 "kubelet_probe_lateness_seconds",
                 "Time from when a probe was due until it began",
-                Histogram::new(RELIST_BUCKETS),
+                Histogram::new(DEFAULT_BUCKETS),
             ),
             operations: add(to, "kubelet_runtime_operations", "Calls of the runtime", Family::default()),
             operation_errors: add(to, "kubelet_runtime_operations_errors", "Failed calls", Family::default()),

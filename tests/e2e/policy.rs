@@ -20,6 +20,8 @@ pub fn policies_are_enforced(cluster: &mut Cluster) -> Result<()> {
     until(cluster, "guarded", "guarded 80", "open")?;
     cluster.kubectl_ok(&["label", "pod", "visitor", "role-"])?;
     until(cluster, "visitor", "guarded 80", "shut")?;
+    nft(cluster, "delete table inet balsa-policy")?;
+    until(cluster, "visitor", "guarded 80", "shut")?;
 
     cluster.kubectl_ok(&["delete", "networkpolicy", "--all"])?;
     until(cluster, "visitor", "$KUBERNETES_SERVICE_HOST 443", "open")?;

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 
 use balsa_proto::client::{Client, ListOptions, Reflector, Scope, Store};
+use futures::future::OptionFuture;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -15,7 +16,8 @@ use super::peer::Peer;
 use super::peer_watch::PeerWatch;
 use super::plan::{self, World};
 use super::{Policies, Request, rules};
-use crate::{limits, proxy};
+use crate::limits;
+use crate::proxy::{self, RulesetWatch};
 
 pub(crate) struct Enforcer {
     client: Client,
@@ -29,7 +31,9 @@ pub(crate) struct Enforcer {
     changed: Arc<Notify>,
     /// The transaction that is in force.
     written: Option<String>,
-    /// The time to write it again, after a failure or in case another program has flushed the ruleset.
+    /// Present while there are rules, which another program may flush.
+    ruleset: Option<RulesetWatch>,
+    /// Set after a failure, and if the ruleset cannot be watched.
     rewrite_at: Option<Instant>,
 }
 
@@ -47,6 +51,7 @@ impl Enforcer {
             peers: None,
             changed: Arc::default(),
             written: None,
+            ruleset: None,
             rewrite_at: None,
         };
         (enforcer, Policies(Some(sender)))
@@ -98,11 +103,15 @@ impl Enforcer {
     async fn enforce(&mut self, store: Store<NetworkPolicy>) {
         let changed = self.changed.clone();
         loop {
-            let rewrite_at = self.rewrite_at;
             tokio::select! {
                 () = changed.notified() => {}
                 Some(request) = self.requests.recv() => self.take(request),
-                () = sleep_until(rewrite_at.unwrap_or_else(Instant::now)), if rewrite_at.is_some() => {
+                Some(()) = OptionFuture::from(self.ruleset.as_ref().map(RulesetWatch::deletion)) => {
+                    if !is_in_place().await {
+                        self.written = None;
+                    }
+                }
+                Some(()) = OptionFuture::from(self.rewrite_at.map(sleep_until)) => {
                     (self.written, self.rewrite_at) = (None, None);
                 }
             }
@@ -172,13 +181,21 @@ impl Enforcer {
         if self.written.as_ref() == Some(&text) {
             return Ok(());
         }
+        let has_rules = text != rules::REMOVAL;
+        self.ruleset = has_rules.then(|| self.ruleset.take().or_else(|| RulesetWatch::open().ok())).flatten();
         if let Err(error) = proxy::apply_rules(&text).await {
             warn!(%error, "the rules of network policies were not written; tried again");
             (self.written, self.rewrite_at) = (None, Some(Instant::now() + limits::POLICY_RETRY));
             return Err(error.to_string());
         }
-        self.rewrite_at = (text != rules::REMOVAL).then(|| Instant::now() + limits::POLICY_REWRITE);
+        self.rewrite_at =
+            (has_rules && self.ruleset.is_none()).then(|| Instant::now() + limits::POLICY_RETRY);
         self.written = Some(text);
         Ok(())
     }
+}
+
+async fn is_in_place() -> bool {
+    let listed = proxy::tool::run("nft", "--terse list chain inet balsa-policy leaving", "").await;
+    listed.is_ok_and(|chain| chain.contains("jump to-pods"))
 }

@@ -30,7 +30,7 @@ mod settings;
 mod tally;
 #[cfg(test)]
 mod test_net;
-mod tool;
+pub(crate) mod tool;
 #[cfg(test)]
 mod traffic_test;
 mod zone;

@@ -41,7 +41,16 @@ impl TestNode {
         let (folder, runtime, link) = (tempfile::tempdir().unwrap(), Fake::default(), Arc::new(Offline));
         let config = Config::in_data_dir(folder.path());
         let (events, statuses) = (event::recorder(link.clone(), "node").0, status_writer(link.clone()).0);
-        let parts = run::Parts { runtime: Arc::new(runtime.clone()), link, events, statuses };
+        let devices =
+            crate::devices::Devices::new(config.paths(), link.clone(), Arc::new(runtime.clone())).into();
+        let parts = run::Parts {
+            runtime: Arc::new(runtime.clone()),
+            link,
+            events,
+            statuses,
+            devices,
+            policies: Default::default(),
+        };
         let shared = Arc::new(Shared {
             cgroups: Hierarchy::Absent,
             ..run::shared(&config, parts, watch::channel(None).1, "fake")

@@ -28,7 +28,7 @@ pub fn add(snapshot: &mut Snapshot, shared: &Shared, pods: &Pods, image_fs: &Pat
     let disks = procfs::diskstats().unwrap_or_default().into_iter();
     snapshot.device_names =
         disks.map(|it| (format!("{}:{}", it.major, it.minor), format!("/dev/{}", it.name))).collect();
-    read_group(&mut snapshot.all_pods, shared, shared.cgroup_driver.path("/kubepods"));
+    read_group(&mut snapshot.all_pods, shared, shared.cgroup_tree().path("/kubepods"));
     snapshot.all_pods.started_nanos = snapshot.node.started_nanos;
     let mut listed = std::mem::take(&mut snapshot.pods);
     for pod in pods.values() {
@@ -44,7 +44,7 @@ pub fn add(snapshot: &mut Snapshot, shared: &Shared, pods: &Pods, image_fs: &Pat
 }
 
 fn read_groups(usage: &mut PodUsage, shared: &Shared, pod: &Pod) {
-    let parent = shared.cgroup_driver.path(&resources::cgroup_parent(pod));
+    let parent = shared.cgroup_tree().path(&resources::cgroup_parent(pod));
     let listing = fs::read_dir(shared.cgroups.group("memory", &parent)).into_iter().flatten().flatten();
     let children: Vec<String> = listing.filter_map(|entry| entry.file_name().into_string().ok()).collect();
     let mut process = None;
