@@ -4,11 +4,11 @@
 //! is said at once by [`start`]; after that each part is a task that ends with `shutdown` and leaves its kernel
 //! state in place, so that services keep working while the agent restarts.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use balsa_proto::client::Client;
-use ipnet::{IpNet, Ipv4Net};
+use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::error;
@@ -33,7 +33,7 @@ pub struct Args {
     /// Range of all pods, one per family; other sources are masqueraded on their way to a ClusterIP
     #[arg(long, value_name = "CIDR[,CIDR]")]
     pub cluster_cidr: Option<PerFamily<IpNet>>,
-    /// Answer DNS on the first IPv4 address of --cluster-dns
+    /// Answer DNS on the first IPv4 address of --cluster-dns, or else on its first IPv6 address
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub serve_dns: bool,
     /// Enforce NetworkPolicy; by default only with Balsa's own pod network
@@ -65,13 +65,6 @@ impl Args {
     /// The ranges of `--cluster-cidr`: none, one, or one per family with the primary one first.
     pub fn cluster_ranges(&self) -> Vec<IpNet> {
         self.cluster_cidr.into_iter().flat_map(PerFamily::iter).map(|range| range.trunc()).collect()
-    }
-
-    fn ipv4_range(&self) -> Option<Ipv4Net> {
-        self.cluster_ranges().into_iter().find_map(|range| match range {
-            IpNet::V4(range) => Some(range),
-            IpNet::V6(_) => None,
-        })
     }
 }
 
@@ -116,7 +109,7 @@ pub(crate) async fn start_policies(
         }
         return Policies::default();
     }
-    let dns = dns_address(config).into_iter().map(IpAddr::from).collect();
+    let dns = dns_address(config).into_iter().collect();
     let (enforcer, policies) = Enforcer::new(client.clone(), config.node_name.clone(), dns);
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(enforcer.run()));
     policies
@@ -167,23 +160,19 @@ pub async fn start(
 }
 
 /// Where this node answers DNS, if it does.
-fn dns_address(config: &Config) -> Option<Ipv4Addr> {
-    let addresses = config.cluster_dns.iter().filter_map(|address| match address {
-        IpAddr::V4(address) => Some(*address),
-        IpAddr::V6(_) => None,
-    });
-    addresses.take(usize::from(config.services.serve_dns)).next()
+fn dns_address(config: &Config) -> Option<IpAddr> {
+    config.cluster_dns.iter().copied().min_by_key(IpAddr::is_ipv6).filter(|_| config.services.serve_dns)
 }
 
-async fn bind_dns(config: &Config, address: Ipv4Addr, feed: &mut Feed) -> Result<dns::Server, Error> {
+async fn bind_dns(config: &Config, address: IpAddr, feed: &mut Feed) -> Result<dns::Server, Error> {
     network::ensure_local_address(address).await?;
     let zone = Zone {
         domain: config.cluster_domain.clone(),
-        address: address.into(),
+        address,
         services: feed.services.store().into(),
         slices: feed.slices.store().into(),
     };
-    let upstreams = Upstreams::from_resolv_conf(config.resolv_conf.clone(), vec![IpAddr::V4(address)]);
+    let upstreams = Upstreams::from_resolv_conf(config.resolv_conf.clone(), vec![address]);
     let listen = SocketAddr::from((address, DNS_PORT));
     Ok(dns::Server::bind(DnsConfig { listen }, zone, upstreams).await?)
 }
@@ -194,7 +183,7 @@ fn node_view(config: &Config) -> NodeView {
         zone: None,
         addresses: config.node_ips.clone(),
         cluster_ranges: config.services.cluster_ranges(),
-        own_service_addresses: dns_address(config).map(IpAddr::from).into_iter().collect(),
+        own_service_addresses: dns_address(config).into_iter().collect(),
     }
 }
 
@@ -207,6 +196,6 @@ pub(crate) fn network_config(config: &Config) -> NetworkConfig {
         cni_state_directory: folders.state_dir,
         wireguard_key_file: config.root_dir.join("wireguard.key"),
         cluster_ranges: config.services.cluster_ranges(),
-        dns_address: dns_address(config).map(IpAddr::from),
+        dns_address: dns_address(config),
     }
 }
