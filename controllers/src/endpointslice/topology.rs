@@ -67,7 +67,13 @@ pub fn add_hints(
             ),
             Err(why) => (Severity::Warning, "TopologyAwareHintsDisabled", why),
         };
-        notes.push(Action::note(service, severity, reason, format!("{text}, addressType: {family}")));
+        notes.extend(Action::note_once(
+            world,
+            service,
+            severity,
+            reason,
+            format!("{text}, addressType: {family}"),
+        ));
     }
     notes
 }

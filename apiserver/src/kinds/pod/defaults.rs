@@ -128,7 +128,12 @@ fn service_account(spec: &mut Value) {
 
 /// Earlier releases stored some volume sources without their defaults. A workload with one of them gets these when it is
 /// read: else a Deployment would not recognize the template of the ReplicaSet that it has just made.
+/// The same holds for pod-level resources.
 pub fn may_lack_defaults(workload: &Value) -> bool {
+    let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
+    if pod["spec"]["resources"].is_object() {
+        return true;
+    }
     let mut volumes = workload["spec"]["template"]["spec"]["volumes"].as_array().into_iter().flatten();
     volumes
         .any(|volume| ["image", "rbd", "azureDisk", "scaleIO"].iter().any(|kind| volume.get(kind).is_some()))
