@@ -200,6 +200,7 @@ mod tests {
             -e -t 10.96.1.1:80 -r 10.244.0.5:8080 -m -w 0
             -d -t 10.96.1.1:80 -r 10.244.0.4:8080
             -D -u 10.96.9.9:53
-        "#]].assert_eq(&commands(&parse(listed, Family::V4, &wanted), &wanted));
+        "#]]
+        .assert_eq(&commands(&parse(listed, Family::V4, &wanted), &wanted));
     }
 }

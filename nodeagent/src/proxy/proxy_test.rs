@@ -147,7 +147,8 @@ fn a_transaction_holds_only_the_difference() {
         add element ip kube-proxy service-ips-2 {
           10.96.1.1 . tcp . 80 . 1 : 10.244.0.7 . 8080,
         }
-    "#]].assert_eq(&step(&["10.244.0.5", "10.244.0.7"]));
+    "#]]
+    .assert_eq(&step(&["10.244.0.5", "10.244.0.7"]));
 }
 
 #[test]

@@ -1,40 +1,41 @@
 //! Hears from the kernel when nftables rules are deleted, as by `nft flush ruleset` when a firewall reloads.
 
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::AsRawFd;
 
 use nix::libc::{NFNLGRP_NFTABLES, NFT_MSG_DELRULE, NFT_MSG_DELTABLE};
 use nix::sys::socket::{
     AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, bind, recv, socket,
 };
 use tokio::io::Interest;
-use tokio::io::unix::AsyncFd;
+use tokio::net::UdpSocket;
 
 /// The kernel packs notifications into datagrams of at most this size.
 const DATAGRAM_BYTES: usize = 8192;
 const HEADER_BYTES: usize = 16;
 
-pub struct RulesetWatch(AsyncFd<OwnedFd>);
+/// `UdpSocket` only waits for readiness here, which `AsyncFd` cannot do without unsafe code.
+pub struct RulesetWatch(UdpSocket);
 
 impl RulesetWatch {
     pub fn open() -> io::Result<Self> {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         let socket = socket(AddressFamily::Netlink, SockType::Raw, flags, SockProtocol::NetlinkNetFilter)?;
         bind(socket.as_raw_fd(), &NetlinkAddr::new(0, 1 << (NFNLGRP_NFTABLES - 1)))?;
-        AsyncFd::with_interest(socket, Interest::READABLE).map(Self)
+        UdpSocket::from_std(socket.into()).map(Self)
     }
 
     /// Returns when a table or rule may have been deleted since the last call, also by the caller. The caller pauses, and then
     /// looks whether its rules are there. Safe to cancel.
     pub async fn deletion(&self) {
         // An error means that notifications were lost.
-        while let Ok(false) = self.0.async_io(Interest::READABLE, receive).await {}
-        while receive(self.0.get_ref()).is_ok() {}
+        while let Ok(false) = self.0.async_io(Interest::READABLE, || receive(&self.0)).await {}
+        while receive(&self.0).is_ok() {}
     }
 }
 
 /// Reads one datagram, and returns whether it tells of a deletion.
-fn receive(socket: &OwnedFd) -> io::Result<bool> {
+fn receive(socket: &UdpSocket) -> io::Result<bool> {
     let mut datagram = [0; DATAGRAM_BYTES];
     let length = recv(socket.as_raw_fd(), &mut datagram, MsgFlags::empty())?;
     let mut rest = &datagram[..length];
