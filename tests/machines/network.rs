@@ -125,6 +125,7 @@ fn pods_meet_across_a_router() -> Result<()> {
         }
         router("ip link set p2 up")?;
         pods_meet()?;
+        router("ip link set p2 mtu 1400")?;
         sh(&w1, "ip link set eth0 mtu 1400")?;
         has_mtu("1350")?;
 

@@ -104,7 +104,8 @@ impl Chain {
         if self.disable_check || VERSIONS_WITHOUT_CHECK.contains(&self.cni_version.as_str()) {
             return Ok(());
         }
-        for plugin in &self.plugins {
+        // portmap 1.1 looks for the rules of both families, and so fails for a healthy pod that has one.
+        for plugin in self.plugins.iter().filter(|plugin| plugin.get("type") != Some(&json!("portmap"))) {
             self.call("CHECK", plugin.clone(), Some(attachment)).await?;
         }
         Ok(())
