@@ -112,10 +112,10 @@ impl Bench {
                 eprintln!("{}", process.log_tail(3));
             }
         }
-        let stopped = process.stop();
-        // kube-proxy leaves its nft or iptables-restore running.
+        process.stop().ok();
+        // A busy kube-proxy may not stop, and leaves its nft or iptables-restore running.
         killpg(Pid::from_raw(process.pid().cast_signed()), Signal::SIGKILL).ok();
-        stopped.map(drop)
+        Ok(())
     }
 
     fn measure(&self, pid: u32) -> Result<String> {

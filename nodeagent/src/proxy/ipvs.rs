@@ -14,6 +14,8 @@ use super::{Error, tool};
 
 /// No scheduler reads this flag. It tells our virtual servers from those of others, such as keepalived.
 const OWNER_FLAG: &str = "flag-3";
+/// ipvsadm does not show that flag with these schedulers. They serve only ClusterIPs, whose routes prove the owner.
+const UNFLAGGED: [&str; 2] = ["sh", "mh"];
 /// The protocol number tells our routes from others.
 const ROUTE: &str = "dev lo table local proto 181";
 const SYSCTLS: &str = "/proc/sys/net/ipv4/vs";
@@ -32,7 +34,9 @@ pub fn virtual_front(route: &Route, config: &RuleConfig) -> Option<Front> {
     if !route.is_external {
         return Some(route.front);
     }
-    let is_served = route.front.is_node_port() && route.local_endpoints.is_none();
+    let is_served = route.front.is_node_port()
+        && route.local_endpoints.is_none()
+        && !UNFLAGGED.contains(&&*config.scheduler);
     config.primary_address.filter(|_| is_served).map(|address| Front { address, ..route.front })
 }
 
@@ -62,7 +66,7 @@ pub async fn update(config: &RuleConfig, tally: &mut Tally, change: &Change) -> 
 
 pub async fn is_in_place(config: &RuleConfig, routes: &[Arc<Route>]) -> bool {
     let (Ok(listed), Ok(routed)) = (list().await, routed(config.family).await) else { return false };
-    parse(&listed, config.family, &Servers::new()).keys().eq(servers(config, routes).keys())
+    parse(&listed, config.family, &Servers::new(), &routed).keys().eq(servers(config, routes).keys())
         && routed == routes.iter().flat_map(|route| local_addresses(route)).collect()
 }
 
@@ -78,7 +82,8 @@ pub async fn remove(family: Family) -> Result<(), Error> {
 }
 
 async fn reconcile(family: Family, wanted: &Servers, addresses: &BTreeSet<IpAddr>) -> Result<(), Error> {
-    let (present, routed) = (parse(&list().await?, family, wanted), routed(family).await?);
+    let routed = routed(family).await?;
+    let present = parse(&list().await?, family, wanted, &routed);
     let added = addresses.difference(&routed).map(|address| route_command(Step::Add, *address));
     let deleted = routed.difference(addresses).map(|address| route_command(Step::Delete, *address));
     let routes: String = added.chain(deleted).collect();
@@ -138,16 +143,18 @@ fn servers(config: &RuleConfig, routes: &[Arc<Route>]) -> Servers {
 }
 
 /// Reads our servers from `ipvsadm --save`, and those on a front of `wanted`, which a stock kube-proxy may have left.
-fn parse(listed: &str, family: Family, wanted: &Servers) -> Servers {
+fn parse(listed: &str, family: Family, wanted: &Servers, routed: &BTreeSet<IpAddr>) -> Servers {
     let mut servers = Servers::new();
     for line in listed.lines() {
         let words: Vec<_> = line.split_whitespace().collect();
         let [verb, protocol, address, rest @ ..] = &words[..] else { continue };
-        if !address.parse().is_ok_and(|address: SocketAddr| family.has(address.ip())) {
+        let Some(address) = address.parse::<SocketAddr>().ok().filter(|at| family.has(at.ip())) else {
             continue;
-        }
+        };
         let name = format!("{protocol} {address}");
-        if *verb == "-A" && (line.contains(OWNER_FLAG) || wanted.contains_key(&name)) {
+        if *verb == "-A"
+            && (line.contains(OWNER_FLAG) || routed.contains(&address.ip()) || wanted.contains_key(&name))
+        {
             servers.insert(name, Server { options: rest.join(" "), ..Server::default() });
         } else if let (Some(server), ["-r", endpoint, _, "-w", weight, ..]) = (servers.get_mut(&name), rest) {
             server.weights.extend(endpoint.parse::<SocketAddr>().ok().zip(weight.parse::<u32>().ok()));
@@ -190,6 +197,7 @@ mod tests {
         let listed = "-A -t 10.96.1.1:80 -s rr -b flag-3
             -a -t 10.96.1.1:80 -r 10.244.0.4:8080 -m -w 1
             -a -t 10.96.1.1:80 -r 10.244.0.5:8080 -m -w 1
+            -A -u 10.96.9.8:53 -s mh -b mh-fallback,mh-port
             -A -u 10.96.9.9:53 -s rr -b flag-3
             -A -t [fd00::1]:80 -s rr -b flag-3
             -A -t 192.0.2.50:443 -s wlc
@@ -199,8 +207,12 @@ mod tests {
             -a -t 10.96.1.1:80 -r 10.244.0.6:8080 -m -w 1
             -e -t 10.96.1.1:80 -r 10.244.0.5:8080 -m -w 0
             -d -t 10.96.1.1:80 -r 10.244.0.4:8080
+            -D -u 10.96.9.8:53
             -D -u 10.96.9.9:53
         "#]]
-        .assert_eq(&commands(&parse(listed, Family::V4, &wanted), &wanted));
+        .assert_eq(&commands(
+            &parse(listed, Family::V4, &wanted, &[IpAddr::from([10, 96, 9, 8])].into()),
+            &wanted,
+        ));
     }
 }

@@ -40,8 +40,9 @@ pub async fn update(layout: Layout<'_>, tally: &mut Tally, change: &Change) -> R
 
 /// Looks at one rule, which any flush of the table takes away.
 pub async fn is_in_place(family: Family) -> bool {
-    let listed = tool::run("nft", &format!("--terse list chain {} nat-output", table(family)), "").await;
-    listed.is_ok_and(|chain| chain.contains("jump services"))
+    // This dry run fails without the rule. `nft list chain` would read all elements, which takes seconds in a large cluster.
+    let behind_it = format!("add rule {} nat-output index 0 continue\n", table(family));
+    tool::load("nft", "--check -f -", &behind_it).await.is_ok()
 }
 
 pub async fn remove(family: Family) -> Result<(), Error> {
