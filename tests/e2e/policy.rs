@@ -17,7 +17,7 @@ pub fn policies_are_enforced(cluster: &mut Cluster) -> Result<()> {
     ensure!(first.contains("shut"), "the pod's first command got past its policy");
 
     until(cluster, "visitor", "guarded 80", "open")?;
-    until(cluster, "guarded", "guarded 80", "open")?;
+    until(cluster, "guarded", "guarded.default.svc 80", "open")?;
     cluster.kubectl_ok(&["label", "pod", "visitor", "role-"])?;
     until(cluster, "visitor", "guarded 80", "shut")?;
     nft(cluster, "delete table inet balsa-policy")?;

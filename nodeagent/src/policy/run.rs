@@ -74,6 +74,7 @@ impl Enforcer {
     async fn wait_for_permission(&mut self) {
         let (mut pause, longest) = limits::POLICY_PERMISSION_BACKOFF;
         let (client, mut is_forbidden, mut due) = (self.client.clone(), false, Instant::now());
+        let mut first_refusal = None;
         let options =
             ListOptions { field_selector: "metadata.name=none".to_owned(), ..ListOptions::default() };
         loop {
@@ -90,7 +91,10 @@ impl Enforcer {
                 }
             };
             let Err(error) = answer else { return };
-            if error.is_forbidden() || error.is_unknown_resource() {
+            let is_refusal = error.is_forbidden() || error.is_unknown_resource();
+            if is_refusal
+                && first_refusal.get_or_insert_with(Instant::now).elapsed() >= limits::POLICY_PERMISSION_WAIT
+            {
                 if !is_forbidden {
                     warn!(%error, "NetworkPolicy is not enforced: grant the rights of examples/network-policy-rights.yaml, or give --network-policy=false");
                 }
