@@ -384,12 +384,12 @@ impl Worker {
         let created = shared.runtime.create_container(&sandbox.id, config, sandbox_config).await;
         let id = created.map_err(|error| failed("CreateContainerError", error.message))?;
         shared.events.container(&self.pod, &spec.name, Level::Normal, "Created", "Container created");
+        log_links::add(&shared.paths, &self.pod, &spec.name, attempt, &id).await;
         let started = shared.runtime.start_container(&id).await;
         drop(slot);
         shared.devices.started();
         started.map_err(|error| failed("RunContainerError", error.message))?;
         shared.events.container(&self.pod, &spec.name, Level::Normal, "Started", "Container started");
-        log_links::add(&shared.paths, &self.pod, &spec.name, attempt, &id).await;
         self.post_start(spec, &id, observed).await
     }
 

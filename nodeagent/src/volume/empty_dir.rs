@@ -47,8 +47,13 @@ fn make_huge(path: &Path, size: PageSize, fs_group: Option<u32>) -> Result<(), R
 }
 
 fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Result<(), Reason> {
-    let is_new = !path.exists();
-    make_dir(path)?;
+    if !path.exists() {
+        // The folder gets its name last, so that a crash cannot leave it with the wrong mode. No volume's name has a dot.
+        let draft = path.with_extension("new");
+        make_dir(&draft)?;
+        open_to_all(&draft, fs_group).map_err(io("set the mode of", &draft))?;
+        std::fs::rename(&draft, path).map_err(io("create", path))?;
+    }
     let limit = source.size_limit.as_ref();
     let limit = limit.and_then(|raw| balsa_proto::meta::Quantity::parse(&raw.0).ok()).map(|q| q.value());
     match source.medium.as_deref() {
@@ -56,7 +61,7 @@ fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Re
         Some("Memory") => mounts::tmpfs(path, limit).map_err(io("mount tmpfs at", path))?,
         Some(other) => return Err(Reason::Unsupported(format!("emptyDir with medium {other}"))),
     }
-    if is_new || source.medium.as_deref() == Some("Memory") {
+    if source.medium.as_deref() == Some("Memory") {
         open_to_all(path, fs_group).map_err(io("set the mode of", path))?;
     }
     Ok(())
