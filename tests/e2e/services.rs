@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_chaos_tests::lab::host::run_in_namespace;
+use balsa_chaos_tests::lab::host::{ip, run_in_namespace};
 use balsa_chaos_tests::lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
@@ -75,7 +75,7 @@ fn datagrams_reach_the_pods(cluster: &Cluster) -> Result<()> {
     let done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let answer = |pod: &str| {
-            let namespace = namespace_with(pod)?;
+            let namespace = namespace_with(cluster, pod)?;
             let socket = run_in_namespace(&namespace, || UdpSocket::bind("0.0.0.0:5353"))?.context("bind")?;
             socket.set_read_timeout(Some(POLL)).context("limit the wait")?;
             let (done, pod) = (&done, pod.to_owned());
@@ -112,10 +112,11 @@ fn ask_by_datagram(service: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&answer[..length]).into_owned())
 }
 
-/// The network namespace that has `address`.
-fn namespace_with(address: &str) -> Result<String> {
-    for entry in std::fs::read_dir("/run/netns").context("list the network namespaces")? {
-        let name = entry.context("read an entry")?.file_name().to_string_lossy().into_owned();
+/// The network namespace of the pod with `address`. Other clusters use the same addresses, but only the namespaces that are
+/// linked to this host have an id there.
+fn namespace_with(cluster: &Cluster, address: &str) -> Result<String> {
+    let listed = ip(&format!("-n {} netns list", cluster.host().namespace()))?;
+    for name in listed.lines().filter_map(|line| Some(line.split_once(" (id:")?.0.to_owned())) {
         let shown =
             Command::new("ip").args(["-n", &name, "-o", "-4", "address"]).output().context("run ip")?;
         if String::from_utf8_lossy(&shown.stdout).contains(&format!(" {address}/")) {
