@@ -63,6 +63,7 @@ pub async fn run(
     config.notes.iter().for_each(|note| warn!("{note}"));
     let config = crate::runtime::cgroup_driver::adopt(config).await?;
     crate::resources::check_capacity(&config)?;
+    crate::eviction::spare::release_if_full(&config.root_dir).await;
     crate::cgroup::root::claim(&config)?;
     let choice = cni::folders::runtime(&config).await.map_err(services::Error::from)?;
     let (containerd, runtime) = start_runtime(&choice).await?;

@@ -14,6 +14,7 @@ use crate::{cgroup, network, proxy, services, volume};
 /// How many sandboxes were removed. The agent itself must have ended before.
 pub async fn run(config: &Config) -> Result<usize, Error> {
     let config = &network::cni::folders::recalled(config).await;
+    crate::eviction::spare::release_if_full(&config.root_dir).await;
     let removed = match &config.runtime {
         RuntimeChoice::Supervised(containerd) if containerd.folder.exists() => {
             let daemon = Containerd::start(containerd.clone()).await?;

@@ -11,7 +11,7 @@ mod reclaim;
 mod run;
 mod settings;
 pub(crate) mod signals;
-mod spare;
+pub(crate) mod spare;
 pub(crate) mod storage_limits;
 mod terms;
 pub(crate) mod usage;

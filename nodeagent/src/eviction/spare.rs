@@ -7,6 +7,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::statvfs::statvfs;
 use tracing::debug;
 
 use crate::limits;
@@ -14,6 +15,20 @@ use crate::limits;
 pub struct Spare {
     path: PathBuf,
     is_held: bool,
+}
+
+/// Counts the blocks that only root may use as free, because the runtime can write into them.
+pub fn is_full(folder: &Path) -> bool {
+    statvfs(folder).is_ok_and(|fs| {
+        fs.blocks() > 0 && fs.blocks_free().saturating_mul(fs.fragment_size()) < limits::SPARE_BYTES / 2
+    })
+}
+
+/// Makes room for the start of the runtime.
+pub async fn release_if_full(root_dir: &Path) {
+    if is_full(root_dir) {
+        Spare::new(root_dir).release().await;
+    }
 }
 
 impl Spare {

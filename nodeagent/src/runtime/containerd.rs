@@ -61,6 +61,8 @@ pub enum Error {
     NotReady { log: PathBuf },
     #[error("containerd ended while starting ({status}); its log is {}", log.display())]
     Ended { status: std::process::ExitStatus, log: PathBuf },
+    #[error("the disk of {} is full, and containerd would lose track of running containers: free a few MiB", folder.display())]
+    DiskFull { folder: PathBuf },
     #[error("carried image")]
     Image(#[from] carried::Error),
 }
@@ -319,6 +321,10 @@ fn is_containerd(pid: Pid, config_file: Option<&Path>) -> bool {
 const POLL: Duration = Duration::from_millis(10);
 
 async fn spawn(config: &Config) -> Result<Child, Error> {
+    // containerd drops each container whose status it cannot write anew, and the agent would start that one a second time.
+    if crate::eviction::spare::is_full(&config.folder) {
+        return Err(Error::DiskFull { folder: config.folder.clone() });
+    }
     let log = log_file(config)?;
     let errors = log.try_clone().map_err(|source| Error::Prepare { path: config.log_file(), source })?;
     let mut command = Command::new(PROGRAM);
