@@ -201,7 +201,7 @@ impl<'a> Line<'a> {
         let Settings { layout, state, .. } = self.settings;
         self.flag("kubeconfig", layout.component_kubeconfig(INGRESS).display());
         self.flag("name", &state.identity.name);
-        self.flag("publish-address", state.place.address);
+        self.flag("publish-address", state.place.addresses());
         // `--ingress-arg` adds to these, and cannot replace them.
         self.words.push(format!("--reserved-ports={}", super::preflight::own_ports(self.settings).join(",")));
     }

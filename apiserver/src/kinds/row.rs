@@ -170,10 +170,6 @@ impl Kind {
     pub(super) fn deprecated(self, warning: &'static str) -> Kind {
         Kind { deprecation: Some(SmolStr::new_static(warning)), ..self }
     }
-    /// Nothing acts on it yet. Take the word away when something does.
-    pub(super) fn idle(self) -> Kind {
-        Kind { idle: true, ..self }
-    }
     pub(super) fn converts(self, conversion: Conversion) -> Kind {
         Kind { conversion: Some(conversion), ..self }
     }

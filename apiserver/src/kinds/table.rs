@@ -299,13 +299,11 @@ fn rows() -> Vec<Kind> {
             .short(&["netpol"])
             .counts_generations()
             .hooks(network::NETWORK_POLICY)
-            .prints(print::NETWORK_POLICY)
-            .idle(),
+            .prints(print::NETWORK_POLICY),
         cluster("networking.k8s.io", "v1", Words("ServiceCIDR", "servicecidrs", "servicecidr"))
             .with_status(const { &[status("ServiceCIDR")] })
             .hooks(network::SERVICE_CIDR)
-            .prints(print::SERVICE_CIDR)
-            .idle(),
+            .prints(print::SERVICE_CIDR),
         // policy
         namespaced(
             "policy",

@@ -79,8 +79,7 @@ async fn templates_keep_their_ports_and_claims() {
     assert!(made.ok()["spec"]["template"]["spec"]["volumes"].is_null());
     let policy = json!({ "metadata": { "name": "none" }, "spec": { "podSelector": {} } });
     let made = admin.post("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", &policy).await;
-    let idle = "299 - \"networking.k8s.io/v1 NetworkPolicy is stored, but Balsa does not act on it yet\"";
-    assert_eq!(warning(&made), idle);
+    assert_eq!(warning(&made), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
