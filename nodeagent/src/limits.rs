@@ -9,11 +9,11 @@ pub(crate) const POLICY_PAUSE: Duration = Duration::from_millis(20);
 pub(crate) const POLICY_RETRY: Duration = Duration::from_secs(5);
 /// A watch of peers that sends nothing of its first state for this long counts as refused.
 pub(crate) const POLICY_PEER_SILENCE: Duration = Duration::from_secs(8);
-/// A new API server refuses until it has created its roles, so a shorter refusal does not count.
-pub(crate) const POLICY_PERMISSION_WAIT: Duration = Duration::from_secs(5);
+/// The wait for the answer whether the node may read policies. A refusal is logged once it has lasted as long.
+pub(crate) const POLICY_PERMISSION_WAIT: Duration = Duration::from_secs(4);
 /// The first and the longest pause before the node asks again whether it may read policies.
 pub(crate) const POLICY_PERMISSION_BACKOFF: (Duration, Duration) =
-    (Duration::from_millis(200), Duration::from_secs(60));
+    (Duration::from_millis(100), Duration::from_secs(60));
 
 /// A CRI answer: containerd's own `max_send_message_size`.
 pub const CRI_MESSAGE_BYTES: usize = 16 << 20;

@@ -20,7 +20,8 @@ pub fn policies_are_enforced(cluster: &mut Cluster) -> Result<()> {
     until(cluster, "guarded", "guarded.default.svc 80", "open")?;
     cluster.kubectl_ok(&["label", "pod", "visitor", "role-"])?;
     until(cluster, "visitor", "guarded 80", "shut")?;
-    nft(cluster, "delete table inet balsa-policy")?;
+    nft(cluster, "delete table inet balsa-policy; delete table ip balsa-network")?;
+    eventually("masquerading returns", RUNNING, || nft(cluster, "list chain ip balsa-network postrouting"))?;
     until(cluster, "visitor", "guarded 80", "shut")?;
 
     cluster.kubectl_ok(&["delete", "networkpolicy", "--all"])?;

@@ -18,7 +18,7 @@ use super::routes::{self, Hop, RouteTable};
 use super::rules::{Family, IPV4, IPV6};
 use super::wireguard::WireGuard;
 use super::{BRIDGE, Error, Mode, NetworkConfig, file, limits, mtu, sysctl, vxlan};
-use crate::proxy::apply_rules;
+use crate::proxy::{RulesetWatch, apply_rules, tool};
 
 pub struct Host {
     pub config: NetworkConfig,
@@ -30,6 +30,9 @@ pub struct Host {
     /// As last written.
     rules: String,
     conflist: String,
+    /// The families whose table has a chain `postrouting`.
+    tables: Vec<&'static str>,
+    ruleset: RulesetWatch,
     /// Running pods are given the MTU up to this time, and once after it.
     adjusts_until: Option<Instant>,
 }
@@ -45,6 +48,8 @@ impl Host {
             tunnels: BTreeMap::new(),
             rules: String::new(),
             conflist: String::new(),
+            tables: Vec::new(),
+            ruleset: RulesetWatch::open().map_err(Error::Netlink)?,
             adjusts_until: None,
         })
     }
@@ -111,15 +116,42 @@ impl Host {
 
     /// How soon the plan should be applied again although nothing changes.
     pub fn revisit(&self) -> Option<Duration> {
-        let refresh = (!self.tunnels.is_empty()).then_some(limits::TUNNEL_REFRESH);
-        self.adjusts_until.map(|_| limits::RETRY).or(refresh)
+        self.adjusts_until.map(|_| limits::RETRY)
+    }
+
+    /// Returns when another program, such as a firewall that reloads, has removed the rules.
+    pub async fn rules_lost(&self) {
+        loop {
+            self.ruleset.deletion().await;
+            if !self.has_rules().await {
+                return;
+            }
+            tokio::time::sleep(limits::RULES_CHECK).await;
+        }
+    }
+
+    async fn has_rules(&self) -> bool {
+        for family in &self.tables {
+            let listed =
+                tool::run("nft", &format!("--terse list chain {family} balsa-network postrouting"), "").await;
+            if !listed.is_ok_and(|chain| chain.contains("masquerade")) {
+                return false;
+            }
+        }
+        true
     }
 
     async fn write_rules(&mut self, plan: &Plan<'_>) -> Result<(), Error> {
         let rules = for_families(|family| family.rewrite(plan, &self.config.cluster_ranges));
-        if rules != self.rules || plan.has_tunnel() {
+        if rules != self.rules || !self.has_rules().await {
             apply_rules(&rules).await.map_err(Error::Rules)?;
             self.rules = rules;
+            self.tables = plan
+                .own
+                .ranges
+                .iter()
+                .map(|range| if range.addr().is_ipv4() { "ip" } else { "ip6" })
+                .collect();
         }
         Ok(())
     }

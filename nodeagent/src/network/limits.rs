@@ -6,8 +6,8 @@ use std::time::Duration;
 pub const SYNC_PAUSE: Duration = Duration::from_millis(20);
 /// After a failure, and while the MTU of pods settles.
 pub const RETRY: Duration = Duration::from_secs(5);
-/// A firewall's reload may flush the rules that guard a tunnel, so they are written again this often.
-pub const TUNNEL_REFRESH: Duration = Duration::from_secs(60);
+/// The least pause between two checks that the rules are still there.
+pub const RULES_CHECK: Duration = Duration::from_secs(1);
 /// One call of the API server, of `wg`, or of a CNI plugin.
 pub const CALL: Duration = Duration::from_secs(20);
 /// Of each output of such a program.

@@ -82,10 +82,6 @@ impl Plan<'_> {
         }
     }
 
-    pub fn has_tunnel(&self) -> bool {
-        Tunnel::ALL.into_iter().any(|tunnel| self.needs(tunnel))
-    }
-
     pub fn complaints(&self) -> BTreeSet<String> {
         let complaint = |(peer, path): &(&Peer, Path)| match path {
             Path::Unreachable(why) => {

@@ -117,9 +117,11 @@ impl Network {
 
     async fn change(&mut self) {
         let watched = self.host.watched_links();
+        let mut rules_lost = std::pin::pin!(self.host.rules_lost());
         loop {
             tokio::select! {
                 () = self.changes.next(&watched) => return,
+                () = &mut rules_lost => return,
                 Some(event) = self.events.recv() => if matters(&event) { return },
             }
         }

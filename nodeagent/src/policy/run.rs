@@ -1,14 +1,13 @@
 //! The task that owns the table: it writes the rules after each change, and then lets waiting pods start.
 
 use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::{Arc, Weak};
 
 use balsa_proto::client::{Client, ListOptions, Reflector, Scope, Store};
 use futures::future::OptionFuture;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
@@ -70,37 +69,35 @@ impl Enforcer {
         tokio::join!(reflector.run(CancellationToken::new()), telling, self.enforce(policies));
     }
 
-    /// A stock or older API server does not let a node read policies. Pods must start there all the same.
+    /// A stock or older API server does not let a node read policies, and pods must start there all the same. A server
+    /// that is starting refuses too, so a pod starts only on a refusal that is younger than its request.
     async fn wait_for_permission(&mut self) {
-        let (mut pause, longest) = limits::POLICY_PERMISSION_BACKOFF;
-        let (client, mut is_forbidden, mut due) = (self.client.clone(), false, Instant::now());
-        let mut first_refusal = None;
+        let (least, longest) = limits::POLICY_PERMISSION_BACKOFF;
+        let (mut pause, mut first_refusal, mut has_warned) = (least, None, false);
         let options =
             ListOptions { field_selector: "metadata.name=none".to_owned(), ..ListOptions::default() };
         loop {
-            let (client, options) = (&client, &options);
-            let mut asking = pin!(async move {
-                sleep_until(due).await;
-                client.list::<NetworkPolicy>("", options).await
-            });
-            let answer = loop {
-                self.answer(|request| (is_forbidden || request.is_static).then_some(Ok(())));
-                tokio::select! {
-                    answer = &mut asking => break answer,
-                    Some(request) = self.requests.recv() => self.take(request),
-                }
+            let listing =
+                timeout(limits::POLICY_PERMISSION_WAIT, self.client.list::<NetworkPolicy>("", &options));
+            let refusal = match listing.await {
+                Ok(Ok(_)) => return,
+                Ok(Err(error)) if error.is_forbidden() || error.is_unknown_resource() => Some(error),
+                Ok(Err(_)) | Err(_) => None,
             };
-            let Err(error) = answer else { return };
-            let is_refusal = error.is_forbidden() || error.is_unknown_resource();
-            if is_refusal
+            self.answer(|request| (refusal.is_some() || request.is_static).then_some(Ok(())));
+            if let Some(error) = refusal
                 && first_refusal.get_or_insert_with(Instant::now).elapsed() >= limits::POLICY_PERMISSION_WAIT
             {
-                if !is_forbidden {
+                if !std::mem::replace(&mut has_warned, true) {
                     warn!(%error, "NetworkPolicy is not enforced: grant the rights of examples/network-policy-rights.yaml, or give --network-policy=false");
                 }
-                (is_forbidden, pause) = (true, (pause * 2).min(longest));
+                pause = (pause * 2).min(longest);
             }
-            due = Instant::now() + pause;
+            sleep(least).await;
+            let idle = if self.waiting.is_empty() { pause } else { least };
+            if let Ok(Some(request)) = timeout(idle, self.requests.recv()).await {
+                self.take(request);
+            }
         }
     }
 
@@ -118,9 +115,6 @@ impl Enforcer {
                 Some(()) = OptionFuture::from(self.rewrite_at.map(sleep_until)) => {
                     (self.written, self.rewrite_at) = (None, None);
                 }
-            }
-            while let Ok(request) = self.requests.try_recv() {
-                self.take(request);
             }
             if !store.is_synced() {
                 self.answer(|request| request.is_static.then_some(Ok(())));
@@ -140,10 +134,13 @@ impl Enforcer {
         }
     }
 
-    fn take(&mut self, request: Request) {
+    /// Also takes the requests that are queued behind it.
+    fn take(&mut self, first: Request) {
         self.sandboxes.retain(|peer| peer.strong_count() > 0);
-        self.sandboxes.push(Arc::downgrade(&request.peer));
-        self.waiting.push(request);
+        for request in std::iter::once(first).chain(std::iter::from_fn(|| self.requests.try_recv().ok())) {
+            self.sandboxes.push(Arc::downgrade(&request.peer));
+            self.waiting.push(request);
+        }
     }
 
     /// A request without a verdict waits on, unless its worker has given up.
