@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, RawFd};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,6 +77,14 @@ fn planned(specs: &[NetworkPolicySpec], pods: &[Peer], own: &[Arc<Peer>]) -> Pla
 /// Nameless namespaces, which end with the test. The test's thread moves between them.
 struct Hosts(BTreeMap<&'static str, File>);
 
+/// They stay open, because a child that another test is starting would keep a closed socket's port for a moment.
+#[derive(Default)]
+struct Servers {
+    /// By namespace and port.
+    tcp: BTreeMap<(RawFd, u16), TcpListener>,
+    udp: BTreeMap<SocketAddr, UdpSocket>,
+}
+
 impl Hosts {
     fn new() -> Self {
         let make = |name| {
@@ -108,26 +116,30 @@ impl Hosts {
         hosts
     }
 
-    fn enter(&self, host: &str) {
-        setns(self.0.get(host).unwrap_or(&self.0["node"]), CloneFlags::CLONE_NEWNET).unwrap();
+    fn enter(&self, host: &str) -> RawFd {
+        let namespace = self.0.get(host).unwrap_or(&self.0["node"]);
+        setns(namespace, CloneFlags::CLONE_NEWNET).unwrap();
+        namespace.as_raw_fd()
     }
 
     /// Returns for each family whether a question and its answer got through.
-    fn connect(&self, line: &str, patience: Duration) -> Vec<bool> {
+    fn connect(&self, servers: &mut Servers, line: &str, patience: Duration) -> Vec<bool> {
         let [from, to, port] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
         let (to, families) = to.strip_suffix("%link").map_or((to, 0..2), |to| (to, 2..3));
         let connect = |address: &IpAddr| {
             let mut address = SocketAddr::new(*address, port.trim_end_matches("/udp").parse().unwrap());
-            self.enter(to);
-            let _listener = TcpListener::bind(("::", address.port())).unwrap();
-            let receiver = port.ends_with("/udp").then(|| UdpSocket::bind(address).unwrap());
+            let place = (self.enter(to), address.port());
+            servers.tcp.entry(place).or_insert_with(|| TcpListener::bind(("::", address.port())).unwrap());
+            let receiver = port
+                .ends_with("/udp")
+                .then(|| servers.udp.entry(address).or_insert_with(|| UdpSocket::bind(address).unwrap()));
             self.enter(from);
             if let (SocketAddr::V6(address), Ok(link)) = (&mut address, nix::net::if_::if_nametoindex("eth0"))
             {
                 address.set_scope_id(link);
             }
             match receiver {
-                Some(receiver) => exchange(&receiver, patience).is_ok(),
+                Some(receiver) => exchange(receiver, patience).is_ok(),
                 None => TcpStream::connect_timeout(&address, patience).is_ok(),
             }
         };
@@ -161,7 +173,7 @@ async fn connections_are_open_or_shut_as_the_policies_say() {
         return eprintln!("not root, or no bridge netfilter: nothing was sent");
     }
     let home = File::open("/proc/thread-self/ns/net").unwrap();
-    let hosts = Hosts::new();
+    let (hosts, mut servers) = (Hosts::new(), Servers::default());
     for case in serde_saphyr::from_str::<Vec<Case>>(include_str!("cases.yaml")).unwrap() {
         let text = rules::transaction(&planned(&case.policies, &pods(), &[]));
         hosts.enter("node");
@@ -169,7 +181,7 @@ async fn connections_are_open_or_shut_as_the_policies_say() {
         // The kernel answers within the call that sends, so a short silence means a drop.
         for (lines, is_open, patience) in [(&case.open, true, 30_000), (&case.shut, false, 20)] {
             for line in lines {
-                let got = hosts.connect(line, Duration::from_millis(patience));
+                let got = hosts.connect(&mut servers, line, Duration::from_millis(patience));
                 assert!(got.iter().all(|got| *got == is_open), "{}: {line}: {got:?}\n{text}", case.name);
             }
         }
