@@ -7,8 +7,8 @@ use parking_lot::RwLock;
 
 use super::node_graph::NodeGraph;
 use super::rbac::Rbac;
-use super::track::{Change, Tracker};
 use crate::cache::Reader;
+use crate::cache::track::{Change, Tracker};
 
 const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 

@@ -24,7 +24,6 @@ mod review_errors;
 mod rule;
 mod signer;
 mod text;
-mod track;
 mod webhook;
 
 #[cfg(test)]

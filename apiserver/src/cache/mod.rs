@@ -18,6 +18,7 @@ pub mod object;
 mod reflector;
 pub mod resource;
 mod stored;
+pub(crate) mod track;
 pub mod window;
 
 #[cfg(test)]
