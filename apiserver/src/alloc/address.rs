@@ -1,12 +1,12 @@
 //! Cluster addresses: one per address family of the service.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::holdings::Held;
 use super::pool::Addresses;
 use super::{Allocator, Refusal, families, has_addresses, ranges};
 use crate::cache::encode;
@@ -78,15 +78,15 @@ fn choose(
     families: &[&str],
     before: &[String],
 ) -> Result<Vec<String>, Refusal> {
-    let (asked, mut used) = (held(service), used(allocator));
-    if (text(service, "/metadata/namespace"), text(service, "/metadata/name")) != ("default", "kubernetes") {
-        let reserved =
-            allocator.config.service_ranges.first().and_then(|range| Addresses::new(*range).first());
-        used.extend(reserved.map(|address| address.to_string()));
-    }
+    let (asked, holdings) = (held(service), allocator.holdings());
+    let is_api =
+        (text(service, "/metadata/namespace"), text(service, "/metadata/name")) == ("default", "kubernetes");
+    let reserved = allocator.config.service_ranges.first().and_then(|range| Addresses::new(*range).first());
     let is_free = |address: IpAddr| {
-        let address = address.to_string();
-        !used.contains(&address) && !allocator.was_lost(&allocator.address_key(&address))
+        let name = address.to_string();
+        (is_api || reserved != Some(address))
+            && !holdings.contains(&Held::Address(name.as_str().into()))
+            && !is_claimed(allocator, &name)
     };
     let one = |(index, family): (usize, &&str)| match asked.get(index) {
         Some(address) if before.contains(address) => Ok(address.clone()),
@@ -99,13 +99,10 @@ fn choose(
     families.iter().enumerate().map(one).collect()
 }
 
-fn used(allocator: &Allocator) -> BTreeSet<String> {
-    let claimed = crate::kinds::lookup("networking.k8s.io", "v1", "ipaddresses")
-        .map(|kind| allocator.reader.list(kind, ""))
-        .unwrap_or_default();
-    let mut used: BTreeSet<String> = claimed.iter().map(|object| object.name.to_string()).collect();
-    used.extend(allocator.services().iter().flat_map(held));
-    used
+fn is_claimed(allocator: &Allocator, address: &str) -> bool {
+    let kind = crate::kinds::lookup("networking.k8s.io", "v1", "ipaddresses");
+    kind.is_some_and(|kind| allocator.reader.get(kind, "", address).is_some())
+        || allocator.was_lost(&allocator.address_key(address))
 }
 
 fn fixed(

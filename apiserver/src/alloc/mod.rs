@@ -7,6 +7,7 @@
 
 mod address;
 mod families;
+mod holdings;
 mod node_port;
 mod pool;
 mod ranges;
@@ -17,9 +18,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ipnet::IpNet;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
+use self::holdings::Holdings;
 use crate::cache::Reader;
 use crate::error::{ApiError, FieldError, GroupKind};
 use crate::kinds::walk::text;
@@ -41,6 +43,7 @@ pub struct AllocConfig {
 pub struct Allocator {
     config: AllocConfig,
     reader: Arc<dyn Reader>,
+    holdings: Mutex<Holdings>,
     /// Keys that were found taken before the cache knew.
     lost: Mutex<Vec<(Instant, String)>>,
 }
@@ -50,7 +53,7 @@ const LOST_FOR: Duration = Duration::from_secs(5);
 
 impl Allocator {
     pub fn new(config: AllocConfig, reader: Arc<dyn Reader>) -> Allocator {
-        Allocator { config, reader, lost: Mutex::new(Vec::new()) }
+        Allocator { config, reader, holdings: Mutex::new(Holdings::new()), lost: Mutex::new(Vec::new()) }
     }
 
     /// Completes a service on create (`old` is None) and on update. Other kinds pass through.
@@ -105,9 +108,10 @@ impl Allocator {
         format!("{}balsa/nodeports/{port}", self.config.prefix)
     }
 
-    fn services(&self) -> Vec<Value> {
-        let kind = crate::kinds::lookup("", "v1", "services").expect("services are in the table");
-        self.reader.list(kind, "").iter().map(|service| service.value()).collect()
+    fn holdings(&self) -> MutexGuard<'_, Holdings> {
+        let mut holdings = self.holdings.lock();
+        holdings.catch_up(&*self.reader);
+        holdings
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::holdings::{Held, Holdings};
 use super::pool::Bands;
 use super::{Allocator, Refusal, owner_of};
 use crate::error::FieldError;
@@ -33,7 +34,7 @@ pub(super) fn allocate(
     let before = old.map(held).unwrap_or_default();
     let mut after = BTreeSet::new();
     if has_node_ports(service) || !held(service).is_empty() {
-        let used: BTreeSet<u16> = allocator.services().iter().flat_map(held).collect();
+        let used = &allocator.holdings();
         after = Choice { allocator, before: &before, used, mine: BTreeMap::new() }.fill(service)?;
     }
     let owner = owner_of(service);
@@ -46,7 +47,7 @@ struct Choice<'a> {
     allocator: &'a Allocator,
     before: &'a BTreeSet<u16>,
     /// By any service, this one's old self included.
-    used: BTreeSet<u16>,
+    used: &'a Holdings,
     /// Node port to the protocols that share it: TCP and UDP may, twice TCP may not.
     mine: BTreeMap<u16, BTreeSet<String>>,
 }
@@ -118,6 +119,6 @@ impl Choice<'_> {
     }
 
     fn is_free(&self, port: u16) -> bool {
-        !self.used.contains(&port) && !self.allocator.was_lost(&self.allocator.port_key(port))
+        !self.used.contains(&Held::Port(port)) && !self.allocator.was_lost(&self.allocator.port_key(port))
     }
 }

@@ -1,15 +1,15 @@
-//! What changed in the cache for one kind since the last look.
+//! Finds the cached objects of one kind that changed since the last call. An unchanged one costs a comparison of pointers.
 //!
 //! Contract: after [`Tracker::changes`] returned, its caller has seen every object at the revision that it had
 //! at some moment after the call began. An equal version means nothing to do, which is the usual case.
 //! Objects are told apart as the cache holds them, not by revision: that of a restored store may come again.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use smol_str::SmolStr;
 
-use crate::cache::{CachedObject, Reader};
+use super::object::object_key;
+use super::{CachedObject, Reader};
 use crate::kinds::{self, Kind};
 
 pub enum Change {
@@ -20,8 +20,25 @@ pub enum Change {
 pub struct Tracker {
     kind: &'static Kind,
     seen_version: Option<u64>,
-    /// By namespace and name. Weak: nothing is kept that the cache has let go.
-    seen: HashMap<(SmolStr, SmolStr), Weak<CachedObject>>,
+    /// In the order of the cache's lists.
+    seen: Vec<Seen>,
+}
+
+struct Seen {
+    namespace: SmolStr,
+    name: SmolStr,
+    /// Weak, so that nothing is kept that the cache has dropped.
+    object: Weak<CachedObject>,
+}
+
+impl Seen {
+    fn key(&self) -> SmolStr {
+        object_key(&self.namespace, &self.name)
+    }
+
+    fn is(&self, object: &Arc<CachedObject>) -> bool {
+        std::ptr::eq(self.object.as_ptr(), Arc::as_ptr(object))
+    }
 }
 
 impl Tracker {
@@ -29,7 +46,7 @@ impl Tracker {
     pub fn new(group: &str, plural: &str) -> Self {
         let kind =
             kinds::lookup(group, "v1", plural).expect("the table of kinds holds every kind tracked here");
-        Self { kind, seen_version: None, seen: HashMap::new() }
+        Self { kind, seen_version: None, seen: Vec::new() }
     }
 
     pub fn is_current(&self, reader: &dyn Reader) -> bool {
@@ -43,18 +60,87 @@ impl Tracker {
             return Vec::new();
         }
         let objects = reader.list(self.kind, "");
-        let mut before = std::mem::take(&mut self.seen);
-        let mut changes = Vec::new();
+        let mut before =
+            std::mem::replace(&mut self.seen, Vec::with_capacity(objects.len())).into_iter().peekable();
+        let (mut removed, mut put) = (Vec::new(), Vec::new());
         for object in objects {
-            let key = (object.namespace.clone(), object.name.clone());
-            let known = before.remove(&key);
-            self.seen.insert(key, Arc::downgrade(&object));
-            if !known.is_some_and(|known| std::ptr::eq(known.as_ptr(), Arc::as_ptr(&object))) {
-                changes.push(Change::Put(object));
+            while let Some(gone) = before.next_if(|seen| !seen.is(&object) && seen.key() < object.key()) {
+                removed.push(gone);
+            }
+            match before.next_if(|seen| seen.is(&object) || seen.key() == object.key()) {
+                Some(seen) if seen.is(&object) => self.seen.push(seen),
+                _ => {
+                    let (namespace, name) = (object.namespace.clone(), object.name.clone());
+                    self.seen.push(Seen { namespace, name, object: Arc::downgrade(&object) });
+                    put.push(Change::Put(object));
+                }
             }
         }
-        changes.extend(before.into_keys().map(|(namespace, name)| Change::Removed { namespace, name }));
         self.seen_version = Some(version);
-        changes
+        // Removals come first, so that a list in another order costs time and loses nothing.
+        let removed = removed.into_iter().chain(before);
+        removed.map(|Seen { namespace, name, .. }| Change::Removed { namespace, name }).chain(put).collect()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use std::collections::BTreeMap;
+
+    use serde_json::json;
+
+    use super::*;
+
+    /// Services with one node port each, by `namespace/name`.
+    #[derive(Default)]
+    pub struct Services {
+        objects: BTreeMap<SmolStr, Arc<CachedObject>>,
+        version: u64,
+    }
+
+    impl Services {
+        /// Removes the service if `port` is `None`.
+        pub fn set(&mut self, key: &str, port: Option<u16>) {
+            self.version += 1;
+            let Some(port) = port else { return drop(self.objects.remove(key)) };
+            let (namespace, name) = key.split_once('/').expect("a key");
+            let value = json!({
+                "apiVersion": "v1", "kind": "Service",
+                "metadata": {"namespace": namespace, "name": name}, "spec": {"ports": [{"nodePort": port}]},
+            });
+            let kind = kinds::lookup("", "v1", "services").expect("a kind");
+            let object = CachedObject::with_value(kind, &value, crate::cache::encode::stored(&value), 1);
+            self.objects.insert(key.into(), Arc::new(object.expect("an object")));
+        }
+    }
+
+    impl Reader for Services {
+        fn get(&self, _: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
+            self.objects.get(&object_key(namespace, name)).cloned()
+        }
+
+        fn list(&self, _: &Kind, _: &str) -> Vec<Arc<CachedObject>> {
+            self.objects.values().cloned().collect()
+        }
+
+        fn version(&self, _: &Kind) -> u64 {
+            self.version
+        }
+    }
+
+    #[test]
+    fn only_changed_objects_are_reported() {
+        let (mut services, mut tracker) = (Services::default(), Tracker::new("", "services"));
+        for step in ["+a-b/x +a/x +a/z +b/x", "", "-a-b/x +a/y", "-a/y -b/x +a/z", "+a-b/x +c/x", "-a/x -a/z"]
+        {
+            for (sign, key) in step.split_whitespace().map(|word| word.split_at(1)) {
+                services.set(key, (sign == "+").then_some(1));
+            }
+            let words = tracker.changes(&services).into_iter().map(|change| match change {
+                Change::Put(object) => format!("+{}", object.key()),
+                Change::Removed { namespace, name } => format!("-{namespace}/{name}"),
+            });
+            assert_eq!(words.collect::<Vec<_>>().join(" "), step);
+        }
     }
 }
