@@ -48,10 +48,17 @@ impl Herald {
         let mut looks = tokio::time::interval(self.election_timeout / LOOKS_PER_ELECTION_TIMEOUT);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut seen = read(&server.borrow_watched());
+        let mut was_alone = false;
         loop {
             let (mut leadership, members) = seen.clone();
             if leadership.leader.is_some() && self.is_over(&leadership, &members).await {
                 leadership = Leadership { leader: None, is_leader: false, ..leadership };
+            }
+            // A leader without peers has no heartbeat to send, no silence to notice and no heir, so it needs no timer.
+            let is_alone =
+                leadership.is_leader && members.iter().all(|member| member.id == *self.raft.node_id());
+            if std::mem::replace(&mut was_alone, is_alone) != is_alone {
+                self.raft.runtime_config().tick(!is_alone);
             }
             self.tell(leadership, members);
             tokio::select! {
@@ -63,7 +70,7 @@ impl Herald {
                     }
                     seen = read(&server.borrow_watched());
                 }
-                _ = looks.tick() => {}
+                _ = looks.tick(), if !is_alone => {}
             }
         }
         // A stopped member must not appear to lead.
