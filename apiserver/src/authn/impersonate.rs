@@ -118,23 +118,7 @@ fn service_account(user_name: &str) -> Option<(&str, &str)> {
     user_name.strip_prefix("system:serviceaccount:")?.split_once(':')
 }
 
-/// Extra keys may hold any character; clients send them percent-encoded. What is no valid escape stays.
+/// Clients percent-encode the keys of extras. An invalid escape stays as it is, and so does a key that is not UTF-8.
 fn percent_decoded(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut decoded = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while at < bytes.len() {
-        let escape = (bytes[at] == b'%').then(|| text.get(at + 1..at + 3)).flatten();
-        match escape.and_then(|hex| u8::from_str_radix(hex, 16).ok()) {
-            Some(byte) => {
-                decoded.push(byte);
-                at += 3;
-            }
-            None => {
-                decoded.push(bytes[at]);
-                at += 1;
-            }
-        }
-    }
-    String::from_utf8(decoded).unwrap_or_else(|_| text.to_owned())
+    percent_encoding::percent_decode_str(text).decode_utf8().map_or_else(|_| text.to_owned(), String::from)
 }

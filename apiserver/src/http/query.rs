@@ -1,5 +1,7 @@
 //! Query parameters, percent-decoded.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
 use crate::error::ApiError;
 
 #[derive(Debug, Clone, Default)]
@@ -59,44 +61,16 @@ fn is_true(text: &str) -> bool {
     !matches!(text, "false" | "0" | "False" | "FALSE")
 }
 
-/// Percent-decodes; `plus_is_space` in queries, not in paths.
+/// Percent-decodes; `plus_is_space` in queries, not in paths. An invalid escape stays as it is.
 pub fn decode(text: &str, plus_is_space: bool) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        match byte {
-            b'+' if plus_is_space => bytes.push(b' '),
-            b'%' => {
-                let mut ahead = rest.clone();
-                match (ahead.next().and_then(hex), ahead.next().and_then(hex)) {
-                    (Some(high), Some(low)) => {
-                        bytes.push(high * 16 + low);
-                        rest = ahead;
-                    }
-                    _ => bytes.push(byte),
-                }
-            }
-            _ => bytes.push(byte),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    let text = if plus_is_space { text.replace('+', " ") } else { text.to_owned() };
+    percent_decode_str(&text).decode_utf8_lossy().into_owned()
 }
 
 /// Percent-encodes a query value.
 pub fn encode(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
-}
-
-fn hex(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).map(|digit| digit as u8)
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 #[cfg(test)]
@@ -110,6 +84,7 @@ mod tests {
         assert!(query.flag("watch"));
         assert_eq!(query.number::<usize>("limit").expect("a number"), Some(5));
         assert_eq!(decode("100%", true), "100%");
+        assert_eq!(decode("%+1%zz%2b", false), "%+1%zz+");
         assert_eq!(encode("a b&c"), "a%20b%26c");
     }
 }

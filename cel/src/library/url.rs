@@ -127,27 +127,16 @@ fn escape(char: char) -> String {
     char.encode_utf8(&mut buffer).bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
+/// Refuses an invalid escape, as Go does; the library would keep it.
 fn unescape(text: &str, plus_is_space: bool) -> Result<String, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((byte, after)) = rest.split_first() {
-        rest = after;
-        match byte {
-            b'%' => {
-                let code = after
-                    .get(..2)
-                    .and_then(|digits| std::str::from_utf8(digits).ok())
-                    .filter(|digits| !digits.starts_with('+'));
-                let code = code.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-                let shown = String::from_utf8_lossy(&after[..after.len().min(2)]);
-                bytes.push(code.ok_or_else(|| format!("invalid URL escape \"%{shown}\""))?);
-                rest = &after[2..];
-            }
-            b'+' if plus_is_space => bytes.push(b' '),
-            _ => bytes.push(*byte),
+    for (at, _) in text.match_indices('%') {
+        let digits = &text.as_bytes()[at + 1..text.len().min(at + 3)];
+        if digits.len() < 2 || !digits.iter().all(u8::is_ascii_hexdigit) {
+            return Err(format!("invalid URL escape \"%{}\"", String::from_utf8_lossy(digits)));
         }
     }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    let text = if plus_is_space { text.replace('+', " ") } else { text.to_owned() };
+    Ok(percent_encoding::percent_decode_str(&text).decode_utf8_lossy().into_owned())
 }
 
 /// A map of names to all their values.
