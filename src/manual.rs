@@ -16,7 +16,7 @@ pub fn print_completion(mut balsa: Command, shell: Shell) -> Result<()> {
 
 /// One page for each verb of both programs.
 pub fn write_man_pages(balsa: Command, folder: &Path) -> Result<()> {
-    [balsa, balsa_store::ctl::command()]
+    [balsa, balsactl::command()]
         .into_iter()
         .try_for_each(|program| clap_mangen::generate_to(program, folder))
         .with_context(|| format!("write man pages into {}", folder.display()))

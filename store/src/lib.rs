@@ -1,7 +1,7 @@
 //! An etcd: linearizable, Raft-replicated, multi-version key-value store with watch and leases.
 //!
 //! The life of a write, one line a step:
-//! 1. [`server::kv`] decodes the request and refuses what breaks a rule or a limit ([`limits`]).
+//! 1. [`services::kv`] decodes the request and refuses what breaks a rule or a limit ([`limits`]).
 //! 2. [`consensus::proposer`] gathers the commands that wait into one batch, one Raft entry.
 //! 3. [`consensus::log_store`] makes the entry durable: one synced write for many entries.
 //! 4. [`consensus::transport`] carries it to the followers at the same time.
@@ -15,7 +15,6 @@ pub mod auth;
 pub mod backend;
 pub mod config;
 pub mod consensus;
-pub mod ctl;
 pub mod data_dir;
 pub mod error;
 pub mod failpoint;
@@ -25,14 +24,17 @@ pub mod host;
 pub mod http;
 pub mod lease;
 pub mod limits;
+pub mod maintenance;
 pub mod member;
 pub mod membership;
 pub mod metrics;
+pub mod middleware;
 pub mod mvcc;
+pub mod net;
 pub mod overview;
 pub mod revision;
 pub mod run;
-pub mod server;
+pub mod services;
 pub mod snapshot_file;
 pub mod status;
 pub mod watch;

@@ -13,13 +13,13 @@ use crate::consensus;
 use crate::consensus::log_store;
 use crate::consensus::raft_thread::RaftThread;
 use crate::data_dir::{self, ForeignData};
+use crate::maintenance::corruption::Inconsistent;
 use crate::member::{Ground, Member};
 use crate::membership::id_file;
 use crate::membership::join::{self, JoinError};
-use crate::server::connect::Connector;
-use crate::server::corruption::Inconsistent;
-use crate::server::ports::{PortError, Ports};
-use crate::server::tls::{self, TlsError};
+use crate::net::connect::Connector;
+use crate::net::ports::{PortError, Ports};
+use crate::net::tls::{self, TlsError};
 
 /// Why a member does not start, or cannot go on. One sentence each, with the cause behind it.
 #[derive(Debug, thiserror::Error)]

@@ -20,20 +20,11 @@ use crate::membership::level::{self, TooNew};
 use crate::mvcc::codec::Kind;
 use crate::mvcc::compaction::{Job, Remover};
 use crate::mvcc::load::{self, Loaded};
+use crate::mvcc::load::{APPLIED_INDEX, APPLIED_LOG_ID, MEMBERSHIP};
 use crate::mvcc::read::ReadError;
 use crate::mvcc::write::{Changed, Writer};
 use crate::mvcc::{Mvcc, codec};
 use crate::watch::WatchHub;
-
-/// Records of the column family `meta`.
-pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
-pub(crate) const APPLIED_LOG_ID: &[u8] = b"applied_log_id";
-pub(crate) const MEMBERSHIP: &[u8] = b"membership";
-
-/// Whether a record of `meta` is of the raft log and not of the data.
-pub(crate) fn is_position(key: &[u8]) -> bool {
-    [APPLIED_INDEX, APPLIED_LOG_ID, MEMBERSHIP].contains(&key)
-}
 
 /// Where an entry stands in the raft log; travels in the same batch as what the entry does.
 #[derive(Debug, Clone, PartialEq, Eq)]

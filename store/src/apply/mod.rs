@@ -13,7 +13,6 @@ pub mod capped;
 pub mod check;
 pub mod command;
 pub mod compact;
-pub mod compare;
 pub mod delete_range;
 pub mod lease_checkpoint;
 pub mod lease_grant;

@@ -8,11 +8,12 @@ use balsa_proto::etcd::etcdserverpb::response_op::Response;
 use balsa_proto::etcd::etcdserverpb::{RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse};
 
 use super::command::Core;
-use super::compare::{Path, branch};
 use super::{delete_range, put};
 use crate::error::Error;
+use crate::mvcc::compare::{Path, branch};
 use crate::mvcc::range::header;
-use crate::mvcc::read::{ReadError, Reader};
+use crate::mvcc::read::ReadError;
+pub use crate::mvcc::read_txn::read_only;
 
 pub fn apply(core: &mut Core, request: &TxnRequest) -> Result<TxnResponse, ReadError> {
     let path = Path::choose(&core.writer.reader(), request)?;
@@ -27,20 +28,6 @@ pub fn is_read_only(request: &TxnRequest) -> bool {
     let only_ranges =
         |ops: &[RequestOp]| ops.iter().all(|op| matches!(op.request, Some(Request::RequestRange(_))));
     only_ranges(&request.success) && only_ranges(&request.failure)
-}
-
-/// Answers a transaction that [`is_read_only`] on any version.
-pub fn read_only(reader: &Reader<'_>, request: &TxnRequest) -> Result<TxnResponse, ReadError> {
-    let path = Path::choose(reader, request)?;
-    let mut responses = Vec::new();
-    for op in branch(request, path.succeeded) {
-        let Some(Request::RequestRange(range)) = &op.request else {
-            unreachable!("a read-only transaction holds only ranges");
-        };
-        reader.resolve_in_txn(range.revision)?;
-        responses.push(answer(Response::ResponseRange(reader.range(range)?)));
-    }
-    Ok(TxnResponse { header: Some(header(reader.revision)), succeeded: path.succeeded, responses })
 }
 
 fn check(core: &Core, request: &TxnRequest, path: &Path) -> Result<(), Error> {

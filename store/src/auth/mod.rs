@@ -8,6 +8,7 @@
 //! passwords are hashed before they enter the log, and neither they nor tokens are ever logged. *Not* promised: that a
 //! simple token outlives a restart of its member; clients then ask for another. Source: etcd v3.6 `server/auth`.
 
+pub mod authorizer;
 pub mod caller;
 pub mod jwt;
 pub mod password;

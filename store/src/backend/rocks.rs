@@ -24,10 +24,10 @@ use super::{Backend, BackendError, BackendSize, Change, Column, Cursor, View, Wr
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::failpoint::{self, Point};
-use crate::mvcc::limits;
+use crate::limits;
 
 /// Names the generation in force.
-pub(crate) const POINTER_FILE: &str = "CURRENT_STATE";
+pub const POINTER_FILE: &str = "CURRENT_STATE";
 const FIRST_GENERATION: u64 = 1;
 
 pub struct RocksBackend {

@@ -3,10 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::url::join;
-use super::{Config, PemFiles, Url};
-use crate::auth::token::TokenOptionsError;
-use crate::flags::file::FileError;
+use super::{Config, PemFiles, TokenOptionsError, Url};
 use balsa_proto::tls_choice::TlsVersion;
+
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error("--config-file {path} cannot be read")]
+    Read { path: std::path::PathBuf, source: std::io::Error },
+    #[error("--config-file {path} is not a YAML mapping of settings: {reason}")]
+    Form { path: std::path::PathBuf, reason: String },
+    #[error("--config-file {path}: {reason}")]
+    Setting { path: std::path::PathBuf, reason: String },
+}
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {

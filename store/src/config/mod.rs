@@ -1,20 +1,21 @@
 //! What a member was told to be. [`check`] says what it must not be told.
 
 mod check;
+pub mod ids;
 mod retention;
+mod token;
 mod url;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use check::{ConfigError, check_named};
-pub use retention::{AutoCompactionMode, parse_retention};
+pub use check::{ConfigError, FileError, check_named};
+pub use retention::{AutoCompactionMode, Retention, parse_retention};
+pub use token::{JwtOptions, TokenOptions, TokenOptionsError};
 pub use url::{Address, Url, join, parse_initial_cluster, parse_urls};
 
-use crate::auth::TokenOptions;
-use crate::server::auto_compaction::Retention;
-use crate::{limits, membership};
+use crate::limits;
 use balsa_proto::tls_choice::TlsChoice;
 
 /// Everything that [`crate::run`] needs to know.
@@ -203,7 +204,7 @@ impl Config {
     pub fn member_id(&self, name: &str) -> u64 {
         let urls: Vec<String> =
             self.initial_cluster.get(name).into_iter().flatten().map(ToString::to_string).collect();
-        membership::member_id(&urls, &self.initial_cluster_token)
+        ids::member_id(&urls, &self.initial_cluster_token)
     }
 
     pub fn own_id(&self) -> u64 {
@@ -212,7 +213,7 @@ impl Config {
 
     /// Equal on all members: made of all member ids.
     pub fn cluster_id(&self) -> u64 {
-        membership::cluster_id(self.initial_cluster.keys().map(|name| self.member_id(name)))
+        ids::cluster_id(self.initial_cluster.keys().map(|name| self.member_id(name)))
     }
 }
 

@@ -3,8 +3,14 @@
 use std::time::Duration;
 
 use super::ConfigError;
-use crate::server::auto_compaction::Retention;
 use balsa_proto::flags::duration;
+
+/// What is kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Retention {
+    Periodic(Duration),
+    Revisions(i64),
+}
 
 /// What `--auto-compaction-mode` and `--auto-compaction-retention` say; `None`: nothing is compacted. A number without a
 /// unit is hours, or revisions.

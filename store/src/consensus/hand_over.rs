@@ -14,10 +14,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::heir;
 use super::raft::{Raft, peer_views};
 use super::write_clock::WriteClock;
 use crate::host::watch;
-use crate::membership::{MemberTable, heir};
+use crate::membership::MemberTable;
 
 /// Watches the duration of log writes while this member leads.
 pub struct HandOver {

@@ -14,6 +14,7 @@ pub mod addresses;
 pub mod apply_thread;
 pub mod codec;
 pub mod hand_over;
+pub mod heir;
 pub mod leader_stamp;
 pub mod leadership;
 pub mod log_cache;

@@ -10,7 +10,7 @@ use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::{BoxError, Service};
 
-use crate::server::connect::Connector;
+use crate::net::connect::Connector;
 
 /// Opens channels to peer URLs. Cheap to clone.
 #[derive(Clone)]

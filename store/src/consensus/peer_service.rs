@@ -20,17 +20,23 @@ use super::types::TypeConfig;
 use super::{Consensus, peer_traffic, read_index, reply_wire, snapshot_stream, wire};
 use crate::error::Error;
 use crate::limits::MAX_FORWARDED_REPLY_BYTES;
-use crate::membership::{Change, LeaderMembers, level};
+use crate::membership::level;
 use crate::metrics::{InstallMetrics, Metrics};
-use crate::server::hash;
-use crate::server::lease::LeaderLeases;
+
+/// The calls of other members that are not about the log. The layers above consensus answer them.
+#[tonic::async_trait]
+pub trait Forwarded: Send + Sync + 'static {
+    async fn hash_kv(&self, revision: i64) -> Result<HashKvResponse, Error>;
+    async fn keep_alive(&self, lease: i64) -> Result<LeaseKeepAliveResponse, Error>;
+    async fn time_to_live(&self, request: LeaseTimeToLiveRequest) -> Result<LeaseTimeToLiveResponse, Error>;
+    async fn change_members(&self, request: pb::ChangeMembersRequest) -> Result<pb::MemberRecords, Status>;
+}
 
 pub struct PeerService {
     pub raft: Raft,
     pub consensus: RaftConsensus,
     pub snapshots: SnapshotRoot,
-    pub leases: LeaderLeases,
-    pub members: LeaderMembers,
+    pub forwarded: Box<dyn Forwarded>,
     pub metrics: Arc<Metrics>,
 }
 
@@ -154,7 +160,7 @@ impl Peer for PeerService {
     }
 
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
-        Ok(Response::new(hash::answer(&self.leases.identity, request.into_inner().revision).await?))
+        Ok(Response::new(self.forwarded.hash_kv(request.into_inner().revision).await?))
     }
 
     async fn lease_keep_alive(
@@ -162,7 +168,7 @@ impl Peer for PeerService {
         request: Request<LeaseKeepAliveRequest>,
     ) -> Result<Response<LeaseKeepAliveResponse>, Status> {
         self.must_lead()?;
-        Ok(Response::new(self.leases.keep_alive(request.into_inner().id).await?))
+        Ok(Response::new(self.forwarded.keep_alive(request.into_inner().id).await?))
     }
 
     async fn lease_time_to_live(
@@ -170,7 +176,7 @@ impl Peer for PeerService {
         request: Request<LeaseTimeToLiveRequest>,
     ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
         self.must_lead()?;
-        Ok(Response::new(self.leases.time_to_live(request.into_inner()).await?))
+        Ok(Response::new(self.forwarded.time_to_live(request.into_inner()).await?))
     }
 
     async fn change_members(
@@ -178,9 +184,7 @@ impl Peer for PeerService {
         request: Request<pb::ChangeMembersRequest>,
     ) -> Result<Response<pb::MemberRecords>, Status> {
         self.must_lead()?;
-        let change = Change::from_wire(request.into_inner())
-            .ok_or_else(|| Status::invalid_argument("the change is of another version"))?;
-        Ok(Response::new(pb::MemberRecords { members: self.members.change(change).await? }))
+        Ok(Response::new(self.forwarded.change_members(request.into_inner()).await?))
     }
 }
 

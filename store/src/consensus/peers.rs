@@ -34,7 +34,7 @@ use crate::limits::{
 use crate::membership::MemberTable;
 use crate::metrics::PeerMetrics;
 use crate::metrics::peers::PeerCounts;
-use crate::server::connect::Connector;
+use crate::net::connect::Connector;
 
 pub use super::peer_channel::{Dialer, PeerChannel};
 

@@ -18,6 +18,7 @@ use openraft::{ChangeMembers, Instant};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use super::heir;
 use super::leader_stamp::LeaderStamp;
 use super::peers::{Client, Lane};
 use super::proposer::{CommandResult, Proposal};
@@ -30,7 +31,6 @@ use super::{
 use crate::auth::Caller;
 use crate::error::Error;
 use crate::host::watch;
-use crate::membership::heir;
 use crate::membership::level::TooNew;
 use crate::metrics::Metrics;
 

@@ -19,7 +19,7 @@ use super::hand_over::HandOver;
 use super::leader_stamp::LeaderStamp;
 use super::leadership::{Herald, Silence};
 use super::log_store::LogStore;
-use super::peer_service::PeerService;
+use super::peer_service::{Forwarded, PeerService};
 use super::peers::{Dialer, Peers};
 use super::proposer::Proposer;
 use super::raft::{Inner, Raft, RaftConsensus};
@@ -34,9 +34,8 @@ use super::{ConsensusHandle, InitialMembers, Leadership, Routes, apply_thread};
 use crate::apply::Applier;
 use crate::host::watch;
 use crate::limits;
-use crate::membership::{LeaderMembers, MemberTable};
+use crate::membership::MemberTable;
 use crate::metrics::Metrics;
-use crate::server::lease::LeaderLeases;
 
 /// The configuration of consensus, and its links to the rest of the member.
 pub struct Settings {
@@ -105,13 +104,12 @@ impl Started {
     }
 
     /// Builds the service that the other members call.
-    pub fn peer_service(&self, leases: LeaderLeases, members: LeaderMembers) -> PeerService {
+    pub fn peer_service(&self, forwarded: impl Forwarded) -> PeerService {
         PeerService {
             raft: self.raft.inner.raft.clone(),
             consensus: self.raft.clone(),
             snapshots: self.snapshots.clone(),
-            leases,
-            members,
+            forwarded: Box::new(forwarded),
             metrics: self.raft.inner.metrics.clone(),
         }
     }

@@ -4,7 +4,7 @@
 //! of etcd: TLS in two sections, durations as whole nanoseconds, lists where the command line has commas. A key that is
 //! no flag is an error, which etcd overlooks.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use balsa_proto::flags::complaints::first_part;
 use clap::{Arg, Args as _, Command, FromArgMatches};
@@ -13,16 +13,7 @@ use serde_json::{Map, Value};
 use super::environment::IGNORED;
 use super::spelling;
 use crate::args::Args;
-
-#[derive(Debug, thiserror::Error)]
-pub enum FileError {
-    #[error("--config-file {path} cannot be read")]
-    Read { path: PathBuf, source: std::io::Error },
-    #[error("--config-file {path} is not a YAML mapping of settings: {reason}")]
-    Form { path: PathBuf, reason: String },
-    #[error("--config-file {path}: {reason}")]
-    Setting { path: PathBuf, reason: String },
-}
+pub use crate::config::FileError;
 
 /// The sections, and what their keys are called on the command line where the section's prefix alone does not say it.
 const SECTIONS: [(&str, &str); 2] = [("client-transport-security", ""), ("peer-transport-security", "peer-")];

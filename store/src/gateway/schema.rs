@@ -202,7 +202,7 @@ fn enumeration(name: &str, found: &EnumDescriptorProto) -> Enum {
 mod tests {
     use super::*;
     use crate::gateway::PATHS;
-    use crate::server::door::{Need, need_of};
+    use crate::middleware::authz::{Need, need_of};
 
     #[test]
     fn every_path_stands_for_a_method() {

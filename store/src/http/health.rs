@@ -6,32 +6,11 @@ use tonic::body::Body;
 
 use super::text;
 use crate::error::Error;
+pub use crate::metrics::health_checks::{Check, LIVEZ, READYZ};
 use crate::metrics::{HealthChecks, Metrics};
 use crate::status::Identity;
 
-/// One question of a health page.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Check {
-    DataCorruption,
-    SerializableRead,
-    LinearizableRead,
-    NonLearner,
-}
-
-pub const LIVEZ: &[Check] = &[Check::SerializableRead];
-pub const READYZ: &[Check] =
-    &[Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner];
-
 impl Check {
-    pub fn name(self) -> &'static str {
-        match self {
-            Check::DataCorruption => "data_corruption",
-            Check::SerializableRead => "serializable_read",
-            Check::LinearizableRead => "linearizable_read",
-            Check::NonLearner => "non_learner",
-        }
-    }
-
     async fn run(self, identity: &Identity) -> Result<(), String> {
         match self {
             Check::DataCorruption if identity.mvcc.alarms().any(AlarmType::Corrupt) => {

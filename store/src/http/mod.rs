@@ -1,12 +1,13 @@
 //! Plain HTTP beside gRPC, on each port what etcd has there, and JSON below `/v3` for clients. What says of itself that it
 //! is gRPC is gRPC.
 
+pub mod cors;
 pub mod health;
+mod metrics_page;
 pub mod peer;
 pub mod vars;
-pub mod visitors;
 
-pub use visitors::Visitors;
+pub use cors::Visitors;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use tower::{Service, ServiceExt};
 
 use crate::gateway;
 use crate::metrics::{self, Metrics};
-use crate::server::rpc_stats::RpcStats;
+use crate::middleware::rpc_stats::RpcStats;
 use crate::status::{CLUSTER_VERSION, Identity, SERVER_VERSION};
 use crate::watch::WatchHub;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::mvcc::limits::{LEASE_EXPIRIES_PER_SECOND, LEASE_REVOKE_RETRY};
+use crate::limits::{LEASE_EXPIRIES_PER_SECOND, LEASE_REVOKE_RETRY};
 
 /// Which lease ends when.
 ///

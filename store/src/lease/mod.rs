@@ -7,7 +7,9 @@
 //! a new leader gives every lease its full time again. Source: etcd v3.6 `server/lease/lessor.go`.
 
 pub mod expiry;
+pub mod leader;
 pub mod lessor;
+pub mod revoker;
 pub mod terms;
 
 pub use lessor::{Lessor, NotPrimary, TimeToLive};

@@ -14,8 +14,8 @@ use crate::consensus::ConsensusHandle;
 use crate::consensus::start::Started;
 use crate::http::Visitors;
 use crate::metrics::Metrics;
-use crate::server::Shared;
-use crate::server::rpc_stats::RpcStats;
+use crate::middleware::rpc_stats::RpcStats;
+use crate::services::Shared;
 
 /// The core outlives the client ports, so that what is under way can end well.
 pub struct Member {

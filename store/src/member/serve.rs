@@ -18,20 +18,20 @@ use crate::consensus::peers::StampCheck;
 use crate::consensus::raft_thread::RaftThread;
 use crate::http::{Doors, GatewayLimits, NoGrpc, Pages, Port};
 use crate::limits::{GRPC_OVERHEAD_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES};
+use crate::maintenance::corruption::CorruptionChecker;
 use crate::membership::level::LEVEL;
 use crate::membership::{Publisher, witness};
+use crate::middleware::authz::{Door, Doored};
+use crate::middleware::client_version::ClientVersion;
+use crate::middleware::filter::{GuardLayer, Guarded};
+use crate::middleware::inflate::{Inflate, InflateLayer};
+use crate::middleware::learner::LearnerGuard;
+use crate::middleware::need_leader::NeedLeader;
+use crate::middleware::observe::{Observe, Observed};
+use crate::middleware::witness::WitnessGuard;
+use crate::net::ports::Ports;
 use crate::run::StartError;
-use crate::server;
-use crate::server::client_version::ClientVersion;
-use crate::server::corruption::CorruptionChecker;
-use crate::server::door::{Door, Doored};
-use crate::server::guard::{GuardLayer, Guarded};
-use crate::server::inflate::{Inflate, InflateLayer};
-use crate::server::learner::LearnerGuard;
-use crate::server::need_leader::NeedLeader;
-use crate::server::observe::{Observe, Observed};
-use crate::server::ports::Ports;
-use crate::server::witness::WitnessGuard;
+use crate::services;
 use crate::status::Identity;
 
 /// The services of the client port with all that stands before them.
@@ -39,7 +39,7 @@ pub type ClientServices = Observed<
     Inflate<
         Guarded<
             ClientVersion,
-            Guarded<WitnessGuard, Guarded<NeedLeader, Doored<Guarded<LearnerGuard, server::Services>>>>,
+            Guarded<WitnessGuard, Guarded<NeedLeader, Doored<Guarded<LearnerGuard, services::Services>>>>,
         >,
     >,
 >;
@@ -48,7 +48,7 @@ impl Member {
     /// What the other members may call.
     pub fn peer_routes(&self) -> Inbound<Routes> {
         let Identity { cluster_id, member_id, consensus, mvcc, .. } = self.shared.identity.clone();
-        let service = self.started.peer_service(self.shared.leases.clone(), self.shared.members.clone());
+        let service = self.started.peer_service(self.shared.clone());
         let server = PeerServer::new(service)
             .max_decoding_message_size(MAX_PEER_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_FORWARDED_REPLY_BYTES);
@@ -95,7 +95,7 @@ impl Member {
     /// What clients may call, once the member [has found its place](Self::publish).
     pub fn client_services(&self) -> ClientServices {
         let services = GuardLayer(LearnerGuard { identity: self.shared.identity.clone() })
-            .layer(server::services(&self.shared));
+            .layer(services::services(&self.shared));
         let guard = GuardLayer(NeedLeader { consensus: self.consensus().clone() });
         let observe = Observe { stats: self.rpc_stats.clone() };
         let door = Door { gate: self.shared.gate.clone() };

@@ -13,6 +13,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Member;
 use crate::apply::{Applier, ApplyOptions};
+use crate::auth::authorizer::Gate;
 use crate::auth::{SimpleTokens, Tokens};
 use crate::backend::{Backend, BackendError, RocksBackend};
 use crate::config::{self, Config, Url};
@@ -24,21 +25,20 @@ use crate::consensus::start::{Settings, Tasks};
 use crate::consensus::wal::{Disk, HostDisk};
 use crate::consensus::{self, InitialMembers, MemberNode, wal};
 use crate::http::Visitors;
+use crate::lease::leader::LeaderLeases;
+use crate::lease::revoker::LeaseExpiry;
 use crate::limits::{ADVISED_QUOTA_BYTES, MAX_REQUEST_BYTES};
+use crate::maintenance::auto_compaction;
+use crate::maintenance::corruption::CorruptionChecker;
+use crate::maintenance::defragment::Defragmenter;
+use crate::maintenance::quota::Quota;
 use crate::membership::probe::Probe;
 use crate::membership::{LeaderMembers, Rules, Steward};
 use crate::metrics::Metrics;
+use crate::middleware::rpc_stats::RpcStats;
 use crate::mvcc::Mvcc;
 use crate::run::{StartError, connector};
-use crate::server::Shared;
-use crate::server::auto_compaction;
-use crate::server::corruption::CorruptionChecker;
-use crate::server::defragment::Defragmenter;
-use crate::server::gate::Gate;
-use crate::server::lease::LeaderLeases;
-use crate::server::lease_expiry::LeaseExpiry;
-use crate::server::quota::Quota;
-use crate::server::rpc_stats::RpcStats;
+use crate::services::Shared;
 use crate::status::Identity;
 
 /// Opens the state; the token counts how long it is open.

@@ -13,7 +13,7 @@ use super::{peer_page, witness};
 use crate::config::{Config, Url};
 use crate::consensus::ConsensusHandle;
 use crate::limits::FOREIGN_PEER_INTERVAL;
-use crate::server::connect::Connector;
+use crate::net::connect::Connector;
 
 /// The header that names the cluster on a page of the peer port.
 pub const CLUSTER_ID_HEADER: &str = "x-etcd-cluster-id";

@@ -9,10 +9,10 @@ use balsa_proto::store::{
     ChangeMembersRequest, MemberAdd, MemberPromote, MemberRecord, MemberRemove, MemberUpdate,
 };
 
-use super::identity::added_member_id;
 use super::table::MemberTable;
 use crate::apply::Reply;
 use crate::auth::Caller;
+use crate::config::ids::added_member_id;
 use crate::consensus::{MemberView, PeerView};
 use crate::error::Error;
 use crate::host;

@@ -8,9 +8,7 @@
 //! A member that was added without being a learner counts for the majority only once it has started and caught up: until
 //! then raft treats it as a learner. So adding a member never makes a cluster more fragile than it was.
 
-pub mod heir;
 pub mod id_file;
-pub mod identity;
 pub mod join;
 pub mod leader;
 pub mod level;
@@ -23,7 +21,7 @@ pub mod steward;
 pub mod table;
 pub mod witness;
 
-pub use identity::{cluster_id, member_id};
+pub use crate::config::ids::{cluster_id, member_id};
 pub use leader::{Change, LeaderMembers, Rules};
 pub use publisher::Publisher;
 pub use steward::Steward;

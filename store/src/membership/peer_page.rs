@@ -9,7 +9,7 @@ use hyper_util::rt::TokioIo;
 
 use crate::config::Url;
 use crate::limits::{MAX_PEER_PAGE_BYTES, PEER_PAGE_TIMEOUT};
-use crate::server::connect::Connector;
+use crate::net::connect::Connector;
 
 pub struct PeerPage {
     pub headers: HeaderMap,

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{MemberTable, heir};
+use super::MemberTable;
+use crate::consensus::heir;
 use crate::consensus::{MemberNode, MemberView, PeerView, Reconfiguration};
 use crate::limits::MAX_HEIR_LAG_ENTRIES;
 

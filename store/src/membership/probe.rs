@@ -13,7 +13,7 @@ use crate::config::parse_urls;
 use crate::host::watch;
 use crate::limits::PEER_PROBE_INTERVAL;
 use crate::metrics::PeerMetrics;
-use crate::server::connect::Connector;
+use crate::net::connect::Connector;
 
 pub struct Probe {
     pub own_id: u64,

@@ -1,7 +1,30 @@
 //! What came of the checks behind `/livez` and `/readyz`. A check that nobody asked for yet has no samples, as in etcd.
 
 use super::{Counter, Gauge, Page};
-use crate::http::health::Check;
+
+/// One question of a health page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Check {
+    DataCorruption,
+    SerializableRead,
+    LinearizableRead,
+    NonLearner,
+}
+
+pub const LIVEZ: &[Check] = &[Check::SerializableRead];
+pub const READYZ: &[Check] =
+    &[Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner];
+
+impl Check {
+    pub fn name(self) -> &'static str {
+        match self {
+            Check::DataCorruption => "data_corruption",
+            Check::SerializableRead => "serializable_read",
+            Check::LinearizableRead => "linearizable_read",
+            Check::NonLearner => "non_learner",
+        }
+    }
+}
 
 /// Of one page.
 #[derive(Debug)]

@@ -24,15 +24,15 @@ use super::Mvcc;
 use super::codec::{self, Kind, Meta};
 use super::counts::Counts;
 use super::hash::{KvHash, hash_for_compaction};
-use super::limits::{
-    COMPACTION_PAUSE, COMPACTION_RETRY, COMPACTION_RETRY_LOOK, COMPACTION_STEP_BYTES, COMPACTION_STEP_RECORDS,
-};
 use super::load::{self, COMPACT_FINISHED, COMPACT_REACHED};
 use super::read::{corrupt, log_record};
 use super::times;
 use crate::backend::{Backend, BackendError, Column, View, WriteBatch};
 use crate::failpoint::{self, Point};
 use crate::host::{self, Thread};
+use crate::limits::{
+    COMPACTION_PAUSE, COMPACTION_RETRY, COMPACTION_RETRY_LOOK, COMPACTION_STEP_BYTES, COMPACTION_STEP_RECORDS,
+};
 use crate::revision::Revision;
 
 /// One removal under way.

@@ -18,11 +18,10 @@ use parking_lot::Mutex;
 use super::codec::Kind;
 use super::history::{self, Change};
 use super::read::{Bound, ReadError};
-use super::{KeyRange, Mvcc, Version};
+use super::{KeyRange, Mvcc, Version, etcd_record};
 use crate::backend::{BackendError, Column, View};
 use crate::error::Error;
 use crate::revision::Revision;
-use crate::snapshot_file::records;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KvHash {
@@ -44,7 +43,7 @@ pub struct Hasher {
 
 impl Hasher {
     pub fn new(revision: i64, compact_revision: i64) -> Self {
-        let hash = crc32c::crc32c(records::KEY.as_bytes());
+        let hash = crc32c::crc32c(etcd_record::KEY.as_bytes());
         Hasher { hash, revision, compact_revision }
     }
 
@@ -85,8 +84,8 @@ pub fn hash_view(
         if counts {
             let value = change.value(view)?;
             let key = bytes::Bytes::copy_from_slice(change.key);
-            let value = records::change_value(change.at, change.meta, key, value);
-            hasher.add(&records::change_key(change.at, change.meta.kind), &value);
+            let value = etcd_record::change_value(change.at, change.meta, key, value);
+            hasher.add(&etcd_record::change_key(change.at, change.meta.kind), &value);
         }
         Ok::<(), BackendError>(())
     })?;
@@ -187,7 +186,7 @@ fn hash_columns(view: &dyn View) -> Result<u32, BackendError> {
         let mut cursor = view.cursor(column, &[], &[]);
         cursor.seek(&[])?;
         while let Some((key, value)) = cursor.item() {
-            if column != Column::Meta || !crate::apply::applier::is_position(key) {
+            if column != Column::Meta || !super::load::is_position(key) {
                 hash = crc32c::crc32c_append(hash, key);
                 hash = crc32c::crc32c_append(hash, value);
             }

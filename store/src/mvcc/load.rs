@@ -10,11 +10,11 @@ use balsa_proto::store::MemberRecord;
 use prost::Message;
 
 use super::codec::{self, Kind};
-use super::limits::LOAD_CHANGES;
 use super::read::{corrupt, log_record};
 use super::{Alarms, Index, Live, Version};
 use crate::auth::record;
 use crate::backend::{Backend, BackendError, Column, View};
+use crate::limits::LOAD_CHANGES;
 use crate::membership::MemberTable;
 use crate::revision::Revision;
 
@@ -30,6 +30,15 @@ pub const MEMBER_PREFIX: &[u8] = b"member/";
 pub const REMOVED_MEMBER_PREFIX: &[u8] = b"member_removed/";
 /// What a member must understand to take part: see [`crate::membership::level`].
 pub const LEVEL_IN_FORCE: &[u8] = b"level";
+
+pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
+pub(crate) const APPLIED_LOG_ID: &[u8] = b"applied_log_id";
+pub(crate) const MEMBERSHIP: &[u8] = b"membership";
+
+/// Whether a record of `meta` is of the raft log and not of the data.
+pub(crate) fn is_position(key: &[u8]) -> bool {
+    [APPLIED_INDEX, APPLIED_LOG_ID, MEMBERSHIP].contains(&key)
+}
 
 /// The layout that this program writes and reads. A change that an older program would misread takes the next number.
 pub const FORMAT: i64 = 1;

@@ -11,16 +11,18 @@
 pub mod alarms;
 pub mod codec;
 pub mod compaction;
+pub mod compare;
 pub mod counts;
+pub mod etcd_record;
 pub mod hash;
 pub mod history;
 pub mod index;
 pub mod key_range;
-pub mod limits;
 pub mod load;
 pub mod range;
 pub mod range_wire;
 pub mod read;
+pub mod read_txn;
 mod replay;
 pub mod scan;
 pub mod times;
@@ -156,7 +158,7 @@ impl Mvcc {
     /// Answers a transaction that writes nothing (see [`crate::apply::txn::is_read_only`]).
     pub fn txn_read_only(&self, request: &TxnRequest) -> Result<TxnResponse, Error> {
         self.shared.counts.txns.add(1);
-        self.consistent(|reader| crate::apply::txn::read_only(reader, request))
+        self.consistent(|reader| read_txn::read_only(reader, request))
     }
 
     /// The version of `key` that was live at `revision`; `None` if there was none or history is gone.

@@ -9,10 +9,10 @@ use balsa_proto::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::codec::{self, Kind, Record};
-use super::limits::{COUNT_REPLAY_CHANGES, REPLAY_REVISIONS_PER_ROW, STEPS_BEFORE_SEEK};
 use super::{Index, KeyRange, Live, Mvcc, Version, key_value};
 use crate::backend::{Backend, BackendError, Column, Cursor, View};
 use crate::error::Error;
+use crate::limits::{COUNT_REPLAY_CHANGES, REPLAY_REVISIONS_PER_ROW, STEPS_BEFORE_SEEK};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {

@@ -8,7 +8,7 @@ use std::hash::{BuildHasherDefault, Hasher};
 
 use parking_lot::Mutex;
 
-use super::limits::{VALUE_CACHE_BYTES, VALUE_CACHE_LARGEST_BYTES};
+use crate::limits::{VALUE_CACHE_BYTES, VALUE_CACHE_LARGEST_BYTES};
 use crate::revision::Revision;
 
 const SHARDS: usize = 32;

@@ -4,10 +4,10 @@
 //! lie between two keys (docs/adr/0038-lists-skip-history.md).
 
 use super::codec::{self, Record};
-use super::limits::{STEPS_BEFORE_SEEK, VALUE_CACHE_LIST_BYTES};
 use super::read::{Pending, ReadError, Reader, corrupt};
 use super::value_cache::{self, ValueCache};
 use crate::backend::{BackendError, Column, Cursor, View};
+use crate::limits::{STEPS_BEFORE_SEEK, VALUE_CACHE_LIST_BYTES};
 use crate::revision::Revision;
 
 pub struct Values<'a> {

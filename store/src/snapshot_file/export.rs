@@ -9,7 +9,6 @@ use bytes::Bytes;
 
 use super::records::{self, ConfState};
 use super::{BoltWriter, FileError, copied};
-use crate::apply::applier;
 use crate::backend::{Column, View};
 use crate::consensus::stored;
 use crate::lease::Terms;
@@ -43,8 +42,8 @@ pub fn export<W: Write + Seek>(view: &dyn View, out: W, wanted: impl Fn() -> boo
 
 /// The term of the last applied entry.
 fn term(view: &dyn View) -> Result<u64, FileError> {
-    let Some(bytes) = view.get(Column::Meta, applier::APPLIED_LOG_ID)? else { return Ok(0) };
-    let place = stored::place(&bytes).map_err(|_| corrupt(Column::Meta, applier::APPLIED_LOG_ID))?;
+    let Some(bytes) = view.get(Column::Meta, load::APPLIED_LOG_ID)? else { return Ok(0) };
+    let place = stored::place(&bytes).map_err(|_| corrupt(Column::Meta, load::APPLIED_LOG_ID))?;
     Ok(place.term)
 }
 
@@ -116,7 +115,7 @@ fn meta<W: Write + Seek>(
     };
     let conf_state = ConfState { voters: ids(false), learners: ids(true), auto_leave: false };
     put(file, records::CONF_STATE_KEY.as_bytes(), &json(&conf_state))?;
-    let applied_index = load::number(view, applier::APPLIED_INDEX)?.unwrap_or(0);
+    let applied_index = load::number(view, load::APPLIED_INDEX)?.unwrap_or(0);
     put(file, records::CONSISTENT_INDEX_KEY.as_bytes(), &applied_index.to_be_bytes())?;
     for (name, key) in [
         (records::FINISHED_COMPACT_KEY, load::COMPACT_FINISHED),

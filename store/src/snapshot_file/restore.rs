@@ -15,7 +15,6 @@ use prost::Message;
 
 use super::import::{self, Imported, KeyFilter};
 use super::{BoltFile, FileError, seal};
-use crate::apply::applier;
 use crate::backend::{Backend, BackendError, Column, RocksBackend, WriteBatch};
 use crate::config::{self, ConfigError, Url};
 use crate::consensus::MemberNode;
@@ -168,9 +167,9 @@ fn place(batch: &mut WriteBatch, revision: i64, seed: &Seed) {
     batch.put(Column::Meta, load::FORMAT_VERSION, codec::i64_value(load::FORMAT));
     batch.put(Column::Meta, load::REVISION, codec::i64_value(revision));
     // The state counts entries from 1.
-    batch.put(Column::Meta, applier::APPLIED_INDEX, codec::i64_value(SEED_PLACE.index as i64 + 1));
-    batch.put(Column::Meta, applier::APPLIED_LOG_ID, seed.log_id_record.clone());
-    batch.put(Column::Meta, applier::MEMBERSHIP, seed.membership.clone());
+    batch.put(Column::Meta, load::APPLIED_INDEX, codec::i64_value(SEED_PLACE.index as i64 + 1));
+    batch.put(Column::Meta, load::APPLIED_LOG_ID, seed.log_id_record.clone());
+    batch.put(Column::Meta, load::MEMBERSHIP, seed.membership.clone());
 }
 
 /// Nothing there, or an empty folder.

@@ -4,9 +4,9 @@ use std::sync::OnceLock;
 
 use balsa_proto::etcd::mvccpb::{self, KeyValue, event::EventType};
 
+use crate::limits::SHARED_PREVIOUS_BYTES;
 use crate::mvcc::Mvcc;
 use crate::mvcc::codec::Kind;
-use crate::mvcc::limits::SHARED_PREVIOUS_BYTES;
 use crate::mvcc::write::Changed;
 
 /// Key and value are shared bytes. The previous version is looked up when the first watcher asks for it.

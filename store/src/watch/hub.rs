@@ -16,7 +16,7 @@ use super::inbox::{Inbox, Offered};
 use super::routes::Routes;
 use super::stream::{StreamOptions, WatchStream};
 use super::watcher::{Token, Watcher};
-use crate::mvcc::limits::{HUB_HISTORY_BYTES, HUB_HISTORY_REVISIONS};
+use crate::limits::{HUB_HISTORY_BYTES, HUB_HISTORY_REVISIONS};
 use crate::mvcc::write::Changed;
 use crate::mvcc::{KeyRange, Mvcc};
 

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 use super::event::Event;
 use super::watcher::Token;
-use crate::mvcc::limits::{STREAM_INBOX_BYTES, STREAM_INBOX_EVENTS};
+use crate::limits::{STREAM_INBOX_BYTES, STREAM_INBOX_EVENTS};
 
 #[derive(Debug)]
 pub enum Item {

@@ -25,8 +25,8 @@ use super::inbox::Inbox;
 use super::watcher::{Token, Watcher};
 use crate::backend::BackendError;
 use crate::host;
+use crate::limits::{PROGRESS_NOTIFY_INTERVAL, PROGRESS_NOTIFY_JITTER_PERCENT};
 use crate::mvcc::KeyRange;
-use crate::mvcc::limits::{PROGRESS_NOTIFY_INTERVAL, PROGRESS_NOTIFY_JITTER_PERCENT};
 use crate::mvcc::range::header;
 
 /// In answers that belong to no watcher.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::{StreamOptions, WatchHub, WatchStream};
 use crate::apply::{AppliedPosition, Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
-use crate::mvcc::limits::{HUB_HISTORY_REVISIONS, STREAM_INBOX_EVENTS};
+use crate::limits::{HUB_HISTORY_REVISIONS, STREAM_INBOX_EVENTS};
 
 struct Store {
     applier: Applier,

@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use self::link::Link;
@@ -29,6 +30,16 @@ use tonic::transport::{Channel, Endpoint};
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 mod link;
+
+/// The program is built by the root package, into the folder above this test's.
+pub fn balsactl() -> &'static str {
+    static PROGRAM: LazyLock<String> = LazyLock::new(|| {
+        let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("balsactl");
+        assert!(program.exists(), "run `./dev test`, or first `cargo build --profile test --bin balsactl`");
+        program.display().to_string()
+    });
+    &PROGRAM
+}
 
 pub struct Cluster {
     members: Vec<Member>,

@@ -5,9 +5,8 @@ use std::process::{Command, Stdio};
 use balsa_proto::etcd::etcdserverpb::PutRequest;
 use expect_test::expect;
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, balsactl};
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_store-test-ctl");
 const VERSIONS: [&str; 3] = [
     r#"{"n":1,"metadata":{"managedFields":[{"manager":"kubectl"}]}}"#,
     r#"{"n":2,"metadata":{"managedFields":[{"manager":"scaler"}]}}"#,
@@ -34,7 +33,7 @@ fn stdout(cluster: &Cluster, command: &mut Command) -> Vec<u8> {
 
 /// util-linux's `script` gives the command a terminal. Times are replaced.
 fn on_terminal(cluster: &Cluster, line: &str) -> String {
-    let command = format!("'{PROGRAM}' {line}");
+    let command = format!("'{}' {line}", balsactl());
     let said = stdout(cluster, Command::new("script").args(["-qec", &command, "/dev/null"]));
     let said = String::from_utf8(said).unwrap().replace('\r', "");
     let words = said.split(' ').map(|word| word.parse::<jiff::Timestamp>().map_or(word, |_| "TIME"));
@@ -45,9 +44,9 @@ fn on_terminal(cluster: &Cluster, line: &str) -> String {
 fn a_pipe_gets_the_stored_bytes() {
     let cluster = start();
     let piped = |program, line: &str| stdout(&cluster, Command::new(program).args(line.split(' ')));
-    assert_eq!(piped(PROGRAM, "get a z"), piped("etcdctl", "get a z"));
+    assert_eq!(piped(balsactl(), "get a z"), piped("etcdctl", "get a z"));
     for line in ["get k", "history k", "diff 2 4"] {
-        let shows = |line: &str| String::from_utf8(piped(PROGRAM, line)).unwrap().contains("manager");
+        let shows = |line: &str| String::from_utf8(piped(balsactl(), line)).unwrap().contains("manager");
         assert!(shows(line) && !shows(&format!("{line} --pretty")), "{line}");
     }
 }

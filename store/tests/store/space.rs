@@ -205,7 +205,7 @@ fn verify_tells_who_disagrees() {
         }
     });
     let verify = |cluster: &Cluster| {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"))
+        let output = std::process::Command::new(crate::harness::balsactl())
             .args(["--endpoints", &cluster.endpoint(0), "verify", "--cluster"])
             .output()
             .unwrap();

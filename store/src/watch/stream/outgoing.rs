@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use balsa_proto::etcd::etcdserverpb::WatchResponse;
 
 use super::{NO_WATCH_ID, WatchStream, response};
-use crate::mvcc::limits::WATCH_RESPONSE_BYTES;
+use crate::limits::WATCH_RESPONSE_BYTES;
 use crate::watch::event::Event;
 use crate::watch::fragment;
 use crate::watch::inbox::Item;

@@ -30,7 +30,7 @@ fn sockets_carry_peers_and_clients() {
     // It leaves its sockets behind, and finds them again.
     cluster.kill(1);
     cluster.restart(1);
-    for program in ["etcdctl", env!("CARGO_BIN_EXE_store-test-ctl")] {
+    for program in ["etcdctl", crate::harness::balsactl()] {
         let endpoint = format!("unix://{}", dir.path().join("m1.client").display());
         let output = std::process::Command::new(program)
             .args(["--endpoints", &endpoint, "get", "a"])

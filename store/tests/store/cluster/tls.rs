@@ -235,8 +235,8 @@ fn who_is_revoked_stays_out_from_then_on() {
         config.client_tls = PemFiles { crl: Some(list.clone()), ..server.clone() };
     });
     let endpoint = cluster.endpoint(0);
-    let get = |files: &PemFiles| get(env!("CARGO_BIN_EXE_store-test-ctl"), &endpoint, files, dir.path());
-    let put = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"))
+    let get = |files: &PemFiles| get(crate::harness::balsactl(), &endpoint, files, dir.path());
+    let put = std::process::Command::new(crate::harness::balsactl())
         .args(["--endpoints", &endpoint, "put", "a", "1", "--cacert"])
         .args([client.trusted_ca.as_ref().unwrap(), Path::new("--cert"), client.cert.as_ref().unwrap()])
         .args([Path::new("--key"), client.key.as_ref().unwrap()])
@@ -264,7 +264,7 @@ fn a_socket_of_the_file_system_carries_tls() {
     cluster.block_on(async |cluster| cluster.put(0, "a", "1").await.unwrap());
     let get = |program: &str, files: &PemFiles| get(program, endpoint, files, dir.path());
     let without = PemFiles { cert: None, key: None, ..client.clone() };
-    for program in ["etcdctl", env!("CARGO_BIN_EXE_store-test-ctl")] {
+    for program in ["etcdctl", crate::harness::balsactl()] {
         assert_eq!(get(program, &client), "a\n1\n", "{program}");
         assert_eq!(get(program, &without), "", "{program} has no certificate");
     }
@@ -292,7 +292,7 @@ fn balsactl_says_what_to_change() {
         (&secure, &format!("get a --cacert {ca} --cert {cert} --key {cert}"), "which belongs to --cert"),
         (&secure, &format!("get a --cacert {key}"), "give --cacert the file with BEGIN CERTIFICATE"),
     ] {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"));
+        let mut command = std::process::Command::new(crate::harness::balsactl());
         command.args(["--endpoints", endpoint, "--dial-timeout=60s", "--command-timeout=60s"]);
         let output = command.args(line.split(' ')).output().unwrap();
         assert!(
@@ -305,7 +305,7 @@ fn balsactl_says_what_to_change() {
 #[test]
 fn balsactl_recognises_a_port_without_tls() {
     let cluster = Cluster::start(1, |_| {});
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_store-test-ctl"));
+    let mut command = std::process::Command::new(crate::harness::balsactl());
     command.args(["--endpoints", &cluster.authority(0), "--insecure-skip-tls-verify", "get", "a"]);
     let output = command.args(["--dial-timeout=60s", "--command-timeout=1ms"]).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("write it with http://"), "{output:?}");

@@ -76,7 +76,7 @@ pub fn newer_script() -> std::path::PathBuf {
 
 impl<'a> Tool<'a> {
     pub fn ours(server: &'a super::Stock) -> Self {
-        Self { program: env!("CARGO_BIN_EXE_store-test-ctl"), endpoint: &server.endpoint }
+        Self { program: crate::harness::balsactl(), endpoint: &server.endpoint }
     }
 
     pub fn stock(server: &'a super::Stock) -> Self {

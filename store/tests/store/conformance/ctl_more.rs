@@ -24,7 +24,7 @@ fn lines_with<'a>(text: &'a str, part: &str) -> Vec<&'a str> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn history_is_every_version_newest_first_with_its_time() {
     let server = Ours::start().await;
-    let tool = Tool { program: env!("CARGO_BIN_EXE_store-test-ctl"), endpoint: &server.endpoint };
+    let tool = Tool { program: crate::harness::balsactl(), endpoint: &server.endpoint };
     for command in ["put a 1", "put b x", "put a 2", "del a", "put a 3"] {
         ok(&tool, command);
     }
@@ -107,7 +107,7 @@ async fn top_and_verify_look_at_all_members() {
 async fn verify_fails_when_a_member_does_not_answer() {
     let server = Stock::start().await;
     let endpoint = format!("{},http://127.0.0.1:1", server.endpoint);
-    let tool = Tool { program: env!("CARGO_BIN_EXE_store-test-ctl"), endpoint: &endpoint };
+    let tool = Tool { program: crate::harness::balsactl(), endpoint: &endpoint };
     let said = tool.run("verify --command-timeout 300ms", &mut String::new());
     assert!(said.contains("127.0.0.1:1 does not answer") && said.ends_with("exit Some(1)"), "{said}");
 }
@@ -138,7 +138,7 @@ async fn the_check_of_data_scale_measures_and_leaves_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inspect_reads_the_directory_of_a_member_that_runs() {
     let server = Ours::start().await;
-    let tool = Tool { program: env!("CARGO_BIN_EXE_store-test-ctl"), endpoint: &server.endpoint };
+    let tool = Tool { program: crate::harness::balsactl(), endpoint: &server.endpoint };
     ok(&tool, "put a 1");
     ok(&tool, "put seen-in-the-log 12345");
     let dir = server.data_dir().display().to_string();

@@ -15,12 +15,12 @@ pub fn etcdctl(args: &[&str]) -> String {
 }
 
 pub fn balsactl(args: &[&str]) -> String {
-    succeeded(Command::new(env!("CARGO_BIN_EXE_store-test-ctl")).args(args))
+    succeeded(Command::new(crate::harness::balsactl()).args(args))
 }
 
 /// Its stderr.
 pub fn balsactl_fails(args: &[&str]) -> String {
-    let output = run(Command::new(env!("CARGO_BIN_EXE_store-test-ctl")).args(args));
+    let output = run(Command::new(crate::harness::balsactl()).args(args));
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     String::from_utf8(output.stderr).unwrap()
 }

@@ -1,0 +1,84 @@
+//! `member status`: role, lag and level of each member, witnesses included.
+
+use balsa_store::overview::{self, MemberOverview, Overview};
+use serde::Serialize;
+
+use super::endpoint::{each, maintenance};
+use super::failure::{BAD_FEATURE, Failure};
+use super::flags::{Flags, Format};
+use super::{display, member, say};
+
+const HEAD: [&str; 7] = ["ID", "NAME", "ROLE", "HEARD", "LAG", "LEVEL", "HOLDS LEVEL"];
+
+/// The answer of one member.
+struct Answered {
+    id: u64,
+    leader: u64,
+    overview: Overview,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    #[serde(flatten)]
+    member: &'a MemberOverview,
+    is_leader: bool,
+    /// Known only of members that answered.
+    holds_level: Option<bool>,
+}
+
+pub async fn run(flags: &Flags) -> Result<(), Failure> {
+    if !matches!(flags.format(), Format::Simple | Format::Json | Format::Table) {
+        return Err(Failure::new(BAD_FEATURE, "member status is printed as simple, table or json"));
+    }
+    let members = member::list(flags, false).await?.members;
+    let mut endpoints = flags.endpoints.clone();
+    endpoints.extend(members.into_iter().filter_map(|member| member.client_ur_ls.into_iter().next()));
+    let answers = each(&endpoints, |endpoint| ask(flags, endpoint)).await;
+    let failure = answers.iter().find_map(|(_, answer)| answer.as_ref().err());
+    let answers: Vec<&Answered> = answers.iter().flat_map(|(_, answer)| answer).collect();
+    let Some(best) = answers.iter().max_by_key(|answer| answer.id == answer.leader) else {
+        return Err(Failure::error(failure.map_or("no endpoint is given", |failure| &failure.text)));
+    };
+    let holds = |id| answers.iter().find(|answer| answer.id == id).map(|answer| answer.overview.holds_level);
+    let Overview { cluster_level, members, .. } = &best.overview;
+    let rows: Vec<Row<'_>> = members
+        .iter()
+        .map(|member| Row { member, is_leader: member.id == best.leader, holds_level: holds(member.id) })
+        .collect();
+    if flags.format() == Format::Json {
+        return say(format!("{}\n", serde_json::json!({"cluster_level": cluster_level, "members": rows})));
+    }
+    let table = display::table::draw(&HEAD, rows.iter().map(cells).collect());
+    say(format!("{table}the cluster is at level {cluster_level}\n"))
+}
+
+/// Gives up after the dial timeout, so that a dead member does not keep the others' answers waiting.
+async fn ask(flags: &Flags, endpoint: &str) -> Result<Answered, Failure> {
+    let asked = async { Ok::<_, Failure>(overview::ask(&mut maintenance(flags, endpoint).await?).await?) };
+    let (status, overview) =
+        tokio::time::timeout(flags.dial_timeout, asked).await.map_err(|_| Failure::deadline())??;
+    let overview = overview.ok_or_else(|| {
+        Failure::error("an etcd or an older Balsa reports no levels: use `endpoint status --cluster`")
+    })?;
+    Ok(Answered { id: status.header.map_or(0, |header| header.member_id), leader: status.leader, overview })
+}
+
+fn cells(row: &Row<'_>) -> Vec<String> {
+    let Row { member, is_leader, holds_level } = *row;
+    let roles = [(member.is_witness, "witness"), (member.is_learner, "learner"), (is_leader, "leader")];
+    let roles: Vec<&str> = roles.into_iter().filter_map(|(has, role)| has.then_some(role)).collect();
+    vec![
+        format!("{:x}", member.id),
+        member.name.clone(),
+        if roles.is_empty() { "follower".to_owned() } else { roles.join(", ") },
+        or_dash(member.is_heard),
+        // A new leader does not know how far a silent member is.
+        or_dash(member.lag_entries.filter(|_| member.is_heard == Some(true))),
+        member.level.to_string(),
+        or_dash(holds_level),
+    ]
+}
+
+fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}

@@ -1,0 +1,50 @@
+//! Renewals and remaining times, which only the leader knows.
+//!
+//! The leader asks a majority whether it still leads before it answers: a deposed leader must not renew a lease (etcd #15247).
+
+use balsa_proto::etcd::etcdserverpb::{
+    LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
+};
+
+use super::{Lessor, NotPrimary};
+use crate::error::Error;
+use crate::limits::LEASE_APPLIED_WAIT;
+use crate::status::Identity;
+
+/// What the leader answers about leases, to its clients and to the other members. Cheap to clone.
+#[derive(Clone)]
+pub struct LeaderLeases {
+    pub identity: Identity,
+    pub lessor: Lessor,
+}
+
+impl LeaderLeases {
+    /// A lease that is gone is not an error: its time to live is 0.
+    pub async fn keep_alive(&self, id: i64) -> Result<LeaseKeepAliveResponse, Error> {
+        self.identity.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
+        // Between an election and the word of it, or once cut off, nothing is known of the lease's end: ask again.
+        let ttl = self.lessor.keep_alive(id).map_err(|NotPrimary| Error::NotLeader)?.unwrap_or(0);
+        self.identity.mvcc.counts().lease_renewals.add(u64::from(ttl > 0));
+        Ok(LeaseKeepAliveResponse { header: Some(self.identity.header()), id, ttl })
+    }
+
+    /// A lease that is gone is not an error: its time to live is -1.
+    pub async fn time_to_live(
+        &self,
+        request: LeaseTimeToLiveRequest,
+    ) -> Result<LeaseTimeToLiveResponse, Error> {
+        self.identity.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
+        let LeaseTimeToLiveRequest { id, keys } = request;
+        let header = Some(self.identity.header());
+        Ok(match self.lessor.time_to_live(id, keys) {
+            None => LeaseTimeToLiveResponse { header, id, ttl: -1, granted_ttl: 0, keys: Vec::new() },
+            Some(lease) => LeaseTimeToLiveResponse {
+                header,
+                id,
+                ttl: lease.remaining_seconds,
+                granted_ttl: lease.granted_seconds,
+                keys: lease.keys,
+            },
+        })
+    }
+}

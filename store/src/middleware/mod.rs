@@ -1,0 +1,12 @@
+//! The layers that a gRPC request passes before its service. [`crate::member`] stacks them.
+
+pub mod authz;
+pub mod client_version;
+pub mod filter;
+pub mod inflate;
+pub mod learner;
+pub mod need_leader;
+pub mod observe;
+pub mod rpc_stats;
+pub mod witness;
+pub mod wording;
