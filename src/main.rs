@@ -177,7 +177,7 @@ async fn run(verb: Verb) -> Result<()> {
         }
         Verb::Store(args) => {
             if args.version {
-                println!("etcd Version: {}", balsa_store::status::SERVER_VERSION);
+                println!("etcd Version: {}", balsa_store::context::SERVER_VERSION);
                 println!("Balsa Version: {}", env!("CARGO_PKG_VERSION"));
                 return Ok(());
             }

@@ -7,7 +7,7 @@ use super::say;
 use super::snapshot::file_failure;
 use balsa_store::backend::rocks::POINTER_FILE;
 use balsa_store::backend::{Backend, RocksBackend};
-use balsa_store::status::CLUSTER_VERSION;
+use balsa_store::context::CLUSTER_VERSION;
 
 /// `defrag --data-dir` of a member that does not run.
 pub fn defragment(data_dir: &std::path::Path) -> Result<(), Failure> {

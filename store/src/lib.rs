@@ -15,6 +15,7 @@ pub mod auth;
 pub mod backend;
 pub mod config;
 pub mod consensus;
+pub mod context;
 pub mod data_dir;
 pub mod error;
 pub mod failpoint;
@@ -36,7 +37,6 @@ pub mod revision;
 pub mod run;
 pub mod services;
 pub mod snapshot_file;
-pub mod status;
 pub mod watch;
 
 pub use args::Args;

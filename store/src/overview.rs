@@ -16,8 +16,8 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};
 
 use crate::consensus::PeerView;
+use crate::context::MemberContext;
 use crate::membership::{level, level_hold, witness};
-use crate::status::Identity;
 
 const KEY: &str = "balsa-overview-bin";
 
@@ -69,8 +69,8 @@ pub(crate) fn is_wanted(request: &MetadataMap) -> bool {
 }
 
 impl Overview {
-    pub(crate) fn of(identity: &Identity, data_dir: &Path) -> Overview {
-        let Identity { consensus, mvcc, member_id, .. } = identity;
+    pub(crate) fn of(context: &MemberContext, data_dir: &Path) -> Overview {
+        let MemberContext { consensus, mvcc, member_id, .. } = context;
         let (table, last_index) = (mvcc.members(), consensus.progress().last_index);
         let leads = consensus.leadership().is_leader;
         let mut peers = consensus.peers();

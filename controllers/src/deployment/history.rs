@@ -2,20 +2,20 @@
 
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 
-use super::fleet::{Fleet, spec_replicas};
+use super::replica_sets::{ReplicaSets, spec_replicas};
 use super::revision::revision_of;
 use super::strategy::history_limit;
 use crate::action::Action;
 use crate::object::is_deleting;
 
-pub fn plan(deployment: &Deployment, fleet: &Fleet) -> Vec<Action> {
+pub fn plan(deployment: &Deployment, replica_sets: &ReplicaSets) -> Vec<Action> {
     let Some(limit) = history_limit(deployment) else { return Vec::new() };
-    let mut old: Vec<_> = fleet.old.iter().filter(|ship| !is_deleting(&ship.set.metadata)).collect();
+    let mut old: Vec<_> = replica_sets.old.iter().filter(|sized| !is_deleting(&sized.set.metadata)).collect();
     let surplus = old.len().saturating_sub(limit);
-    old.sort_by_key(|ship| revision_of(&ship.set));
+    old.sort_by_key(|sized| revision_of(&sized.set));
     old.truncate(surplus);
-    old.retain(|ship| is_idle(&ship.set));
-    old.iter().map(|ship| Action::delete(&*ship.set)).collect()
+    old.retain(|sized| is_idle(&sized.set));
+    old.iter().map(|sized| Action::delete(&*sized.set)).collect()
 }
 
 fn is_idle(set: &ReplicaSet) -> bool {

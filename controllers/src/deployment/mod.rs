@@ -9,11 +9,11 @@
 //! Recreate ──► shrink old to 0 ──► wait for their pods ──► new set ──► status
 //! ```
 
-mod fleet;
 mod history;
 mod new_set;
 mod plan;
 mod proportion;
+mod replica_sets;
 mod revision;
 mod rolling;
 mod status;

@@ -4,8 +4,8 @@ use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus, ReplicaSet};
 
-use super::fleet::{Fleet, scaled_note, spec_replicas};
 use super::new_set::{collision_count, new_set};
+use super::replica_sets::{ReplicaSets, scaled_note, spec_replicas};
 use super::status::{Progress, is_complete};
 use super::strategy::{is_paused, is_recreate, replicas};
 use super::{history, proportion, revision, rolling, status};
@@ -20,32 +20,37 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(spec) = &deployment.spec else { return Vec::new() };
     let claim = claim(&*deployment, &spec.selector, &world.replica_sets);
     let mut actions = claim.actions;
-    let mut fleet = Fleet::sort(&deployment, claim.owned);
+    let mut replica_sets = ReplicaSets::sort(&deployment, claim.owned);
     if is_deleting(&deployment.metadata) {
-        actions.extend(status::plan(&deployment, &fleet, Progress::Unjudged, now));
-    } else if is_paused(&deployment) || proportion::is_resize(&deployment, &fleet) {
-        proportion::resize(&deployment, &mut fleet);
-        actions.extend(fleet.actions(&deployment));
-        actions.extend(status::plan(&deployment, &fleet, Progress::Unjudged, now));
+        actions.extend(status::plan(&deployment, &replica_sets, Progress::Unjudged, now));
+    } else if is_paused(&deployment) || proportion::is_resize(&deployment, &replica_sets) {
+        proportion::resize(&deployment, &mut replica_sets);
+        actions.extend(replica_sets.actions(&deployment));
+        actions.extend(status::plan(&deployment, &replica_sets, Progress::Unjudged, now));
     } else {
-        actions.extend(roll_out(world, &deployment, &mut fleet, now));
+        actions.extend(roll_out(world, &deployment, &mut replica_sets, now));
     }
     actions
 }
 
-fn roll_out(world: &World, deployment: &Deployment, fleet: &mut Fleet, now: Timestamp) -> Vec<Action> {
-    if is_recreate(deployment) && fleet.old_size() > 0 {
-        fleet.old.iter_mut().for_each(|ship| ship.size = 0);
-        return resize(deployment, fleet, now);
+fn roll_out(
+    world: &World,
+    deployment: &Deployment,
+    replica_sets: &mut ReplicaSets,
+    now: Timestamp,
+) -> Vec<Action> {
+    if is_recreate(deployment) && replica_sets.old_size() > 0 {
+        replica_sets.old.iter_mut().for_each(|sized| sized.size = 0);
+        return resize(deployment, replica_sets, now);
     }
     // Also when the new set is there already, as after a rollback.
-    let waits = is_recreate(deployment) && old_pods_run(world, fleet);
-    let wanted_revision = revision::next(fleet);
-    let Some(new) = &fleet.new else {
+    let waits = is_recreate(deployment) && old_pods_run(world, replica_sets);
+    let wanted_revision = revision::next(replica_sets);
+    let Some(new) = &replica_sets.new else {
         if waits {
-            return status::plan(deployment, fleet, Progress::Judged, now);
+            return status::plan(deployment, replica_sets, Progress::Judged, now);
         }
-        return create(world, deployment, fleet, wanted_revision, now);
+        return create(world, deployment, replica_sets, wanted_revision, now);
     };
     let renumbering = revision::plan(deployment, new, wanted_revision);
     if !renumbering.is_empty() {
@@ -53,21 +58,21 @@ fn roll_out(world: &World, deployment: &Deployment, fleet: &mut Fleet, now: Time
         return renumbering;
     }
     if waits {
-        return status::plan(deployment, fleet, Progress::Judged, now);
+        return status::plan(deployment, replica_sets, Progress::Judged, now);
     }
     if is_recreate(deployment) {
-        fleet.new.iter_mut().for_each(|new| new.size = replicas(deployment));
+        replica_sets.new.iter_mut().for_each(|new| new.size = replicas(deployment));
     } else {
-        rolling::step(deployment, fleet);
+        rolling::step(deployment, replica_sets);
     }
-    resize(deployment, fleet, now)
+    resize(deployment, replica_sets, now)
 }
 
-fn resize(deployment: &Deployment, fleet: &Fleet, now: Timestamp) -> Vec<Action> {
-    let mut actions = fleet.actions(deployment);
-    actions.extend(status::plan(deployment, fleet, Progress::Judged, now));
-    if !fleet.is_resized() && is_complete(deployment, &status::counts(deployment, fleet)) {
-        actions.extend(history::plan(deployment, fleet));
+fn resize(deployment: &Deployment, replica_sets: &ReplicaSets, now: Timestamp) -> Vec<Action> {
+    let mut actions = replica_sets.actions(deployment);
+    actions.extend(status::plan(deployment, replica_sets, Progress::Judged, now));
+    if !replica_sets.is_resized() && is_complete(deployment, &status::counts(deployment, replica_sets)) {
+        actions.extend(history::plan(deployment, replica_sets));
     }
     actions
 }
@@ -75,12 +80,15 @@ fn resize(deployment: &Deployment, fleet: &Fleet, now: Timestamp) -> Vec<Action>
 fn create(
     world: &World,
     deployment: &Deployment,
-    fleet: &Fleet,
+    replica_sets: &ReplicaSets,
     revision: i64,
     now: Timestamp,
 ) -> Vec<Action> {
-    let size =
-        if is_recreate(deployment) { replicas(deployment) } else { rolling::new_size(deployment, fleet) };
+    let size = if is_recreate(deployment) {
+        replicas(deployment)
+    } else {
+        rolling::new_size(deployment, replica_sets)
+    };
     let set = new_set(deployment, size, revision);
     let name = name_of(&set.metadata).to_owned();
     if let Some(other) = world.replica_sets.get(namespace_of(&deployment.metadata), &name) {
@@ -89,7 +97,7 @@ fn create(
     if let Some(error) = world.findings.create_failure(uid_of(&deployment.metadata)) {
         let message = format!("Failed to create new replica set \"{name}\": {error}");
         let note = Action::note(deployment, Severity::Warning, status::CREATE_ERROR, message.clone());
-        let mut actions = status::plan(deployment, fleet, Progress::NotCreated { message }, now);
+        let mut actions = status::plan(deployment, replica_sets, Progress::NotCreated { message }, now);
         actions.extend([note, Action::create(set)]);
         return actions;
     }
@@ -98,7 +106,7 @@ fn create(
     if size > 0 {
         actions.push(scaled_note(deployment, &name, 0, size));
     }
-    actions.extend(status::plan(deployment, fleet, Progress::Created { set: name }, now));
+    actions.extend(status::plan(deployment, replica_sets, Progress::Created { set: name }, now));
     actions
 }
 
@@ -115,8 +123,8 @@ fn clash(deployment: &Deployment, other: &ReplicaSet) -> Vec<Action> {
     vec![Action::update_status(Deployment { status: Some(status), ..deployment.clone() })]
 }
 
-fn old_pods_run(world: &World, fleet: &Fleet) -> bool {
-    let owners = fleet.old.iter().map(|ship| &ship.set.metadata);
+fn old_pods_run(world: &World, replica_sets: &ReplicaSets) -> bool {
+    let owners = replica_sets.old.iter().map(|sized| &sized.set.metadata);
     let mut pods =
         owners.flat_map(|meta| world.pods.by_index(OWNER, &owned_by(namespace_of(meta), uid_of(meta))));
     pods.any(|pod| !is_terminated(&pod))

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use serde_json::{Value, json};
 
-use super::fleet::{Fleet, Ship};
 use super::new_set::{REVISION, REVISION_HISTORY, copied_annotations};
+use super::replica_sets::{ReplicaSets, SizedSet};
 use super::strategy::min_ready_seconds;
 use crate::action::Action;
 use crate::object::{annotate, annotation};
@@ -16,12 +16,12 @@ pub fn revision_of(set: &ReplicaSet) -> i64 {
 }
 
 /// The number that the new set must have: one more than any old set.
-pub fn next(fleet: &Fleet) -> i64 {
-    fleet.old.iter().map(|ship| revision_of(&ship.set)).max().unwrap_or(0) + 1
+pub fn next(replica_sets: &ReplicaSets) -> i64 {
+    replica_sets.old.iter().map(|sized| revision_of(&sized.set)).max().unwrap_or(0) + 1
 }
 
 /// Brings the new set's annotations and minReadySeconds up to date, then the deployment's own revision.
-pub fn plan(deployment: &Deployment, new: &Ship, wanted: i64) -> Vec<Action> {
+pub fn plan(deployment: &Deployment, new: &SizedSet, wanted: i64) -> Vec<Action> {
     if let Some(patch) = set_patch(deployment, &new.set, wanted) {
         return vec![Action::patch(&*new.set, patch)];
     }

@@ -6,7 +6,7 @@
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentCondition, DeploymentStatus, ReplicaSetStatus};
 
-use super::fleet::{Fleet, Ship, spec_replicas};
+use super::replica_sets::{ReplicaSets, SizedSet, spec_replicas};
 use super::strategy::{is_paused, max_unavailable, progress_deadline_seconds, replicas};
 use crate::action::Action;
 use crate::object::{api_time, name_of, plus_seconds, time_until};
@@ -32,14 +32,19 @@ const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 pub const CREATE_ERROR: &str = "ReplicaSetCreateError";
 const PAUSED: &str = "DeploymentPaused";
 
-pub fn plan(deployment: &Deployment, fleet: &Fleet, progress: Progress, now: Timestamp) -> Vec<Action> {
-    let mut status = counts(deployment, fleet);
+pub fn plan(
+    deployment: &Deployment,
+    replica_sets: &ReplicaSets,
+    progress: Progress,
+    now: Timestamp,
+) -> Vec<Action> {
+    let mut status = counts(deployment, replica_sets);
     set_available(deployment, &mut status, now);
     set_paused(deployment, &mut status, now);
-    set_replica_failure(fleet, &mut status, now);
+    set_replica_failure(replica_sets, &mut status, now);
     match progress {
         Progress::Unjudged => {}
-        Progress::Judged => judge(deployment, fleet, &mut status, now),
+        Progress::Judged => judge(deployment, replica_sets, &mut status, now),
         Progress::NotCreated { message } => {
             if progress_deadline_seconds(deployment).is_some() {
                 put(&mut status, condition(PROGRESSING, "False", CREATE_ERROR, message, now));
@@ -62,14 +67,14 @@ pub fn plan(deployment: &Deployment, fleet: &Fleet, progress: Progress, now: Tim
 }
 
 /// The counts as the sets report them; conditions as they were.
-pub fn counts(deployment: &Deployment, fleet: &Fleet) -> DeploymentStatus {
+pub fn counts(deployment: &Deployment, replica_sets: &ReplicaSets) -> DeploymentStatus {
     let sum = |count: fn(&ReplicaSetStatus) -> i32| -> i32 {
-        fleet.all().map(|ship| ship.set.status.as_ref().map_or(0, count)).sum()
+        replica_sets.all().map(|sized| sized.set.status.as_ref().map_or(0, count)).sum()
     };
     let available = sum(|status| status.available_replicas.unwrap_or(0));
-    let wanted: i32 = fleet.all().map(|ship| spec_replicas(&ship.set)).sum();
+    let wanted: i32 = replica_sets.all().map(|sized| spec_replicas(&sized.set)).sum();
     let updated =
-        fleet.new.as_ref().and_then(|new| new.set.status.as_ref()).map_or(0, |status| status.replicas);
+        replica_sets.new.as_ref().and_then(|new| new.set.status.as_ref()).map_or(0, |status| status.replicas);
     DeploymentStatus {
         observed_generation: deployment.metadata.generation,
         replicas: nonzero(sum(|status| status.replicas)),
@@ -102,10 +107,10 @@ fn set_available(deployment: &Deployment, status: &mut DeploymentStatus, now: Ti
 }
 
 /// Passes on why a set cannot create pods; the new set's word first.
-fn set_replica_failure(fleet: &Fleet, status: &mut DeploymentStatus, now: Timestamp) {
-    let sets = fleet.new.iter().chain(&fleet.old);
+fn set_replica_failure(replica_sets: &ReplicaSets, status: &mut DeploymentStatus, now: Timestamp) {
+    let sets = replica_sets.new.iter().chain(&replica_sets.old);
     let mut conditions =
-        sets.flat_map(|ship| ship.set.status.iter().flat_map(|status| status.conditions.iter().flatten()));
+        sets.flat_map(|sized| sized.set.status.iter().flat_map(|status| status.conditions.iter().flatten()));
     match conditions.find(|condition| condition.type_ == REPLICA_FAILURE) {
         Some(failure) => {
             let reason = failure.reason.as_deref().unwrap_or_default();
@@ -131,7 +136,7 @@ fn set_paused(deployment: &Deployment, status: &mut DeploymentStatus, now: Times
     }
 }
 
-fn judge(deployment: &Deployment, fleet: &Fleet, status: &mut DeploymentStatus, now: Timestamp) {
+fn judge(deployment: &Deployment, replica_sets: &ReplicaSets, status: &mut DeploymentStatus, now: Timestamp) {
     if progress_deadline_seconds(deployment).is_none() {
         return remove(status, PROGRESSING);
     }
@@ -140,23 +145,25 @@ fn judge(deployment: &Deployment, fleet: &Fleet, status: &mut DeploymentStatus, 
     if reason == Some(NEW_SET_AVAILABLE) && status.replicas == status.updated_replicas {
         return;
     }
-    let subject = subject(deployment, fleet.new.as_ref());
+    let subject = subject(deployment, replica_sets.new.as_ref());
     if is_complete(deployment, status) {
         let message = format!("{subject} has successfully progressed.");
         put(status, condition(PROGRESSING, "True", NEW_SET_AVAILABLE, message, now));
-    } else if has_progressed(deployment, status) || (reason == Some(CREATE_ERROR) && fleet.new.is_some()) {
+    } else if has_progressed(deployment, status)
+        || (reason == Some(CREATE_ERROR) && replica_sets.new.is_some())
+    {
         let message = format!("{subject} is progressing.");
         restart_clock(status, condition(PROGRESSING, "True", "ReplicaSetUpdated", message, now));
     } else if deadline(deployment, status).is_some_and(|deadline| deadline <= now) {
         let message = format!("{subject} has timed out progressing.");
         put(status, condition(PROGRESSING, "False", TIMED_OUT, message, now));
-    } else if let (None, Some(new)) = (progressing(status), &fleet.new) {
+    } else if let (None, Some(new)) = (progressing(status), &replica_sets.new) {
         let message = format!("Found new replica set \"{}\"", new.name());
         put(status, condition(PROGRESSING, "True", "FoundNewReplicaSet", message, now));
     }
 }
 
-fn subject(deployment: &Deployment, new: Option<&Ship>) -> String {
+fn subject(deployment: &Deployment, new: Option<&SizedSet>) -> String {
     match new {
         Some(new) => format!("ReplicaSet \"{}\"", new.name()),
         None => format!("Deployment \"{}\"", name_of(&deployment.metadata)),

@@ -6,25 +6,25 @@
 use crate::apply::Reply;
 use crate::auth::simple_token::index_of;
 use crate::auth::{Caller, Permit, Tokens};
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::lease::Lessor;
 use crate::net::credentials::Credentials;
-use crate::status::Identity;
 use balsa_proto::store::command::Op;
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub struct Gate {
-    pub identity: Identity,
+pub struct Authorizer {
+    pub context: MemberContext,
     pub lessor: Lessor,
     pub tokens: Tokens,
     /// The name in a client certificate is a user's.
     pub trust_certificates: bool,
 }
 
-impl Gate {
+impl Authorizer {
     pub fn is_open(&self) -> bool {
-        !self.identity.mvcc.auth().is_enabled()
+        !self.context.mvcc.auth().is_enabled()
     }
 
     /// Asked anew for each request of a stream: tokens run out.
@@ -44,14 +44,14 @@ impl Gate {
             Tokens::Jwt(tokens) => tokens.verify(token),
             Tokens::Simple(tokens) => {
                 // Another member may have given it out a moment ago.
-                self.identity.consensus.wait_applied_entry(index_of(token)?).await.ok()?;
+                self.context.consensus.wait_applied_entry(index_of(token)?).await.ok()?;
                 tokens.user_of(token).map(|name| self.recognised(name))
             }
         }
     }
 
     fn recognised(&self, name: String) -> Caller {
-        Caller::User { name, auth_revision: self.identity.mvcc.auth().revision() }
+        Caller::User { name, auth_revision: self.context.mvcc.auth().revision() }
     }
 
     /// Asks on the state as it is on this member now.
@@ -60,7 +60,7 @@ impl Gate {
         caller: &Caller,
         question: impl FnOnce(Permit<'_>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let state = self.identity.mvcc.auth();
+        let state = self.context.mvcc.auth();
         question(Permit { state: &state, caller })
     }
 
@@ -74,7 +74,7 @@ impl Gate {
         if !self.may_be_behind(credentials, &first) {
             return first;
         }
-        self.identity.consensus.read_barrier().await?;
+        self.context.consensus.read_barrier().await?;
         self.try_admit(credentials, &question).await
     }
 
@@ -91,20 +91,20 @@ impl Gate {
     /// Proposes in the sender's name, if he may.
     pub async fn propose(&self, credentials: &Credentials, op: Op) -> Result<Reply, Error> {
         if self.is_open() && credentials.is_empty() {
-            return self.identity.consensus.propose(Caller::Nobody, op).await;
+            return self.context.consensus.propose(Caller::Nobody, op).await;
         }
         let first = self.try_propose(credentials, op.clone()).await;
         if !self.may_be_behind(credentials, &first) {
             return first;
         }
-        self.identity.consensus.read_barrier().await?;
+        self.context.consensus.read_barrier().await?;
         self.try_propose(credentials, op).await
     }
 
     async fn try_propose(&self, credentials: &Credentials, op: Op) -> Result<Reply, Error> {
         let caller = self.caller(credentials).await?;
         self.ask(&caller, |permit| permit.command(&op, &self.lessor))?;
-        self.identity.consensus.propose(caller, op).await
+        self.context.consensus.propose(caller, op).await
     }
 
     /// These mean that nothing was done, and could come of users and roles as they no longer are.
@@ -119,7 +119,7 @@ impl Gate {
     /// After a read: nobody's permission changed while it was under way.
     pub fn unchanged(&self, caller: &Caller) -> Result<(), Error> {
         match caller {
-            Caller::User { auth_revision, .. } if *auth_revision != self.identity.mvcc.auth().revision() => {
+            Caller::User { auth_revision, .. } if *auth_revision != self.context.mvcc.auth().revision() => {
                 Err(Error::AuthOldRevision)
             }
             Caller::User { .. } | Caller::Nobody | Caller::Server => Ok(()),

@@ -93,6 +93,7 @@ fn parse_jwt<'a>(words: impl Iterator<Item = &'a str>) -> Result<JwtOptions, Tok
 
 #[cfg(test)]
 mod tests {
+    use super::*;
 
     #[test]
     fn what_the_flag_may_say() {

@@ -11,14 +11,14 @@ use crate::config::Serving;
 use crate::net::credentials::Encrypted;
 
 #[derive(Debug)]
-pub struct Visitors {
+pub struct CorsPolicy {
     origins: Vec<String>,
     hosts: Vec<String>,
 }
 
-impl Visitors {
-    pub fn new(serving: &Serving) -> Visitors {
-        Visitors { origins: serving.cors.clone(), hosts: serving.host_whitelist.clone() }
+impl CorsPolicy {
+    pub fn new(serving: &Serving) -> CorsPolicy {
+        CorsPolicy { origins: serving.cors.clone(), hosts: serving.host_whitelist.clone() }
     }
 
     /// The answer to a request whose host name is not listed. Over TLS the certificate has vouched for the name.
@@ -73,15 +73,15 @@ mod tests {
 
     fn visit(list: &[&str], headers: &[(&str, &str)]) -> (bool, Option<String>) {
         let list: Vec<String> = list.iter().map(ToString::to_string).collect();
-        let visitors = Visitors { origins: list.clone(), hosts: list };
+        let cors = CorsPolicy { origins: list.clone(), hosts: list };
         let builder = headers
             .iter()
             .fold(Request::get("/health"), |request, (name, value)| request.header(*name, *value));
         let request = builder.body(()).expect("a request");
         let mut page = text(StatusCode::OK, "");
-        visitors.admit(&request, &mut page);
+        cors.admit(&request, &mut page);
         let allowed = header_text(page.headers(), header::ACCESS_CONTROL_ALLOW_ORIGIN).map(ToOwned::to_owned);
-        (visitors.refuse(&request).is_none(), allowed)
+        (cors.refuse(&request).is_none(), allowed)
     }
 
     #[test]
@@ -95,11 +95,11 @@ mod tests {
 
     #[test]
     fn over_tls_any_host_name_will_do() {
-        let visitors = Visitors { origins: Vec::new(), hosts: vec!["h".to_owned()] };
+        let cors = CorsPolicy { origins: Vec::new(), hosts: vec!["h".to_owned()] };
         let mut request = Request::get("/health").header("host", "other").body(()).expect("a request");
-        let refused = visitors.refuse(&request).expect("refused");
+        let refused = cors.refuse(&request).expect("refused");
         assert_eq!(refused.status(), StatusCode::MISDIRECTED_REQUEST);
         request.extensions_mut().insert(Encrypted);
-        assert!(visitors.refuse(&request).is_none());
+        assert!(cors.refuse(&request).is_none());
     }
 }

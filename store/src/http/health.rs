@@ -5,41 +5,41 @@ use http::{Response, StatusCode};
 use tonic::body::Body;
 
 use super::text;
+use crate::context::MemberContext;
 use crate::error::Error;
 pub use crate::metrics::health_checks::{Check, LIVEZ, READYZ};
 use crate::metrics::{HealthChecks, Metrics};
-use crate::status::Identity;
 
 impl Check {
-    async fn run(self, identity: &Identity) -> Result<(), String> {
+    async fn run(self, context: &MemberContext) -> Result<(), String> {
         match self {
-            Check::DataCorruption if identity.mvcc.alarms().any(AlarmType::Corrupt) => {
+            Check::DataCorruption if context.mvcc.alarms().any(AlarmType::Corrupt) => {
                 Err("alarm activated: CORRUPT".to_owned())
             }
             // Damage of the log or the state stops the member, so that there is nobody to ask.
             Check::DataCorruption | Check::SerializableRead => Ok(()),
-            Check::LinearizableRead => read(identity).await.map_err(|error| error.to_string()),
-            Check::NonLearner if identity.is_learner() => Err("the member is a learner".to_owned()),
+            Check::LinearizableRead => read(context).await.map_err(|error| error.to_string()),
+            Check::NonLearner if context.is_learner() => Err("the member is a learner".to_owned()),
             Check::NonLearner => Ok(()),
         }
     }
 }
 
-async fn read(identity: &Identity) -> Result<(), Error> {
-    identity.consensus.read_barrier().await
+async fn read(context: &MemberContext) -> Result<(), Error> {
+    context.consensus.read_barrier().await
 }
 
 /// `/health`: JSON for those who have always asked it.
-pub async fn health(identity: &Identity, metrics: &Metrics, query: &str) -> Response<Body> {
+pub async fn health(context: &MemberContext, metrics: &Metrics, query: &str) -> Response<Body> {
     let serializable = parameters(query).any(|(key, value)| key == "serializable" && value == "true");
-    let outcome = if let Some(alarm) = alarm(identity, query) {
+    let outcome = if let Some(alarm) = alarm(context, query) {
         Err(format!("ALARM {alarm}"))
     } else if serializable {
         Ok(())
-    } else if identity.consensus.leadership().leader.is_none() {
+    } else if context.consensus.leadership().leader.is_none() {
         Err("RAFT NO LEADER".to_owned())
     } else {
-        read(identity).await.map_err(|error| format!("RANGE ERROR:{error}"))
+        read(context).await.map_err(|error| format!("RANGE ERROR:{error}"))
     };
     let (status, healthy, reason) = match outcome {
         Ok(()) => (StatusCode::OK, true, String::new()),
@@ -55,8 +55,8 @@ pub async fn health(identity: &Identity, metrics: &Metrics, query: &str) -> Resp
 }
 
 /// The first alarm that the query does not exclude.
-fn alarm(identity: &Identity, query: &str) -> Option<&'static str> {
-    let alarms = identity.mvcc.alarms().of(AlarmType::None);
+fn alarm(context: &MemberContext, query: &str) -> Option<&'static str> {
+    let alarms = context.mvcc.alarms().of(AlarmType::None);
     let mut names = alarms.iter().map(|alarm| alarm.alarm().as_str_name());
     names.find(|name| !parameters(query).any(|(key, value)| key == "exclude" && value == *name))
 }
@@ -87,14 +87,19 @@ pub fn check_of(path: &str) -> Option<Checks> {
 
 /// `ok`; or a line per check when one failed or the query says `verbose`. An excluded check is not asked, unless it is
 /// the one that the path names.
-pub async fn checks(identity: &Identity, metrics: &Metrics, asked: &Checks, query: &str) -> Response<Body> {
+pub async fn checks(
+    context: &MemberContext,
+    metrics: &Metrics,
+    asked: &Checks,
+    query: &str,
+) -> Response<Body> {
     let counted: &HealthChecks = if asked.is_live { &metrics.livez } else { &metrics.readyz };
     let excluded: Vec<&str> =
         parameters(query).filter(|(key, _)| *key == "exclude").map(|(_, value)| value).collect();
     let verbose = parameters(query).any(|(key, _)| key == "verbose");
     let (mut lines, mut failed) = (String::new(), false);
     for check in asked.checks.iter().filter(|check| asked.is_named || !excluded.contains(&check.name())) {
-        let outcome = check.run(identity).await;
+        let outcome = check.run(context).await;
         counted.count(*check, outcome.is_ok());
         match outcome {
             Ok(()) => lines.push_str(&format!("[+]{} ok\n", check.name())),

@@ -1,32 +1,32 @@
 //! `/metrics`: the member's counters and the readings of its state, under etcd's names.
 
+use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
 use crate::metrics::{Counter, Histogram, Metrics, Page, health_checks, process};
 use crate::mvcc::counts::Counts;
-use crate::status::{CLUSTER_VERSION, Identity, SERVER_VERSION};
 use crate::watch::WatchHub;
 
 impl Metrics {
     /// What this member has to tell at this moment.
-    pub fn render(&self, page: &mut Page, identity: &Identity, hub: &WatchHub) {
-        self.of_server(page, identity);
-        self.of_disk(page, identity);
-        facts(page, identity);
-        of_keys(page, identity);
+    pub fn render(&self, page: &mut Page, context: &MemberContext, hub: &WatchHub) {
+        self.of_server(page, context);
+        self.of_disk(page, context);
+        facts(page, context);
+        of_keys(page, context);
         of_watches(page, hub);
         health_checks::render(page, &[&self.livez, &self.readyz]);
-        let members: Vec<u64> = identity.mvcc.members().iter().map(|member| member.member_id).collect();
-        self.peers.render(page, identity.member_id, &members);
+        let members: Vec<u64> = context.mvcc.members().iter().map(|member| member.member_id).collect();
+        self.peers.render(page, context.member_id, &members);
         process::render(page);
     }
 
-    fn of_server(&self, page: &mut Page, identity: &Identity) {
-        let leadership = identity.consensus.leadership();
-        let progress = identity.consensus.progress();
+    fn of_server(&self, page: &mut Page, context: &MemberContext) {
+        let leadership = context.consensus.leadership();
+        let progress = context.consensus.progress();
         let flag = |is_so: bool| f64::from(u8::from(is_so));
         page.level("etcd_server_has_leader", "1 if a leader is known", flag(leadership.leader.is_some()));
         page.level("etcd_server_is_leader", "1 if this member leads", flag(leadership.is_leader));
-        page.level("etcd_server_is_learner", "1 if this member is a learner", flag(identity.is_learner()));
-        let quota = identity.quota_bytes as f64;
+        page.level("etcd_server_is_learner", "1 if this member is a learner", flag(context.is_learner()));
+        let quota = context.quota_bytes as f64;
         page.level("etcd_server_quota_backend_bytes", "Most bytes of the database; negative: any", quota);
         // etcd names these gauges like counters; so do its dashboards.
         let committed = progress.committed_index as f64;
@@ -57,8 +57,8 @@ impl Metrics {
         page.buckets(name, &[("success", "false")], &self.range_seconds.failed);
     }
 
-    fn of_disk(&self, page: &mut Page, identity: &Identity) {
-        let counts = identity.mvcc.counts();
+    fn of_disk(&self, page: &mut Page, context: &MemberContext) {
+        let counts = context.mvcc.counts();
         let histograms: [(&str, &str, &Histogram); 8] = [
             (
                 "etcd_disk_wal_fsync_duration_seconds",
@@ -95,15 +95,15 @@ impl Metrics {
         page.gauge("etcd_disk_defrag_inflight", "1 while this member defragments", &self.defragmentations);
         let written = self.log.written_bytes.get() as f64;
         page.level("etcd_disk_wal_write_bytes_total", "Bytes written to the raft log", written);
-        let size = identity.mvcc.size();
+        let size = context.mvcc.size();
         let (total, in_use) = (size.total_bytes as f64, size.in_use_bytes as f64);
         page.level("etcd_mvcc_db_total_size_in_bytes", "Bytes that the state takes up", total);
         page.level("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of live state", in_use);
     }
 }
 
-fn of_keys(page: &mut Page, identity: &Identity) {
-    let mvcc = &identity.mvcc;
+fn of_keys(page: &mut Page, context: &MemberContext) {
+    let mvcc = &context.mvcc;
     let counts: &Counts = mvcc.counts();
     let counters: [(&str, &str, &Counter); 8] = [
         ("etcd_mvcc_put_total", "Puts", &counts.puts),
@@ -169,8 +169,8 @@ fn of_watches(page: &mut Page, hub: &WatchHub) {
 }
 
 /// What is said by a label, with the value 1.
-fn facts(page: &mut Page, identity: &Identity) {
-    let id = format!("{:x}", identity.member_id);
+fn facts(page: &mut Page, context: &MemberContext) {
+    let id = format!("{:x}", context.member_id);
     let facts = [
         (
             "etcd_cluster_version",

@@ -7,7 +7,7 @@ mod metrics_page;
 pub mod peer;
 pub mod vars;
 
-pub use cors::Visitors;
+pub use cors::CorsPolicy;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use hyper::body::Incoming;
 use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
+use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
 use crate::gateway;
 use crate::metrics::{self, Metrics};
 use crate::middleware::rpc_stats::RpcStats;
-use crate::status::{CLUSTER_VERSION, Identity, SERVER_VERSION};
 use crate::watch::WatchHub;
 
 const JSON: &str = "application/json";
@@ -31,7 +31,7 @@ const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Routes a request by its path. Cheap to clone.
 #[derive(Clone)]
-pub struct Doors<G> {
+pub struct PortRouter<G> {
     grpc: G,
     pages: Arc<Pages>,
     gateway: Option<GatewayLimits>,
@@ -56,30 +56,30 @@ pub enum Port {
 
 pub struct Pages {
     pub port: Port,
-    pub identity: Identity,
+    pub context: MemberContext,
     pub metrics: Arc<Metrics>,
-    pub visitors: Arc<Visitors>,
+    pub cors: Arc<CorsPolicy>,
     pub rpc_stats: RpcStats,
     pub hub: WatchHub,
 }
 
-impl<G> Doors<G> {
+impl<G> PortRouter<G> {
     pub fn new(grpc: G, pages: Arc<Pages>) -> Self {
-        Doors { grpc, pages, gateway: None, speaks_grpc: true }
+        PortRouter { grpc, pages, gateway: None, speaks_grpc: true }
     }
 
     /// Pages and JSON alone.
     pub fn without_grpc(self) -> Self {
-        Doors { speaks_grpc: false, ..self }
+        PortRouter { speaks_grpc: false, ..self }
     }
 
     /// Answers JSON below `/v3` as well.
     pub fn with_gateway(self, limits: GatewayLimits) -> Self {
-        Doors { gateway: Some(limits), ..self }
+        PortRouter { gateway: Some(limits), ..self }
     }
 }
 
-impl<G> Service<Request<Incoming>> for Doors<G>
+impl<G> Service<Request<Incoming>> for PortRouter<G>
 where
     G: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
     G::Future: Send + 'static,
@@ -115,7 +115,7 @@ where
     G: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Send,
     G::Future: Send,
 {
-    if let Some(refusal) = pages.visitors.refuse(&request) {
+    if let Some(refusal) = pages.cors.refuse(&request) {
         return refusal;
     }
     let (head, body) = request.into_parts();
@@ -125,7 +125,7 @@ where
         Method::OPTIONS => preflight(),
         _ => gateway::serve(grpc, request, limits.max_body_bytes).await,
     };
-    pages.visitors.admit(&visit, &mut answer);
+    pages.cors.admit(&visit, &mut answer);
     answer
 }
 
@@ -161,7 +161,7 @@ fn preflight() -> Response<Body> {
 impl Pages {
     async fn answer(&self, request: &Request<Incoming>) -> Response<Body> {
         let page = match self.port {
-            Port::Client => match self.visitors.refuse(request) {
+            Port::Client => match self.cors.refuse(request) {
                 Some(refusal) => Some(refusal),
                 None if request.method() == Method::OPTIONS => Some(preflight()),
                 None => self.client_page(request).await,
@@ -172,7 +172,7 @@ impl Pages {
         };
         let mut page = page.unwrap_or_else(|| text(StatusCode::NOT_FOUND, "404 page not found\n"));
         if self.port == Port::Client {
-            self.visitors.admit(request, &mut page);
+            self.cors.admit(request, &mut page);
         }
         page
     }
@@ -192,25 +192,25 @@ impl Pages {
             return Some(method_not_allowed());
         }
         Some(match path {
-            "/health" => health::health(&self.identity, &self.metrics, query).await,
+            "/health" => health::health(&self.context, &self.metrics, query).await,
             "/version" => version(),
             "/metrics" => {
                 let mut metrics = metrics::Page::default();
-                self.metrics.render(&mut metrics, &self.identity, &self.hub);
+                self.metrics.render(&mut metrics, &self.context, &self.hub);
                 self.rpc_stats.render(&mut metrics);
                 page(StatusCode::OK, METRICS_TYPE, metrics.into_text())
             }
-            "/debug/vars" => vars::page_of(&self.identity),
-            _ => health::checks(&self.identity, &self.metrics, &checks?, query).await,
+            "/debug/vars" => vars::page_of(&self.context),
+            _ => health::checks(&self.context, &self.metrics, &checks?, query).await,
         })
     }
 
     fn peer_page(&self, request: &Request<Incoming>) -> Option<Response<Body>> {
         let page = match request.uri().path() {
-            "/members" => peer::members(&self.identity),
+            "/members" => peer::members(&self.context),
             "/version" => peer::version(),
             // A downgrade of the cluster is never under way.
-            "/downgrade/enabled" => peer::of_cluster(&self.identity, text(StatusCode::OK, "false")),
+            "/downgrade/enabled" => peer::of_cluster(&self.context, text(StatusCode::OK, "false")),
             _ => return None,
         };
         Some(if request.method() == Method::GET { page } else { method_not_allowed() })

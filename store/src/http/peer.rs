@@ -4,15 +4,15 @@ use http::{HeaderName, HeaderValue, Response, StatusCode};
 use tonic::body::Body;
 
 use super::{JSON, page};
+use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
 use crate::membership::join::{CLUSTER_ID_HEADER, PageMember};
-use crate::status::{CLUSTER_VERSION, Identity, SERVER_VERSION};
 
 /// `/members`.
-pub fn members(identity: &Identity) -> Response<Body> {
-    let table = identity.mvcc.members();
+pub fn members(context: &MemberContext) -> Response<Body> {
+    let table = context.mvcc.members();
     let members: Vec<PageMember> = table.iter().cloned().map(PageMember::from).collect();
     let body = serde_json::to_string(&members).expect("strings and numbers become JSON");
-    of_cluster(identity, page(StatusCode::OK, JSON, body + "\n"))
+    of_cluster(context, page(StatusCode::OK, JSON, body + "\n"))
 }
 
 /// `/version`. A stock etcd that is to join reads here whether it fits to the cluster. It does not, and would wait for ever for
@@ -27,8 +27,8 @@ pub fn version() -> Response<Body> {
 const NOT_OF_ETCD: &str = "none: this is a Balsa store, and an etcd cannot join it";
 
 /// Says which cluster the page is about.
-pub fn of_cluster(identity: &Identity, mut page: Response<Body>) -> Response<Body> {
-    let id = HeaderValue::try_from(format!("{:x}", identity.cluster_id)).expect("hexadecimal digits");
+pub fn of_cluster(context: &MemberContext, mut page: Response<Body>) -> Response<Body> {
+    let id = HeaderValue::try_from(format!("{:x}", context.cluster_id)).expect("hexadecimal digits");
     page.headers_mut().insert(HeaderName::from_static(CLUSTER_ID_HEADER), id);
     page
 }

@@ -7,25 +7,25 @@ use balsa_proto::etcd::etcdserverpb::{
 };
 
 use super::{Lessor, NotPrimary};
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::limits::LEASE_APPLIED_WAIT;
-use crate::status::Identity;
 
 /// What the leader answers about leases, to its clients and to the other members. Cheap to clone.
 #[derive(Clone)]
 pub struct LeaderLeases {
-    pub identity: Identity,
+    pub context: MemberContext,
     pub lessor: Lessor,
 }
 
 impl LeaderLeases {
     /// A lease that is gone is not an error: its time to live is 0.
     pub async fn keep_alive(&self, id: i64) -> Result<LeaseKeepAliveResponse, Error> {
-        self.identity.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
+        self.context.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
         // Between an election and the word of it, or once cut off, nothing is known of the lease's end: ask again.
         let ttl = self.lessor.keep_alive(id).map_err(|NotPrimary| Error::NotLeader)?.unwrap_or(0);
-        self.identity.mvcc.counts().lease_renewals.add(u64::from(ttl > 0));
-        Ok(LeaseKeepAliveResponse { header: Some(self.identity.header()), id, ttl })
+        self.context.mvcc.counts().lease_renewals.add(u64::from(ttl > 0));
+        Ok(LeaseKeepAliveResponse { header: Some(self.context.header()), id, ttl })
     }
 
     /// A lease that is gone is not an error: its time to live is -1.
@@ -33,9 +33,9 @@ impl LeaderLeases {
         &self,
         request: LeaseTimeToLiveRequest,
     ) -> Result<LeaseTimeToLiveResponse, Error> {
-        self.identity.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
+        self.context.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
         let LeaseTimeToLiveRequest { id, keys } = request;
-        let header = Some(self.identity.header());
+        let header = Some(self.context.header());
         Ok(match self.lessor.time_to_live(id, keys) {
             None => LeaseTimeToLiveResponse { header, id, ttl: -1, granted_ttl: 0, keys: Vec::new() },
             Some(lease) => LeaseTimeToLiveResponse {

@@ -15,13 +15,13 @@ use crate::lease::Lessor;
 use crate::limits::{LEASE_EXPIRY_INTERVAL, MAX_LEASE_REVOKES_PER_LOOK};
 
 /// Owns the lessor's role: primary on the leader, silent elsewhere.
-pub struct LeaseExpiry {
+pub struct Revoker {
     pub consensus: ConsensusHandle,
     pub lessor: Lessor,
     pub election_timeout: Duration,
 }
 
-impl LeaseExpiry {
+impl Revoker {
     pub async fn run(self, shutdown: CancellationToken) {
         let mut leadership = self.consensus.watch_leadership();
         let mut looks = tokio::time::interval(LEASE_EXPIRY_INTERVAL);

@@ -19,9 +19,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth::Caller;
 use crate::config::Retention;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::limits::{AUTO_COMPACTION_LOOKS_PER_PERIOD, AUTO_COMPACTION_REVISION_INTERVAL};
-use crate::status::Identity;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -99,7 +99,7 @@ impl Periodic {
 }
 
 /// Looks and compacts until `shutdown`.
-pub async fn run(identity: Identity, retention: Retention, shutdown: CancellationToken) {
+pub async fn run(context: MemberContext, retention: Retention, shutdown: CancellationToken) {
     let mut plan = Plan::new(retention, Instant::now());
     loop {
         tokio::select! {
@@ -107,10 +107,10 @@ pub async fn run(identity: Identity, retention: Retention, shutdown: Cancellatio
             () = shutdown.cancelled() => return,
             () = tokio::time::sleep(plan.interval()) => {}
         }
-        let target = plan.look(Instant::now(), identity.mvcc.revision());
-        let Some(revision) = target.filter(|_| identity.consensus.leadership().is_leader) else { continue };
+        let target = plan.look(Instant::now(), context.mvcc.revision());
+        let Some(revision) = target.filter(|_| context.consensus.leadership().is_leader) else { continue };
         let compact = Op::Compaction(CompactionRequest { revision, physical: false });
-        match identity.consensus.propose(Caller::Server, compact).await {
+        match context.consensus.propose(Caller::Server, compact).await {
             Ok(_) | Err(Error::Compacted) => {
                 tracing::info!(revision, "finished auto compaction");
                 plan.done(Instant::now(), revision);

@@ -19,15 +19,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth::Caller;
 use crate::consensus::peers::Lane;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::mvcc::hash::KvHash;
-use crate::status::Identity;
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct CorruptionChecker {
-    pub identity: Identity,
+    pub context: MemberContext,
 }
 
 /// What another member answered.
@@ -59,7 +59,7 @@ impl CorruptionChecker {
                     revision = own.revision,
                     "found different hash values"
                 );
-                Err(Inconsistent(self.identity.member_id))
+                Err(Inconsistent(self.context.member_id))
             }
             None => Ok(()),
         }
@@ -68,7 +68,7 @@ impl CorruptionChecker {
     /// Compares every `interval` while this member leads.
     pub async fn run_periodic(self, interval: Duration, shutdown: CancellationToken) {
         while wait(interval, &shutdown).await {
-            if !self.identity.consensus.leadership().is_leader {
+            if !self.context.consensus.leadership().is_leader {
                 continue;
             }
             if let Err(error) = self.periodic().await {
@@ -80,9 +80,9 @@ impl CorruptionChecker {
     async fn periodic(&self) -> Result<(), Error> {
         let own = self.own_hash(0).await?;
         let peers = self.peer_hashes(own.revision).await;
-        self.identity.consensus.read_barrier().await?;
+        self.context.consensus.read_barrier().await?;
         let again = self.own_hash(0).await?;
-        if let Some(member) = periodic_verdict(self.identity.member_id, own, again, &peers) {
+        if let Some(member) = periodic_verdict(self.context.member_id, own, again, &peers) {
             self.raise_alarm(member).await;
         }
         Ok(())
@@ -92,20 +92,20 @@ impl CorruptionChecker {
     pub async fn run_compactions(self, interval: Duration, shutdown: CancellationToken) {
         let mut checked_revision = 0;
         while wait(interval, &shutdown).await {
-            if self.identity.consensus.leadership().is_leader {
+            if self.context.consensus.leadership().is_leader {
                 self.compactions(&mut checked_revision).await;
             }
         }
     }
 
     async fn compactions(&self, checked_revision: &mut i64) {
-        for own in self.identity.mvcc.compaction_hashes().newest_first() {
+        for own in self.context.mvcc.compaction_hashes().newest_first() {
             if own.revision <= *checked_revision {
                 return;
             }
             let peers = self.peer_hashes(own.revision).await;
-            let member_count = self.identity.consensus.members().len();
-            match compaction_verdict(self.identity.member_id, own, &peers, member_count) {
+            let member_count = self.context.consensus.members().len();
+            match compaction_verdict(self.context.member_id, own, &peers, member_count) {
                 Verdict::Agreed => {
                     *checked_revision = own.revision;
                     return;
@@ -122,15 +122,15 @@ impl CorruptionChecker {
     }
 
     async fn own_hash(&self, revision: i64) -> Result<KvHash, Error> {
-        let mvcc = self.identity.mvcc.clone();
+        let mvcc = self.context.mvcc.clone();
         host::spawn_blocking(move || mvcc.hash_kv(revision)).await.unwrap_or(Err(Error::Stopped))
     }
 
     /// Of those who answer in time.
     async fn peer_hashes(&self, revision: i64) -> Vec<PeerHash> {
-        let consensus = &self.identity.consensus;
+        let consensus = &self.context.consensus;
         let others = consensus.members();
-        let others = others.iter().filter(|member| member.id != self.identity.member_id);
+        let others = others.iter().filter(|member| member.id != self.context.member_id);
         let ask = |id: u64| async move {
             let mut client = consensus.member_client(Lane::Forward, id)?;
             let answer = client.hash_kv(HashKvRequest { revision });
@@ -157,7 +157,7 @@ impl CorruptionChecker {
         tracing::error!(member = format!("{member_id:x}"), "members disagree: the alarm CORRUPT is raised");
         let action = AlarmAction::Activate as i32;
         let raise = Op::Alarm(AlarmRequest { action, member_id, alarm: AlarmType::Corrupt as i32 });
-        if let Err(error) = self.identity.consensus.propose(Caller::Server, raise).await {
+        if let Err(error) = self.context.consensus.propose(Caller::Server, raise).await {
             tracing::error!(%error, "the alarm CORRUPT was not raised, the next check tries again");
         }
     }

@@ -8,10 +8,10 @@ use std::time::Instant;
 
 use tokio::sync::Mutex;
 
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::mvcc::Mvcc;
-use crate::status::Identity;
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
@@ -20,9 +20,9 @@ pub struct Defragmenter {
 }
 
 impl Defragmenter {
-    pub async fn run(&self, identity: &Identity) -> Result<(), Error> {
+    pub async fn run(&self, context: &MemberContext) -> Result<(), Error> {
         let turn = self.turn.clone().lock_owned().await;
-        let (mvcc, consensus) = (identity.mvcc.clone(), identity.consensus.clone());
+        let (mvcc, consensus) = (context.mvcc.clone(), context.consensus.clone());
         // A client that goes away does not end the work, so that its turn goes with the work.
         let work = host::spawn_blocking(move || {
             let _turn = turn;

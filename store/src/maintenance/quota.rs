@@ -15,9 +15,9 @@ use tokio::time::Instant;
 
 use crate::apply::capped;
 use crate::auth::Caller;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::limits::QUOTA_MEASURE_INTERVAL;
-use crate::status::Identity;
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -26,7 +26,7 @@ pub struct Quota {
 }
 
 struct Inner {
-    identity: Identity,
+    context: MemberContext,
     /// `None`: without bound.
     limit_bytes: Option<u64>,
     meter: Mutex<Meter>,
@@ -39,10 +39,10 @@ struct Meter {
 }
 
 impl Quota {
-    pub fn new(identity: Identity, limit_bytes: Option<u64>) -> Quota {
-        let measured_bytes = identity.mvcc.db_size();
+    pub fn new(context: MemberContext, limit_bytes: Option<u64>) -> Quota {
+        let measured_bytes = context.mvcc.db_size();
         let meter = Meter { measured_at: Instant::now(), measured_bytes, admitted_bytes: 0 };
-        Quota { inner: Arc::new(Inner { identity, limit_bytes, meter: Mutex::new(meter) }) }
+        Quota { inner: Arc::new(Inner { context, limit_bytes, meter: Mutex::new(meter) }) }
     }
 
     /// `NoSpace` if the command would fill the store; the alarm is raised by then.
@@ -60,7 +60,7 @@ impl Quota {
         let mut meter = self.inner.meter.lock();
         let full = |meter: &Meter| meter.measured_bytes + meter.admitted_bytes + cost_bytes >= limit_bytes;
         if full(&meter) || meter.measured_at.elapsed() > QUOTA_MEASURE_INTERVAL {
-            meter.measured_bytes = self.inner.identity.mvcc.db_size();
+            meter.measured_bytes = self.inner.context.mvcc.db_size();
             meter.admitted_bytes = 0;
             meter.measured_at = Instant::now();
         }
@@ -72,7 +72,7 @@ impl Quota {
     }
 
     async fn raise_alarm(&self) {
-        let Identity { member_id, consensus, mvcc, .. } = &self.inner.identity;
+        let MemberContext { member_id, consensus, mvcc, .. } = &self.inner.context;
         let alarm = AlarmType::Nospace as i32;
         if mvcc.alarms().contains(AlarmMember { member_id: *member_id, alarm }) {
             return;

@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::consensus::ConsensusHandle;
 use crate::consensus::start::Started;
-use crate::http::Visitors;
+use crate::http::CorsPolicy;
 use crate::metrics::Metrics;
 use crate::middleware::rpc_stats::RpcStats;
 use crate::services::Shared;
@@ -22,7 +22,7 @@ pub struct Member {
     started: Started,
     shared: Shared,
     metrics: Arc<Metrics>,
-    visitors: Arc<Visitors>,
+    cors: Arc<CorsPolicy>,
     rpc_stats: RpcStats,
     tracker: TaskTracker,
     /// Counts open databases. RocksDB must be closed before the process ends: its own threads do not survive that.
@@ -37,7 +37,7 @@ pub struct Member {
 
 impl Member {
     pub fn consensus(&self) -> &ConsensusHandle {
-        &self.shared.identity.consensus
+        &self.shared.context.consensus
     }
 
     /// Cancelled once it has no place in the cluster any more.

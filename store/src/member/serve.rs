@@ -16,30 +16,30 @@ use crate::config::Config;
 use crate::consensus::peer_traffic::Inbound;
 use crate::consensus::peers::StampCheck;
 use crate::consensus::raft_thread::RaftThread;
-use crate::http::{Doors, GatewayLimits, NoGrpc, Pages, Port};
+use crate::context::MemberContext;
+use crate::http::{GatewayLimits, NoGrpc, Pages, Port, PortRouter};
 use crate::limits::{GRPC_OVERHEAD_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES};
 use crate::maintenance::corruption::CorruptionChecker;
 use crate::membership::level::LEVEL;
 use crate::membership::{Publisher, witness};
-use crate::middleware::authz::{Door, Doored};
+use crate::middleware::authz::{Authz, AuthzLayer};
 use crate::middleware::client_version::ClientVersion;
-use crate::middleware::filter::{GuardLayer, Guarded};
+use crate::middleware::filter::{FilterLayer, Filtered};
 use crate::middleware::inflate::{Inflate, InflateLayer};
-use crate::middleware::learner::LearnerGuard;
+use crate::middleware::learner::LearnerFilter;
 use crate::middleware::need_leader::NeedLeader;
 use crate::middleware::observe::{Observe, Observed};
-use crate::middleware::witness::WitnessGuard;
+use crate::middleware::witness::WitnessFilter;
 use crate::net::ports::Ports;
 use crate::run::StartError;
 use crate::services;
-use crate::status::Identity;
 
 /// The services of the client port with all that stands before them.
 pub type ClientServices = Observed<
     Inflate<
-        Guarded<
+        Filtered<
             ClientVersion,
-            Guarded<WitnessGuard, Guarded<NeedLeader, Doored<Guarded<LearnerGuard, services::Services>>>>,
+            Filtered<WitnessFilter, Filtered<NeedLeader, Authz<Filtered<LearnerFilter, services::Services>>>>,
         >,
     >,
 >;
@@ -47,7 +47,7 @@ pub type ClientServices = Observed<
 impl Member {
     /// What the other members may call.
     pub fn peer_routes(&self) -> Inbound<Routes> {
-        let Identity { cluster_id, member_id, consensus, mvcc, .. } = self.shared.identity.clone();
+        let MemberContext { cluster_id, member_id, consensus, mvcc, .. } = self.shared.context.clone();
         let service = self.started.peer_service(self.shared.clone());
         let server = PeerServer::new(service)
             .max_decoding_message_size(MAX_PEER_MESSAGE_BYTES)
@@ -61,8 +61,8 @@ impl Member {
     /// What must answer before the member serves clients: the other members need this one, and whoever looks at a member
     /// that does not get on must see why.
     pub fn serve_early(&self, ports: &mut Ports, raft_thread: &RaftThread) -> Vec<JoinHandle<()>> {
-        let for_peers = Doors::new(self.peer_routes(), self.pages(Port::Peer));
-        let for_metrics = Doors::new(NoGrpc, self.pages(Port::Metrics));
+        let for_peers = PortRouter::new(self.peer_routes(), self.pages(Port::Peer));
+        let for_metrics = PortRouter::new(NoGrpc, self.pages(Port::Metrics));
         let peers = std::mem::take(&mut ports.peers)
             .into_iter()
             .map(|listener| raft_thread.spawn(listener.serve(for_peers.clone(), self.core.clone())));
@@ -73,20 +73,20 @@ impl Member {
     }
 
     /// JSON for clients, where plain HTTP is served to them.
-    fn with_gateway<G>(&self, config: &Config, doors: Doors<G>) -> Doors<G> {
+    fn with_gateway<G>(&self, config: &Config, router: PortRouter<G>) -> PortRouter<G> {
         if !config.serving.gateway {
-            return doors;
+            return router;
         }
-        doors.with_gateway(GatewayLimits { max_body_bytes: json_bytes(config.max_request_bytes) })
+        router.with_gateway(GatewayLimits { max_body_bytes: json_bytes(config.max_request_bytes) })
     }
 
     fn pages(&self, port: Port) -> Arc<Pages> {
-        let (identity, metrics) = (self.shared.identity.clone(), self.metrics.clone());
+        let (context, metrics) = (self.shared.context.clone(), self.metrics.clone());
         Arc::new(Pages {
             port,
-            identity,
+            context,
             metrics,
-            visitors: self.visitors.clone(),
+            cors: self.cors.clone(),
             rpc_stats: self.rpc_stats.clone(),
             hub: self.shared.hub.clone(),
         })
@@ -94,15 +94,16 @@ impl Member {
 
     /// What clients may call, once the member [has found its place](Self::publish).
     pub fn client_services(&self) -> ClientServices {
-        let services = GuardLayer(LearnerGuard { identity: self.shared.identity.clone() })
+        let services = FilterLayer(LearnerFilter { context: self.shared.context.clone() })
             .layer(services::services(&self.shared));
-        let guard = GuardLayer(NeedLeader { consensus: self.consensus().clone() });
+        let need_leader = FilterLayer(NeedLeader { consensus: self.consensus().clone() });
         let observe = Observe { stats: self.rpc_stats.clone() };
-        let door = Door { gate: self.shared.gate.clone() };
+        let authz = AuthzLayer { authorizer: self.shared.authorizer.clone() };
         let inflate =
             InflateLayer { max_bytes: self.shared.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES) };
-        let witness = GuardLayer(WitnessGuard { is_witness: self.shared.is_witness });
-        let services = GuardLayer(ClientVersion).layer(witness.layer(guard.layer(door.layer(services))));
+        let witness = FilterLayer(WitnessFilter { is_witness: self.shared.is_witness });
+        let services =
+            FilterLayer(ClientVersion).layer(witness.layer(need_leader.layer(authz.layer(services))));
         observe.layer(inflate.layer(services))
     }
 
@@ -125,16 +126,16 @@ impl Member {
             registered = self.register(config) => registered?,
         }
         if config.maintenance.initial_corrupt_check {
-            CorruptionChecker { identity: self.shared.identity.clone() }.initial().await?;
+            CorruptionChecker { context: self.shared.context.clone() }.initial().await?;
         }
         let services = self.client_services();
         let port = if ports.http.is_empty() { Port::Client } else { Port::Grpc };
-        let service = self.with_gateway(config, Doors::new(services.clone(), self.pages(port)));
+        let service = self.with_gateway(config, PortRouter::new(services.clone(), self.pages(port)));
         let clients = ports.clients.into_iter();
         let mut serving: Vec<_> = clients
             .map(|listener| tokio::spawn(listener.serve(service.clone(), self.clients.clone())))
             .collect();
-        let pages = Doors::new(services, self.pages(Port::Client)).without_grpc();
+        let pages = PortRouter::new(services, self.pages(Port::Client)).without_grpc();
         let pages = self.with_gateway(config, pages);
         let http = ports.http.into_iter();
         serving
@@ -185,10 +186,10 @@ impl Member {
         } else {
             (config.name.clone(), config.advertise_client_urls.iter().map(ToString::to_string).collect())
         };
-        let member_id = self.shared.identity.member_id;
+        let member_id = self.shared.context.member_id;
         Publisher {
             consensus: self.consensus().clone(),
-            table: self.shared.identity.mvcc.watch_members(),
+            table: self.shared.context.mvcc.watch_members(),
             attributes: MemberAttributes { member_id, name, client_urls, level: LEVEL },
             data_dir: config.data_dir.clone(),
             retry_interval: config.heartbeat_interval,

@@ -13,7 +13,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Member;
 use crate::apply::{Applier, ApplyOptions};
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
 use crate::auth::{SimpleTokens, Tokens};
 use crate::backend::{Backend, BackendError, RocksBackend};
 use crate::config::{self, Config, Url};
@@ -24,9 +24,10 @@ use crate::consensus::snapshot::SnapshotRoot;
 use crate::consensus::start::{Settings, Tasks};
 use crate::consensus::wal::{Disk, HostDisk};
 use crate::consensus::{self, InitialMembers, MemberNode, wal};
-use crate::http::Visitors;
+use crate::context::MemberContext;
+use crate::http::CorsPolicy;
 use crate::lease::leader::LeaderLeases;
-use crate::lease::revoker::LeaseExpiry;
+use crate::lease::revoker::Revoker;
 use crate::limits::{ADVISED_QUOTA_BYTES, MAX_REQUEST_BYTES};
 use crate::maintenance::auto_compaction;
 use crate::maintenance::corruption::CorruptionChecker;
@@ -39,7 +40,6 @@ use crate::middleware::rpc_stats::RpcStats;
 use crate::mvcc::Mvcc;
 use crate::run::{StartError, connector};
 use crate::services::Shared;
-use crate::status::Identity;
 
 /// Opens the state; the token counts how long it is open.
 pub type OpenState = Box<dyn FnOnce(TaskTrackerToken) -> Result<Arc<dyn Backend>, BackendError> + Send>;
@@ -134,7 +134,7 @@ impl Member {
         }
 
         let consensus = started.consensus();
-        let expiry = LeaseExpiry {
+        let expiry = Revoker {
             consensus: consensus.clone(),
             lessor: lessor.clone(),
             election_timeout: config.election_timeout,
@@ -161,24 +161,24 @@ impl Member {
                 "the quota is above the advised maximum"
             );
         }
-        let identity = Identity { cluster_id, member_id, consensus, mvcc, quota_bytes };
-        start_maintenance(maintenance, &identity, &tracker, &core);
+        let context = MemberContext { cluster_id, member_id, consensus, mvcc, quota_bytes };
+        start_maintenance(maintenance, &context, &tracker, &core);
         let rules = Rules { strict: config.strict_reconfig_check, max_learners: config.max_learners };
-        let gate = Gate {
-            identity: identity.clone(),
+        let authorizer = Authorizer {
+            context: context.clone(),
             lessor: lessor.clone(),
             tokens: Tokens::open(&config.access.tokens, simple_tokens)?,
             trust_certificates: config.client_tls.require_client_cert,
         };
         let shared = Shared {
-            identity: identity.clone(),
+            context: context.clone(),
             hub,
-            leases: LeaderLeases { identity: identity.clone(), lessor },
-            members: LeaderMembers { identity: identity.clone(), rules },
+            leases: LeaderLeases { context: context.clone(), lessor },
+            members: LeaderMembers { context: context.clone(), rules },
             snapshots: snapshots.clone(),
-            quota: Quota::new(identity, u64::try_from(quota_bytes).ok()),
+            quota: Quota::new(context, u64::try_from(quota_bytes).ok()),
             defragmenter: Defragmenter::default(),
-            gate,
+            authorizer,
             is_witness: config.witness,
             data_dir: config.data_dir.clone(),
             bcrypt_cost: config.access.bcrypt_cost,
@@ -188,39 +188,28 @@ impl Member {
             watch_progress_interval: config.serving.watch_progress_interval,
             shutdown: clients.clone(),
         };
-        let visitors = Arc::new(Visitors::new(&config.serving));
+        let cors = Arc::new(CorsPolicy::new(&config.serving));
         let rpc_stats = RpcStats::new(&config.serving);
-        Ok(Member {
-            started,
-            shared,
-            metrics,
-            visitors,
-            rpc_stats,
-            tracker,
-            databases,
-            core,
-            clients,
-            removed,
-        })
+        Ok(Member { started, shared, metrics, cors, rpc_stats, tracker, databases, core, clients, removed })
     }
 }
 
 /// Starts what looks after the state by itself.
 fn start_maintenance(
     config: &config::Maintenance,
-    identity: &Identity,
+    context: &MemberContext,
     tracker: &TaskTracker,
     stop: &CancellationToken,
 ) {
-    let checker = || CorruptionChecker { identity: identity.clone() };
+    let checker = || CorruptionChecker { context: context.clone() };
     if let Some(retention) = config.auto_compaction {
-        tracker.spawn(auto_compaction::run(identity.clone(), retention, stop.clone()));
+        tracker.spawn(auto_compaction::run(context.clone(), retention, stop.clone()));
     }
     if let Some(interval) = config.corrupt_check_interval {
         tracker.spawn(checker().run_periodic(interval, stop.clone()));
     }
     if let Some(interval) = config.compact_hash_check_interval {
-        identity.mvcc.compaction_hashes().keep();
+        context.mvcc.compaction_hashes().keep();
         tracker.spawn(checker().run_compactions(interval, stop.clone()));
     }
 }
@@ -232,11 +221,11 @@ fn member_dir(config: &Config) -> PathBuf {
 fn open_log(
     disk: Arc<dyn Disk>,
     dir: &Path,
-    identity: (u64, u64),
+    ids: (u64, u64),
     metrics: &Metrics,
     open: TaskTrackerToken,
 ) -> Result<LogStore, StartError> {
-    let opened = LogStore::open(disk, &dir.join("wal"), identity, metrics.log.clone(), Some(open));
+    let opened = LogStore::open(disk, &dir.join("wal"), ids, metrics.log.clone(), Some(open));
     opened.map_err(|error| match error {
         log_store::OpenError::Wal(wal::OpenError::InUse { .. }) => {
             StartError::DataDirInUse { path: dir.to_owned() }

@@ -14,9 +14,9 @@ use crate::apply::Reply;
 use crate::auth::Caller;
 use crate::config::ids::added_member_id;
 use crate::consensus::{MemberView, PeerView};
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
-use crate::status::Identity;
 
 /// A learner is ready once it has this share of the leader's log. etcd's value.
 const READY_PERCENT: u64 = 90;
@@ -71,20 +71,20 @@ impl Change {
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct LeaderMembers {
-    pub identity: Identity,
+    pub context: MemberContext,
     pub rules: Rules,
 }
 
 impl LeaderMembers {
     /// Only while this member leads. Answers with all members after the change.
     pub async fn change(&self, change: Change) -> Result<Vec<MemberRecord>, Error> {
-        self.identity.consensus.read_barrier().await?;
-        if !self.identity.consensus.leadership().is_leader {
+        self.context.consensus.read_barrier().await?;
+        if !self.context.consensus.leadership().is_leader {
             return Err(Error::NotLeader);
         }
         self.check(&change)?;
         let (op, arrived) = self.command(change);
-        match self.identity.consensus.propose(Caller::Server, op).await? {
+        match self.context.consensus.propose(Caller::Server, op).await? {
             Reply::Members(members) => {
                 self.wait_for_raft(arrived).await;
                 Ok(members)
@@ -115,7 +115,7 @@ impl LeaderMembers {
 
     /// The change stands already: that raft follows late, or under another leader, is not an error.
     async fn wait_for_raft(&self, arrived: Arrived) {
-        let consensus = &self.identity.consensus;
+        let consensus = &self.context.consensus;
         // A leader that removes itself hears nothing of the end: its heir does the rest.
         if arrived == Arrived::Gone(consensus.member_id()) {
             return;
@@ -126,8 +126,8 @@ impl LeaderMembers {
     }
 
     fn check(&self, change: &Change) -> Result<(), Error> {
-        let table = self.identity.mvcc.members();
-        let health = Health { own_id: self.identity.member_id, peers: &|id| self.peer(id) };
+        let table = self.context.mvcc.members();
+        let health = Health { own_id: self.context.member_id, peers: &|id| self.peer(id) };
         match change {
             Change::Promote(id) => {
                 self.learner_is_ready(&table, *id)?;
@@ -145,7 +145,7 @@ impl LeaderMembers {
     }
 
     fn peer(&self, id: u64) -> Option<PeerView> {
-        self.identity.consensus.peers().get(&id).copied()
+        self.context.consensus.peers().get(&id).copied()
     }
 
     fn learner_is_ready(&self, table: &MemberTable, id: u64) -> Result<(), Error> {
@@ -153,7 +153,7 @@ impl LeaderMembers {
             return Err(Error::MemberNotLearner);
         }
         let have = self.peer(id).map_or(0, |peer| peer.matched_index);
-        let want = self.identity.consensus.progress().last_index;
+        let want = self.context.consensus.progress().last_index;
         let is_ready = have > 0 && u128::from(have) * 100 >= u128::from(want) * u128::from(READY_PERCENT);
         if is_ready { Ok(()) } else { Err(Error::LearnerNotReady) }
     }

@@ -12,7 +12,7 @@ use tonic::body::Body;
 use tower::{Layer, Service};
 
 use crate::auth::Permit;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
 use crate::error::Error;
 use crate::net::credentials::Credentials;
 
@@ -124,25 +124,25 @@ pub fn need_of(path: &str) -> Need {
 
 /// Refuses what its sender may not do at all.
 #[derive(Clone)]
-pub struct Door {
-    pub gate: Gate,
+pub struct AuthzLayer {
+    pub authorizer: Authorizer,
 }
 
-impl<S> Layer<S> for Door {
-    type Service = Doored<S>;
+impl<S> Layer<S> for AuthzLayer {
+    type Service = Authz<S>;
 
-    fn layer(&self, inner: S) -> Doored<S> {
-        Doored { gate: self.gate.clone(), inner }
+    fn layer(&self, inner: S) -> Authz<S> {
+        Authz { authorizer: self.authorizer.clone(), inner }
     }
 }
 
 #[derive(Clone)]
-pub struct Doored<S> {
-    gate: Gate,
+pub struct Authz<S> {
+    authorizer: Authorizer,
     inner: S,
 }
 
-impl<S, B> Service<Request<B>> for Doored<S>
+impl<S, B> Service<Request<B>> for Authz<S>
 where
     S: Service<Request<B>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
@@ -158,15 +158,15 @@ where
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let need = need_of(request.uri().path());
-        if self.gate.is_open() || matches!(need, Need::Nothing | Need::Keys) {
+        if self.authorizer.is_open() || matches!(need, Need::Nothing | Need::Keys) {
             return Either::Left(self.inner.call(request));
         }
-        let gate = self.gate.clone();
+        let authorizer = self.authorizer.clone();
         // The one that was polled ready serves this request.
         let fresh = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, fresh);
         Either::Right(Box::pin(async move {
-            match pass(&gate, need, &Credentials::of_http(&request)).await {
+            match pass(&authorizer, need, &Credentials::of_http(&request)).await {
                 Ok(()) => inner.call(request).await,
                 Err(error) => Ok(Status::from(error).into_http()),
             }
@@ -174,13 +174,13 @@ where
     }
 }
 
-async fn pass(gate: &Gate, need: Need, credentials: &Credentials) -> Result<(), Error> {
+async fn pass(authorizer: &Authorizer, need: Need, credentials: &Credentials) -> Result<(), Error> {
     let question = |permit: Permit<'_>| match need {
         Need::Nothing | Need::Keys => Ok(()),
         Need::User => permit.user(),
         Need::Root => permit.root(),
     };
-    gate.admit(credentials, question).await.map(|_| ())
+    authorizer.admit(credentials, question).await.map(|_| ())
 }
 
 #[cfg(test)]

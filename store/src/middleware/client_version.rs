@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 
-use super::filter::Guard;
+use super::filter::Filter;
 use crate::error::Error;
 
 pub const KEY: &str = "client-api-version";
@@ -16,7 +16,7 @@ pub fn of(metadata: &HeaderMap) -> Option<&str> {
 #[derive(Clone)]
 pub struct ClientVersion;
 
-impl Guard for ClientVersion {
+impl Filter for ClientVersion {
     fn refusal(&self, _: &str, metadata: &HeaderMap) -> Option<Error> {
         let is_text = |value: &http::HeaderValue| std::str::from_utf8(value.as_bytes()).is_ok();
         (!metadata.get(KEY).is_none_or(is_text)).then_some(Error::InvalidClientApiVersion)

@@ -11,31 +11,31 @@ use tower::{Layer, Service};
 
 use crate::error::Error;
 
-pub trait Guard: Clone {
+pub trait Filter: Clone {
     /// `None`: let it pass. `path` is `/package.Service/Method`.
     fn refusal(&self, path: &str, metadata: &HeaderMap) -> Option<Error>;
 }
 
 /// Puts a guard before services.
-pub struct GuardLayer<G>(pub G);
+pub struct FilterLayer<G>(pub G);
 
-impl<G: Guard, S> Layer<S> for GuardLayer<G> {
-    type Service = Guarded<G, S>;
+impl<G: Filter, S> Layer<S> for FilterLayer<G> {
+    type Service = Filtered<G, S>;
 
-    fn layer(&self, inner: S) -> Guarded<G, S> {
-        Guarded { guard: self.0.clone(), inner }
+    fn layer(&self, inner: S) -> Filtered<G, S> {
+        Filtered { filter: self.0.clone(), inner }
     }
 }
 
 #[derive(Clone)]
-pub struct Guarded<G, S> {
-    guard: G,
+pub struct Filtered<G, S> {
+    filter: G,
     inner: S,
 }
 
-impl<G, S, B> Service<Request<B>> for Guarded<G, S>
+impl<G, S, B> Service<Request<B>> for Filtered<G, S>
 where
-    G: Guard,
+    G: Filter,
     S: Service<Request<B>, Response = Response<Body>, Error = Infallible>,
 {
     type Response = Response<Body>;
@@ -47,7 +47,7 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        match self.guard.refusal(request.uri().path(), request.headers()) {
+        match self.filter.refusal(request.uri().path(), request.headers()) {
             Some(error) => Either::Left(ready(Ok(Status::from(error).into_http()))),
             None => Either::Right(self.inner.call(request)),
         }

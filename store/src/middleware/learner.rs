@@ -4,9 +4,9 @@
 
 use http::HeaderMap;
 
-use super::filter::Guard;
+use super::filter::Filter;
+use crate::context::MemberContext;
 use crate::error::Error;
-use crate::status::Identity;
 
 const SERVED: &[&str] = &[
     "/etcdserverpb.KV/Range",
@@ -17,12 +17,12 @@ const SERVED: &[&str] = &[
 ];
 
 #[derive(Clone)]
-pub struct LearnerGuard {
-    pub identity: Identity,
+pub struct LearnerFilter {
+    pub context: MemberContext,
 }
 
-impl Guard for LearnerGuard {
+impl Filter for LearnerFilter {
     fn refusal(&self, path: &str, _: &HeaderMap) -> Option<Error> {
-        (self.identity.is_learner() && !SERVED.contains(&path)).then_some(Error::NotSupportedForLearner)
+        (self.context.is_learner() && !SERVED.contains(&path)).then_some(Error::NotSupportedForLearner)
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use http::HeaderMap;
 
-use super::filter::Guard;
+use super::filter::Filter;
 use crate::consensus::ConsensusHandle;
 use crate::error::Error;
 use crate::limits::NO_LEADER_ELECTION_TIMEOUTS;
@@ -41,7 +41,7 @@ pub struct NeedLeader {
     pub consensus: ConsensusHandle,
 }
 
-impl Guard for NeedLeader {
+impl Filter for NeedLeader {
     fn refusal(&self, _: &str, metadata: &HeaderMap) -> Option<Error> {
         let leaderless = wants_leader(metadata) && self.consensus.leadership().leader.is_none();
         leaderless.then_some(Error::NoLeader)

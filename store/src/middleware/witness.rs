@@ -2,18 +2,18 @@
 
 use http::HeaderMap;
 
-use super::filter::Guard;
+use super::filter::Filter;
 use crate::error::Error;
 
 const SERVED: &[&str] =
     &["/etcdserverpb.Maintenance/Status", "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"];
 
 #[derive(Clone)]
-pub struct WitnessGuard {
+pub struct WitnessFilter {
     pub is_witness: bool,
 }
 
-impl Guard for WitnessGuard {
+impl Filter for WitnessFilter {
     fn refusal(&self, path: &str, _: &HeaderMap) -> Option<Error> {
         (self.is_witness && !SERVED.contains(&path)).then_some(Error::NotSupportedForWitness)
     }

@@ -24,7 +24,7 @@ const MAX_HELD_BYTES: usize = 16_384 + FRAME_HEAD_BYTES;
 const AUTHORITY_INDEX: usize = 1;
 const SCHEMES: [&[u8]; 2] = [b"http://", b"https://"];
 
-pub struct AuthorityFilter<S> {
+pub struct AuthorityRewriter<S> {
     stream: S,
     state: State,
     /// What came and cannot go on yet: the beginning of a frame.
@@ -45,13 +45,13 @@ enum State {
     Blind,
 }
 
-impl<S> AuthorityFilter<S> {
+impl<S> AuthorityRewriter<S> {
     pub fn new(stream: S) -> Self {
         Self { stream, state: State::Preface(0), held: Vec::new(), free: 0 }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for AuthorityFilter<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for AuthorityRewriter<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -100,7 +100,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for AuthorityFilter<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for AuthorityFilter<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for AuthorityRewriter<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, buf)
     }

@@ -34,7 +34,7 @@ async fn through(sent: &[u8], piece: usize) -> Vec<u8> {
     }
     drop(client);
     let mut got = Vec::new();
-    AuthorityFilter::new(server).read_to_end(&mut got).await.unwrap();
+    AuthorityRewriter::new(server).read_to_end(&mut got).await.unwrap();
     got
 }
 

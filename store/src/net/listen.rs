@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
-use super::authority_rewriter::AuthorityFilter;
+use super::authority_rewriter::AuthorityRewriter;
 use super::credentials::{self, CommonName, Connection};
 use super::tls::{Inbound, check_origin};
 use crate::config::{Address, Serving, Url};
@@ -78,8 +78,8 @@ impl Listener {
                     credentials::remember(Request::extensions_mut(&mut request), &known);
                     request
                 }));
-                let connection =
-                    http.serve_connection_with_upgrades(TokioIo::new(AuthorityFilter::new(stream)), service);
+                let connection = http
+                    .serve_connection_with_upgrades(TokioIo::new(AuthorityRewriter::new(stream)), service);
                 tokio::select! {
                     served = watcher.watch(connection.into_owned()) => if let Err(error) = served {
                         tracing::debug!(%error, "a connection ended with an error");

@@ -25,27 +25,27 @@ use tonic::{Request, Response, Status};
 
 use super::Shared;
 use crate::apply::Reply;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
 use crate::auth::{AuthState, Caller, Permit, ROOT, Tokens, password, simple_token};
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::net::credentials::Credentials;
-use crate::status::Identity;
 
 /// Stock etcd's words; they are in none of its tables, so that the code is `Unknown`.
 const NO_PASSWORD_USER: &str = "auth: authentication failed, password was given for no password user";
 
 pub struct AuthService {
-    identity: Identity,
-    gate: Gate,
+    context: MemberContext,
+    authorizer: Authorizer,
     bcrypt_cost: u32,
 }
 
 impl AuthService {
     pub fn new(shared: &Shared) -> Self {
         AuthService {
-            identity: shared.identity.clone(),
-            gate: shared.gate.clone(),
+            context: shared.context.clone(),
+            authorizer: shared.authorizer.clone(),
             bcrypt_cost: shared.bcrypt_cost,
         }
     }
@@ -61,12 +61,12 @@ impl AuthService {
     }
 
     async fn changed(&self, credentials: &Credentials, op: Op) -> Result<Option<ResponseHeader>, Status> {
-        Ok(self.header(auth_changed(self.gate.propose(credentials, op).await?).revision))
+        Ok(self.header(auth_changed(self.authorizer.propose(credentials, op).await?).revision))
     }
 
     fn header(&self, revision: i64) -> Option<ResponseHeader> {
         let mut header = Some(ResponseHeader { revision, ..ResponseHeader::default() });
-        self.identity.fill(&mut header);
+        self.context.fill(&mut header);
         header
     }
 
@@ -76,14 +76,14 @@ impl AuthService {
         request: &Request<T>,
         question: impl Fn(Permit<'_>) -> Result<(), Error>,
     ) -> Result<(Option<ResponseHeader>, Arc<AuthState>), Status> {
-        self.identity.consensus.read_barrier().await?;
-        self.gate.admit(&Credentials::of(request), question).await?;
-        Ok((Some(self.identity.header()), self.identity.mvcc.auth()))
+        self.context.consensus.read_barrier().await?;
+        self.authorizer.admit(&Credentials::of(request), question).await?;
+        Ok((Some(self.context.header()), self.context.mvcc.auth()))
     }
 
     /// The auth revision at which the password was right.
     async fn check_password(&self, name: &str, password: &str) -> Result<u64, Status> {
-        let state = self.identity.mvcc.auth();
+        let state = self.context.mvcc.auth();
         if !state.is_enabled() {
             return Err(Error::AuthNotEnabled.into());
         }
@@ -95,15 +95,15 @@ impl AuthService {
     }
 
     async fn token(&self, name: &str, auth_revision: u64) -> Result<AuthChanged, Status> {
-        match &self.gate.tokens {
+        match &self.authorizer.tokens {
             Tokens::Jwt(tokens) => {
                 let token =
                     tokens.sign(name, auth_revision).map_err(|error| Status::unknown(error.to_string()))?;
-                Ok(AuthChanged { revision: self.identity.mvcc.revision(), token })
+                Ok(AuthChanged { revision: self.context.mvcc.revision(), token })
             }
             Tokens::Simple(_) => {
                 let issue = IssueToken { user: name.to_owned(), prefix: simple_token::random_prefix() };
-                let issue = self.identity.consensus.propose(Caller::Server, Op::IssueToken(issue));
+                let issue = self.context.consensus.propose(Caller::Server, Op::IssueToken(issue));
                 Ok(auth_changed(issue.await?))
             }
         }
@@ -186,12 +186,12 @@ impl Auth for AuthService {
         request: Request<AuthenticateRequest>,
     ) -> Result<Response<AuthenticateResponse>, Status> {
         let AuthenticateRequest { name, password } = request.into_inner();
-        self.identity.consensus.read_barrier().await?;
+        self.context.consensus.read_barrier().await?;
         loop {
             let checked_at = self.check_password(&name, &password).await?;
             let AuthChanged { revision, token } = self.token(&name, checked_at).await?;
-            self.identity.consensus.read_barrier().await?;
-            if self.identity.mvcc.auth().revision() == checked_at {
+            self.context.consensus.read_barrier().await?;
+            if self.context.mvcc.auth().revision() == checked_at {
                 let header = self.header(revision);
                 return Ok(Response::new(AuthenticateResponse { header, token }));
             }

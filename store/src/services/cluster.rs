@@ -15,24 +15,24 @@ use tonic::{Request, Response, Status};
 
 use super::Shared;
 use crate::config::parse_urls;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::membership::{Change, LeaderMembers};
-use crate::status::Identity;
 
 pub struct ClusterService {
-    identity: Identity,
+    context: MemberContext,
     members: LeaderMembers,
     election_timeout: Duration,
 }
 
 impl ClusterService {
     pub fn new(shared: &Shared) -> Self {
-        let Shared { identity, members, election_timeout, .. } = shared.clone();
-        ClusterService { identity, members, election_timeout }
+        let Shared { context, members, election_timeout, .. } = shared.clone();
+        ClusterService { context, members, election_timeout }
     }
 
     fn header(&self) -> Option<ResponseHeader> {
-        Some(self.identity.header_without_revision())
+        Some(self.context.header_without_revision())
     }
 
     /// Tries until the request timeout while it is certain that nothing was done.
@@ -45,15 +45,15 @@ impl ClusterService {
                 }
             }
         };
-        let patience = self.identity.consensus.request_timeout();
+        let patience = self.context.consensus.request_timeout();
         tokio::time::timeout(patience, attempts).await.unwrap_or(Err(Error::Timeout))
     }
 
     async fn try_change(&self, change: &Change) -> Result<Vec<MemberRecord>, Error> {
-        if self.identity.consensus.leadership().is_leader {
+        if self.context.consensus.leadership().is_leader {
             return self.members.change(change.clone()).await;
         }
-        let mut client = self.identity.consensus.leader_client().ok_or(Error::NoLeader)?;
+        let mut client = self.context.consensus.leader_client().ok_or(Error::NoLeader)?;
         let response = client.change_members(change.to_wire()).await;
         response
             .map(|response| response.into_inner().members)
@@ -62,7 +62,7 @@ impl ClusterService {
 
     /// Until leadership changes, or for a moment.
     async fn wait_for_news(&self) -> Result<(), Error> {
-        let mut leadership = self.identity.consensus.watch_leadership();
+        let mut leadership = self.context.consensus.watch_leadership();
         leadership.mark_unchanged();
         Ok(leadership.changed_within(self.election_timeout / 10).await?)
     }
@@ -97,9 +97,9 @@ impl Cluster for ClusterService {
         request: Request<MemberListRequest>,
     ) -> Result<Response<MemberListResponse>, Status> {
         if request.into_inner().linearizable {
-            self.identity.consensus.read_barrier().await?;
+            self.context.consensus.read_barrier().await?;
         }
-        let members = self.identity.mvcc.members().iter().cloned().map(member).collect();
+        let members = self.context.mvcc.members().iter().cloned().map(member).collect();
         Ok(Response::new(MemberListResponse { header: self.header(), members }))
     }
 
@@ -138,7 +138,7 @@ impl Cluster for ClusterService {
         request: Request<MemberPromoteRequest>,
     ) -> Result<Response<MemberPromoteResponse>, Status> {
         let members = members(self.change(Change::Promote(request.into_inner().id)).await?);
-        self.identity.consensus.metrics().promotions.inc();
+        self.context.consensus.metrics().promotions.inc();
         Ok(Response::new(MemberPromoteResponse { header: self.header(), members }))
     }
 }

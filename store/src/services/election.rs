@@ -17,7 +17,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::Shared;
-use super::lock_queue::{self, Turns};
+use super::lock_queue::{self, LockQueue};
 use crate::limits::STREAM_BUFFER;
 use crate::mvcc::prefix_end;
 use crate::watch::WatchStream;
@@ -28,27 +28,27 @@ const NO_LEADER: &str = "election: no leader";
 const NO_LEADER_FIELD: &str = "\"leader\" field must be provided";
 
 pub struct ElectionService {
-    turns: Turns,
+    queue: LockQueue,
 }
 
 impl ElectionService {
     pub fn new(shared: &Shared) -> Self {
-        ElectionService { turns: Turns::new(shared) }
+        ElectionService { queue: LockQueue::new(shared) }
     }
 }
 
 /// A candidate whose client has gone away resigns.
 struct Candidacy {
-    turns: Turns,
+    queue: LockQueue,
     standing: Option<LeaderKey>,
 }
 
 impl Drop for Candidacy {
     fn drop(&mut self) {
         let Some(standing) = self.standing.take() else { return };
-        let turns = self.turns.clone();
+        let queue = self.queue.clone();
         tokio::spawn(async move {
-            if let Err(status) = resign(&turns, standing).await {
+            if let Err(status) = resign(&queue, standing).await {
                 tracing::info!(message = status.message(), "a candidacy stays until its lease ends");
             }
         });
@@ -63,28 +63,28 @@ impl Election for ElectionService {
         &self,
         request: Request<CampaignRequest>,
     ) -> Result<Response<CampaignResponse>, Status> {
-        let turns = self.turns.of(&request);
+        let queue = self.queue.of(&request);
         let CampaignRequest { name, lease, value } = request.into_inner();
-        let lease = turns.lease(lease).await?;
-        let key = turns::place(&name, lease);
-        let entered = turns
+        let lease = queue.lease(lease).await?;
+        let key = lock_queue::place(&name, lease);
+        let entered = queue
             .txn(TxnRequest {
-                compare: vec![turns::created_at(key.clone(), 0)],
-                success: vec![turns::put(key.clone(), value.clone(), lease)],
-                failure: vec![turns::get(turns::one(key.clone()))],
+                compare: vec![lock_queue::created_at(key.clone(), 0)],
+                success: vec![lock_queue::put(key.clone(), value.clone(), lease)],
+                failure: vec![lock_queue::get(lock_queue::one(key.clone()))],
             })
             .await?;
-        let mut leader = LeaderKey { name, key, rev: turns::revision(&entered.header), lease };
-        let mut candidacy = Candidacy { turns: turns.clone(), standing: None };
-        if let Some(own) = turns::found(&entered, 0).first() {
+        let mut leader = LeaderKey { name, key, rev: lock_queue::revision(&entered.header), lease };
+        let mut candidacy = Candidacy { queue: queue.clone(), standing: None };
+        if let Some(own) = lock_queue::found(&entered, 0).first() {
             leader.rev = own.create_revision;
             candidacy.standing = Some(leader.clone());
             if own.value != value {
-                proclaim(&turns, leader.clone(), value).await?;
+                proclaim(&queue, leader.clone(), value).await?;
             }
         }
         candidacy.standing = Some(leader.clone());
-        turns.wait_for_turn(&turns::prefix(&leader.name), leader.rev - 1).await?;
+        queue.wait_for_turn(&lock_queue::prefix(&leader.name), leader.rev - 1).await?;
         candidacy.standing = None;
         Ok(Response::new(CampaignResponse { header: entered.header, leader: Some(leader) }))
     }
@@ -93,17 +93,17 @@ impl Election for ElectionService {
         &self,
         request: Request<ProclaimRequest>,
     ) -> Result<Response<ProclaimResponse>, Status> {
-        let turns = self.turns.of(&request);
+        let queue = self.queue.of(&request);
         let ProclaimRequest { leader, value } = request.into_inner();
         let leader = leader.ok_or_else(|| Status::unknown(NO_LEADER_FIELD))?;
-        let header = proclaim(&turns, leader, value).await?;
+        let header = proclaim(&queue, leader, value).await?;
         Ok(Response::new(ProclaimResponse { header }))
     }
 
     async fn leader(&self, request: Request<LeaderRequest>) -> Result<Response<LeaderResponse>, Status> {
-        let turns = self.turns.of(&request);
-        let prefix = turns::prefix(&request.into_inner().name);
-        let found = turns.range(turns::first(prefix, SortOrder::Ascend)).await?;
+        let queue = self.queue.of(&request);
+        let prefix = lock_queue::prefix(&request.into_inner().name);
+        let found = queue.range(lock_queue::first(prefix, SortOrder::Ascend)).await?;
         match found.kvs.into_iter().next() {
             Some(kv) => Ok(Response::new(LeaderResponse { header: found.header, kv: Some(kv) })),
             None => Err(Status::unknown(NO_LEADER)),
@@ -114,10 +114,10 @@ impl Election for ElectionService {
         &self,
         request: Request<LeaderRequest>,
     ) -> Result<Response<Self::ObserveStream>, Status> {
-        let turns = self.turns.of(&request);
-        let prefix = turns::prefix(&request.into_inner().name);
+        let queue = self.queue.of(&request);
+        let prefix = lock_queue::prefix(&request.into_inner().name);
         let (leaders, stream) = mpsc::channel(STREAM_BUFFER);
-        let observer = Observer { turns, prefix, leaders };
+        let observer = Observer { queue, prefix, leaders };
         tokio::spawn(async move {
             let client = observer.leaders.clone();
             tokio::select! {
@@ -133,19 +133,23 @@ impl Election for ElectionService {
     }
 
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
-        let turns = self.turns.of(&request);
+        let queue = self.queue.of(&request);
         let leader = request.into_inner().leader.ok_or_else(|| Status::unknown(NO_LEADER_FIELD))?;
-        let header = resign(&turns, leader).await?;
+        let header = resign(&queue, leader).await?;
         Ok(Response::new(ResignResponse { header }))
     }
 }
 
 /// Only while the key is still the one that won.
-async fn proclaim(turns: &Turns, leader: LeaderKey, value: Bytes) -> Result<Option<ResponseHeader>, Status> {
-    let written = turns
+async fn proclaim(
+    queue: &LockQueue,
+    leader: LeaderKey,
+    value: Bytes,
+) -> Result<Option<ResponseHeader>, Status> {
+    let written = queue
         .txn(TxnRequest {
-            compare: vec![turns::created_at(leader.key.clone(), leader.rev)],
-            success: vec![turns::put(leader.key, value, leader.lease)],
+            compare: vec![lock_queue::created_at(leader.key.clone(), leader.rev)],
+            success: vec![lock_queue::put(leader.key, value, leader.lease)],
             failure: Vec::new(),
         })
         .await?;
@@ -153,11 +157,11 @@ async fn proclaim(turns: &Turns, leader: LeaderKey, value: Bytes) -> Result<Opti
 }
 
 /// Whoever does not lead any more has nothing to resign from, and that is no error.
-async fn resign(turns: &Turns, leader: LeaderKey) -> Result<Option<ResponseHeader>, Status> {
-    let resigned = turns
+async fn resign(queue: &LockQueue, leader: LeaderKey) -> Result<Option<ResponseHeader>, Status> {
+    let resigned = queue
         .txn(TxnRequest {
-            compare: vec![turns::created_at(leader.key.clone(), leader.rev)],
-            success: vec![turns::delete(leader.key)],
+            compare: vec![lock_queue::created_at(leader.key.clone(), leader.rev)],
+            success: vec![lock_queue::delete(leader.key)],
             failure: Vec::new(),
         })
         .await?;
@@ -166,7 +170,7 @@ async fn resign(turns: &Turns, leader: LeaderKey) -> Result<Option<ResponseHeade
 
 /// Says who leads and what he proclaims, each time anew; what came and went in between may be left out.
 struct Observer {
-    turns: Turns,
+    queue: LockQueue,
     prefix: Bytes,
     leaders: mpsc::Sender<Result<LeaderResponse, Status>>,
 }
@@ -175,13 +179,13 @@ impl Observer {
     async fn run(&self) -> Result<(), Status> {
         loop {
             let (header, kv) = self.leader().await?;
-            let next_revision = turns::revision(&header) + 1;
+            let next_revision = lock_queue::revision(&header) + 1;
             let key = kv.key.clone();
             if self.say(header, kv).await.is_err() {
                 return Ok(());
             }
-            let mut watcher = self.turns.watch(key, Bytes::new(), next_revision).await?;
-            while let Some(proclaimed) = next_put(&self.turns, &mut watcher).await? {
+            let mut watcher = self.queue.watch(key, Bytes::new(), next_revision).await?;
+            while let Some(proclaimed) = next_put(&self.queue, &mut watcher).await? {
                 for (header, kv) in proclaimed {
                     if self.say(header, kv).await.is_err() {
                         return Ok(());
@@ -192,15 +196,15 @@ impl Observer {
     }
 
     async fn leader(&self) -> Result<(Option<ResponseHeader>, KeyValue), Status> {
-        let found = self.turns.range(turns::first(self.prefix.clone(), SortOrder::Ascend)).await?;
+        let found = self.queue.range(lock_queue::first(self.prefix.clone(), SortOrder::Ascend)).await?;
         if let Some(kv) = found.kvs.into_iter().next() {
             return Ok((found.header, kv));
         }
-        let from = turns::revision(&found.header);
+        let from = lock_queue::revision(&found.header);
         let end = prefix_end(&self.prefix).into();
-        let mut watcher = self.turns.watch(self.prefix.clone(), end, from).await?;
+        let mut watcher = self.queue.watch(self.prefix.clone(), end, from).await?;
         loop {
-            let response = self.turns.next(&mut watcher).await?;
+            let response = self.queue.next(&mut watcher).await?;
             if let Some(put) = puts(&response).into_iter().next() {
                 return Ok(put);
             }
@@ -212,17 +216,17 @@ impl Observer {
         mut header: Option<ResponseHeader>,
         kv: KeyValue,
     ) -> Result<(), mpsc::error::SendError<Result<LeaderResponse, Status>>> {
-        self.turns.fill(&mut header);
+        self.queue.fill(&mut header);
         self.leaders.send(Ok(LeaderResponse { header, kv: Some(kv) })).await
     }
 }
 
 /// `None` once the key is deleted.
 async fn next_put(
-    turns: &Turns,
+    queue: &LockQueue,
     watcher: &mut WatchStream,
 ) -> Result<Option<Vec<(Option<ResponseHeader>, KeyValue)>>, Status> {
-    let response = turns.next(watcher).await?;
+    let response = queue.next(watcher).await?;
     let deleted = response.events.iter().any(|event| event.r#type() == EventType::Delete);
     Ok(if deleted { None } else { Some(puts(&response)) })
 }

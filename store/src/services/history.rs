@@ -14,7 +14,7 @@ pub struct HistoryService {
 
 impl HistoryService {
     pub fn new(shared: &Shared) -> Self {
-        HistoryService { mvcc: shared.identity.mvcc.clone() }
+        HistoryService { mvcc: shared.context.mvcc.clone() }
     }
 }
 

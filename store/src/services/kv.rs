@@ -18,13 +18,13 @@ use super::Shared;
 use super::range_stream;
 use crate::apply::{Reply, check, txn};
 use crate::auth::Caller;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::maintenance::quota::Quota;
 use crate::mvcc::Mvcc;
 use crate::net::credentials::Credentials;
-use crate::status::Identity;
 
 /// What etcd counts beside a request itself: the header of its log entry with an id of 10 bytes. (An id of its own has a byte
 /// less on every second member, and so that member takes a request that is a byte longer.)
@@ -33,8 +33,8 @@ const ENTRY_HEADER_BYTES: usize = 14;
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct KvService {
-    identity: Identity,
-    gate: Gate,
+    context: MemberContext,
+    authorizer: Authorizer,
     quota: Quota,
     max_request_bytes: usize,
     max_txn_ops: usize,
@@ -42,10 +42,10 @@ pub struct KvService {
 
 impl KvService {
     pub fn new(shared: &Shared) -> Self {
-        let Shared { identity, gate, quota, max_request_bytes, max_txn_ops, .. } = shared;
+        let Shared { context, authorizer, quota, max_request_bytes, max_txn_ops, .. } = shared;
         KvService {
-            identity: identity.clone(),
-            gate: gate.clone(),
+            context: context.clone(),
+            authorizer: authorizer.clone(),
             quota: quota.clone(),
             max_request_bytes: *max_request_bytes,
             max_txn_ops: *max_txn_ops,
@@ -58,7 +58,7 @@ impl KvService {
             return Err(Error::RequestTooLarge);
         }
         self.quota.admit(&op).await?;
-        self.gate.propose(credentials, op).await
+        self.authorizer.propose(credentials, op).await
     }
 
     /// The reply as bytes behind `room_bytes`: what the gRPC port serves (see [`super::range_bytes`]).
@@ -67,7 +67,7 @@ impl KvService {
         request: Request<RangeRequest>,
         room_bytes: usize,
     ) -> Result<BytesMut, Status> {
-        let base = self.identity.header();
+        let base = self.context.header();
         let header = move |revision| ResponseHeader { revision, ..base };
         let read = move |mvcc: &Mvcc, request: &RangeRequest| mvcc.range_wire(request, header, room_bytes);
         self.read_range(request, read).await
@@ -80,13 +80,13 @@ impl KvService {
         let request = request.into_inner();
         check::range(&request)?;
         if !request.serializable {
-            if self.identity.is_learner() {
+            if self.context.is_learner() {
                 return Err(Error::NotSupportedForLearner);
             }
-            self.identity.consensus.read_barrier().await?;
+            self.context.consensus.read_barrier().await?;
         }
-        let caller = self.gate.caller(&credentials).await?;
-        self.gate.ask(&caller, |permit| permit.range(&request))?;
+        let caller = self.authorizer.caller(&credentials).await?;
+        self.authorizer.ask(&caller, |permit| permit.range(&request))?;
         Ok((request, caller))
     }
 
@@ -101,9 +101,9 @@ impl KvService {
         let many_keys = !request.range_end.is_empty() && !counts_only;
         let began = Instant::now();
         let answer = self.read(many_keys, move |mvcc| read(mvcc, &request)).await;
-        self.identity.consensus.metrics().range_seconds.observe(answer.is_ok(), began.elapsed());
+        self.context.consensus.metrics().range_seconds.observe(answer.is_ok(), began.elapsed());
         let answer = answer?;
-        self.gate.unchanged(&caller)?;
+        self.authorizer.unchanged(&caller)?;
         Ok(answer)
     }
 
@@ -114,9 +114,9 @@ impl KvService {
         read: impl FnOnce(&Mvcc) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
         if !many_keys {
-            return read(&self.identity.mvcc);
+            return read(&self.context.mvcc);
         }
-        let mvcc = self.identity.mvcc.clone();
+        let mvcc = self.context.mvcc.clone();
         host::spawn_blocking(move || read(&mvcc)).await.unwrap_or(Err(Error::Stopped))
     }
 }
@@ -132,7 +132,7 @@ impl Kv for KvService {
 
     async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
         let mut response = self.read_range(request, |mvcc, request| mvcc.range(request)).await?;
-        self.identity.fill(&mut response.header);
+        self.context.fill(&mut response.header);
         Ok(Response::new(response))
     }
 
@@ -142,7 +142,7 @@ impl Kv for KvService {
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
         let (request, _) = self.admit_range(request).await?;
         range_stream::check(&request)?;
-        let chunks = range_stream::chunks(self.identity.clone(), request, self.max_request_bytes);
+        let chunks = range_stream::chunks(self.context.clone(), request, self.max_request_bytes);
         Ok(Response::new(Box::pin(chunks)))
     }
 
@@ -153,7 +153,7 @@ impl Kv for KvService {
         let request_bytes = request.encoded_len();
         match self.propose(&credentials, Op::Put(request), request_bytes).await? {
             Reply::Put(mut response) => {
-                self.identity.fill(&mut response.header);
+                self.context.fill(&mut response.header);
                 Ok(Response::new(response))
             }
             other => mismatch(other),
@@ -170,7 +170,7 @@ impl Kv for KvService {
         let request_bytes = request.encoded_len();
         match self.propose(&credentials, Op::DeleteRange(request), request_bytes).await? {
             Reply::DeleteRange(mut response) => {
-                self.identity.fill(&mut response.header);
+                self.context.fill(&mut response.header);
                 Ok(Response::new(response))
             }
             other => mismatch(other),
@@ -183,12 +183,12 @@ impl Kv for KvService {
         check::txn(&request, self.max_txn_ops)?;
         let mut response = if txn::is_read_only(&request) {
             if !all_serializable(&request) {
-                self.identity.consensus.read_barrier().await?;
+                self.context.consensus.read_barrier().await?;
             }
-            let caller = self.gate.caller(&credentials).await?;
-            self.gate.ask(&caller, |permit| permit.txn(&request, &self.gate.lessor))?;
+            let caller = self.authorizer.caller(&credentials).await?;
+            self.authorizer.ask(&caller, |permit| permit.txn(&request, &self.authorizer.lessor))?;
             let response = self.read(true, move |mvcc| mvcc.txn_read_only(&request)).await?;
-            self.gate.unchanged(&caller)?;
+            self.authorizer.unchanged(&caller)?;
             response
         } else {
             let request_bytes = request.encoded_len();
@@ -197,7 +197,7 @@ impl Kv for KvService {
                 other => mismatch(other),
             }
         };
-        self.identity.fill(&mut response.header);
+        self.context.fill(&mut response.header);
         Ok(Response::new(response))
     }
 
@@ -211,9 +211,9 @@ impl Kv for KvService {
         match self.propose(&credentials, Op::Compaction(request), 0).await? {
             Reply::Compaction(mut response) => {
                 if physical {
-                    self.identity.mvcc.compaction_removed(revision).await?;
+                    self.context.mvcc.compaction_removed(revision).await?;
                 }
-                self.identity.fill(&mut response.header);
+                self.context.fill(&mut response.header);
                 Ok(Response::new(response))
             }
             other => mismatch(other),

@@ -24,7 +24,8 @@ use tonic::{Request, Response, Status, Streaming};
 use super::Shared;
 use crate::apply::Reply;
 use crate::auth::Permit;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::lease::leader::LeaderLeases;
@@ -33,13 +34,12 @@ use crate::maintenance::quota::Quota;
 use crate::middleware::need_leader;
 use crate::middleware::wording;
 use crate::net::credentials::Credentials;
-use crate::status::Identity;
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct LeaseService {
-    identity: Identity,
-    gate: Gate,
+    context: MemberContext,
+    authorizer: Authorizer,
     quota: Quota,
     leases: LeaderLeases,
     election_timeout: Duration,
@@ -48,14 +48,14 @@ pub struct LeaseService {
 
 impl LeaseService {
     pub fn new(shared: &Shared) -> Self {
-        let Shared { identity, gate, quota, leases, election_timeout, shutdown, .. } = shared.clone();
-        LeaseService { identity, gate, quota, leases, election_timeout, shutdown }
+        let Shared { context, authorizer, quota, leases, election_timeout, shutdown, .. } = shared.clone();
+        LeaseService { context, authorizer, quota, leases, election_timeout, shutdown }
     }
 
     /// Renewing somebody's lease keeps keys alive, so that it needs what writing them does.
     async fn admit_renewal(&self, credentials: &Credentials, id: i64) -> Result<(), Error> {
         let lessor = &self.leases.lessor;
-        let caller = self.gate.admit(credentials, |permit| {
+        let caller = self.authorizer.admit(credentials, |permit| {
             permit.user()?;
             permit.lease_write(id, lessor)
         });
@@ -72,17 +72,17 @@ impl LeaseService {
                 }
             }
         };
-        tokio::time::timeout(self.identity.consensus.request_timeout(), attempts)
+        tokio::time::timeout(self.context.consensus.request_timeout(), attempts)
             .await
             .unwrap_or(Err(Error::Timeout))
     }
 
     /// Here if this member leads, by the leader otherwise.
     async fn try_renew(&self, id: i64) -> Result<LeaseKeepAliveResponse, Error> {
-        if self.identity.consensus.leadership().is_leader {
+        if self.context.consensus.leadership().is_leader {
             return self.leases.keep_alive(id).await;
         }
-        let mut client = self.identity.consensus.leader_client().ok_or(Error::NoLeader)?;
+        let mut client = self.context.consensus.leader_client().ok_or(Error::NoLeader)?;
         let response = client.lease_keep_alive(LeaseKeepAliveRequest { id }).await;
         response
             .map(Response::into_inner)
@@ -98,7 +98,7 @@ impl LeaseService {
                 }
             }
         };
-        tokio::time::timeout(self.identity.consensus.request_timeout(), attempts)
+        tokio::time::timeout(self.context.consensus.request_timeout(), attempts)
             .await
             .unwrap_or(Err(Error::Timeout))
     }
@@ -107,10 +107,10 @@ impl LeaseService {
         &self,
         request: LeaseTimeToLiveRequest,
     ) -> Result<LeaseTimeToLiveResponse, Error> {
-        if self.identity.consensus.leadership().is_leader {
+        if self.context.consensus.leadership().is_leader {
             return self.leases.time_to_live(request).await;
         }
-        let mut client = self.identity.consensus.leader_client().ok_or(Error::NoLeader)?;
+        let mut client = self.context.consensus.leader_client().ok_or(Error::NoLeader)?;
         let response = client.lease_time_to_live(request).await;
         response
             .map(Response::into_inner)
@@ -119,7 +119,7 @@ impl LeaseService {
 
     /// Until leadership changes, or for a moment.
     async fn wait_for_news(&self) -> Result<(), Error> {
-        let mut leadership = self.identity.consensus.watch_leadership();
+        let mut leadership = self.context.consensus.watch_leadership();
         leadership.mark_unchanged();
         Ok(leadership.changed_within(self.election_timeout / 10).await?)
     }
@@ -143,7 +143,7 @@ impl LeaseService {
                 };
                 let response = match self.admit_renewal(&credentials, id).await {
                     Ok(()) => self.renew(id).await.map(|mut response| {
-                        self.identity.fill(&mut response.header);
+                        self.context.fill(&mut response.header);
                         response
                     }),
                     Err(refused) => Err(refused),
@@ -181,9 +181,9 @@ impl Lease for LeaseService {
         }
         let grant = Op::LeaseGrant(request);
         self.quota.admit(&grant).await?;
-        match self.gate.propose(&credentials, grant).await? {
+        match self.authorizer.propose(&credentials, grant).await? {
             Reply::LeaseGrant(mut response) => {
-                self.identity.fill(&mut response.header);
+                self.context.fill(&mut response.header);
                 Ok(Response::new(response))
             }
             other => panic!("apply answered a lease grant with {other:?}"),
@@ -195,9 +195,9 @@ impl Lease for LeaseService {
         request: Request<LeaseRevokeRequest>,
     ) -> Result<Response<LeaseRevokeResponse>, Status> {
         let credentials = Credentials::of(&request);
-        match self.gate.propose(&credentials, Op::LeaseRevoke(request.into_inner())).await? {
+        match self.authorizer.propose(&credentials, Op::LeaseRevoke(request.into_inner())).await? {
             Reply::LeaseRevoke(mut response) => {
-                self.identity.fill(&mut response.header);
+                self.context.fill(&mut response.header);
                 Ok(Response::new(response))
             }
             other => panic!("apply answered a lease revoke with {other:?}"),
@@ -209,7 +209,7 @@ impl Lease for LeaseService {
         request: Request<Streaming<LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let wanted = need_leader::wants_leader(request.metadata().as_ref());
-        let lost = need_leader::lost(wanted, self.identity.consensus.clone(), self.election_timeout);
+        let lost = need_leader::lost(wanted, self.context.consensus.clone(), self.election_timeout);
         let (responses, stream) = mpsc::channel(STREAM_BUFFER);
         let (service, credentials) = (self.clone(), Credentials::of(&request));
         tokio::spawn(async move {
@@ -224,7 +224,7 @@ impl Lease for LeaseService {
         request: Request<LeaseTimeToLiveRequest>,
     ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
         let credentials = Credentials::of(&request);
-        self.gate.admit(&credentials, |permit| permit.user()).await?;
+        self.authorizer.admit(&credentials, |permit| permit.user()).await?;
         let mut response = self.time_to_live(request.into_inner()).await?;
         // The keys in the answer are those to ask about: the leader may know of more than this member does.
         let readable = |permit: Permit<'_>| {
@@ -232,8 +232,8 @@ impl Lease for LeaseService {
                 .root()
                 .or_else(|_| response.keys.iter().try_for_each(|key| permit.read(key, &Bytes::new())))
         };
-        self.gate.admit(&credentials, readable).await?;
-        self.identity.fill(&mut response.header);
+        self.authorizer.admit(&credentials, readable).await?;
+        self.context.fill(&mut response.header);
         Ok(Response::new(response))
     }
 
@@ -241,15 +241,15 @@ impl Lease for LeaseService {
         &self,
         request: Request<LeaseLeasesRequest>,
     ) -> Result<Response<LeaseLeasesResponse>, Status> {
-        self.identity.consensus.read_barrier().await?;
+        self.context.consensus.read_barrier().await?;
         let lessor = &self.leases.lessor;
         let ids = lessor.leases();
         let readable = |permit: Permit<'_>| {
             permit.user()?;
             ids.iter().try_for_each(|id| permit.lease_read(*id, lessor))
         };
-        self.gate.admit(&Credentials::of(&request), readable).await?;
+        self.authorizer.admit(&Credentials::of(&request), readable).await?;
         let leases = ids.into_iter().map(|id| LeaseStatus { id }).collect();
-        Ok(Response::new(LeaseLeasesResponse { header: Some(self.identity.header()), leases }))
+        Ok(Response::new(LeaseLeasesResponse { header: Some(self.context.header()), leases }))
     }
 }

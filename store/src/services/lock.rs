@@ -11,33 +11,33 @@ use bytes::Bytes;
 use tonic::{Request, Response, Status};
 
 use super::Shared;
-use super::lock_queue::{self, Turns};
+use super::lock_queue::{self, LockQueue};
 
 /// Stock etcd's words.
 const SESSION_EXPIRED: &str = "mutex: session is expired";
 
 pub struct LockService {
-    turns: Turns,
+    queue: LockQueue,
 }
 
 impl LockService {
     pub fn new(shared: &Shared) -> Self {
-        LockService { turns: Turns::new(shared) }
+        LockService { queue: LockQueue::new(shared) }
     }
 }
 
 /// A place in the queue whose owner has not got the lock yet: when he goes away, it goes.
 struct Waiting {
-    turns: Turns,
+    queue: LockQueue,
     place: Option<Bytes>,
 }
 
 impl Drop for Waiting {
     fn drop(&mut self) {
         let Some(place) = self.place.take() else { return };
-        let turns = self.turns.clone();
+        let queue = self.queue.clone();
         tokio::spawn(async move {
-            if let Err(status) = turns.delete(place).await {
+            if let Err(status) = queue.delete(place).await {
                 tracing::info!(
                     message = status.message(),
                     "a place in a lock's queue stays until its lease ends"
@@ -50,47 +50,47 @@ impl Drop for Waiting {
 #[tonic::async_trait]
 impl Lock for LockService {
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
-        let turns = self.turns.of(&request);
+        let queue = self.queue.of(&request);
         let LockRequest { name, lease } = request.into_inner();
-        let lease = turns.lease(lease).await?;
-        let key = turns::place(&name, lease);
-        let header = acquire(&turns, &name, lease, &key).await?;
+        let lease = queue.lease(lease).await?;
+        let key = lock_queue::place(&name, lease);
+        let header = acquire(&queue, &name, lease, &key).await?;
         Ok(Response::new(LockResponse { header, key }))
     }
 
     async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
-        let turns = self.turns.of(&request);
-        let header = turns.delete(request.into_inner().key).await?;
+        let queue = self.queue.of(&request);
+        let header = queue.delete(request.into_inner().key).await?;
         Ok(Response::new(UnlockResponse { header }))
     }
 }
 
 async fn acquire(
-    turns: &Turns,
+    queue: &LockQueue,
     name: &[u8],
     lease: i64,
     key: &Bytes,
 ) -> Result<Option<ResponseHeader>, Status> {
-    let prefix = turns::prefix(name);
-    let holder = || turns::get(turns::first(prefix.clone(), SortOrder::Ascend));
-    let entered = turns
+    let prefix = lock_queue::prefix(name);
+    let holder = || lock_queue::get(lock_queue::first(prefix.clone(), SortOrder::Ascend));
+    let entered = queue
         .txn(TxnRequest {
-            compare: vec![turns::created_at(key.clone(), 0)],
-            success: vec![turns::put(key.clone(), Bytes::new(), lease), holder()],
-            failure: vec![turns::get(turns::one(key.clone())), holder()],
+            compare: vec![lock_queue::created_at(key.clone(), 0)],
+            success: vec![lock_queue::put(key.clone(), Bytes::new(), lease), holder()],
+            failure: vec![lock_queue::get(lock_queue::one(key.clone())), holder()],
         })
         .await?;
     let own_revision = if entered.succeeded {
-        turns::revision(&entered.header)
+        lock_queue::revision(&entered.header)
     } else {
-        turns::found(&entered, 0).first().map_or(0, |own| own.create_revision)
+        lock_queue::found(&entered, 0).first().map_or(0, |own| own.create_revision)
     };
-    if turns::found(&entered, 1).first().is_none_or(|holder| holder.create_revision == own_revision) {
+    if lock_queue::found(&entered, 1).first().is_none_or(|holder| holder.create_revision == own_revision) {
         return Ok(entered.header);
     }
-    let mut waiting = Waiting { turns: turns.clone(), place: Some(key.clone()) };
-    turns.wait_for_turn(&prefix, own_revision - 1).await?;
-    let own = turns.range(turns::one(key.clone())).await?;
+    let mut waiting = Waiting { queue: queue.clone(), place: Some(key.clone()) };
+    queue.wait_for_turn(&prefix, own_revision - 1).await?;
+    let own = queue.range(lock_queue::one(key.clone())).await?;
     waiting.place = None;
     if own.kvs.is_empty() { Err(Status::unknown(SESSION_EXPIRED)) } else { Ok(own.header) }
 }

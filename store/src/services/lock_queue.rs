@@ -22,7 +22,7 @@ use tonic::{Code, Request, Status};
 use super::Shared;
 use super::kv::KvService;
 use super::lease::LeaseService;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
 use crate::error::Error;
 use crate::limits::SESSION_TTL_SECONDS;
 use crate::mvcc::prefix_end;
@@ -31,21 +31,21 @@ use crate::watch::{StreamOptions, WatchHub, WatchStream};
 
 /// One client's hands. Cheap to clone.
 #[derive(Clone)]
-pub struct Turns {
+pub struct LockQueue {
     kv: KvService,
     lease: LeaseService,
-    gate: Gate,
+    authorizer: Authorizer,
     hub: WatchHub,
     shutdown: CancellationToken,
     credentials: Credentials,
 }
 
-impl Turns {
+impl LockQueue {
     pub fn new(shared: &Shared) -> Self {
-        Turns {
+        LockQueue {
             kv: KvService::new(shared),
             lease: LeaseService::new(shared),
-            gate: shared.gate.clone(),
+            authorizer: shared.authorizer.clone(),
             hub: shared.hub.clone(),
             shutdown: shared.shutdown.clone(),
             credentials: Credentials::default(),
@@ -53,11 +53,11 @@ impl Turns {
     }
 
     pub fn of<T>(&self, request: &Request<T>) -> Self {
-        Turns { credentials: Credentials::of(request), ..self.clone() }
+        LockQueue { credentials: Credentials::of(request), ..self.clone() }
     }
 
     pub fn fill(&self, header: &mut Option<ResponseHeader>) {
-        self.gate.identity.fill(header);
+        self.authorizer.context.fill(header);
     }
 
     fn request<T>(&self, message: T) -> Request<T> {
@@ -117,7 +117,7 @@ impl Turns {
         start_revision: i64,
     ) -> Result<WatchStream, Status> {
         let readable = |permit: crate::auth::Permit<'_>| permit.read(&key, &range_end);
-        self.gate.admit(&self.credentials, readable).await.map_err(|error| unknown(error.into()))?;
+        self.authorizer.admit(&self.credentials, readable).await.map_err(|error| unknown(error.into()))?;
         let mut watcher = self.hub.stream(StreamOptions::default());
         let create = WatchCreateRequest { key, range_end, start_revision, ..WatchCreateRequest::default() };
         watcher.handle(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) });

@@ -19,20 +19,20 @@ use tonic::{Request, Response, Status};
 use super::Shared;
 use super::snapshot;
 use crate::apply::Reply;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
 use crate::consensus::snapshot::SnapshotRoot;
+use crate::context::{CLUSTER_VERSION, MemberContext};
 use crate::error::Error;
 use crate::host;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::hash;
 use crate::net::credentials::Credentials;
 use crate::overview::{self, Overview};
-use crate::status::{CLUSTER_VERSION, Identity};
 
 pub struct MaintenanceService {
-    identity: Identity,
+    context: MemberContext,
     data_dir: PathBuf,
-    gate: Gate,
+    authorizer: Authorizer,
     snapshots: SnapshotRoot,
     defragmenter: Defragmenter,
     shutdown: CancellationToken,
@@ -40,11 +40,11 @@ pub struct MaintenanceService {
 
 impl MaintenanceService {
     pub fn new(shared: &Shared) -> Self {
-        let Shared { identity, gate, snapshots, defragmenter, shutdown, .. } = shared;
+        let Shared { context, authorizer, snapshots, defragmenter, shutdown, .. } = shared;
         MaintenanceService {
-            identity: identity.clone(),
+            context: context.clone(),
             data_dir: shared.data_dir.clone(),
-            gate: gate.clone(),
+            authorizer: authorizer.clone(),
             snapshots: snapshots.clone(),
             defragmenter: defragmenter.clone(),
             shutdown: shutdown.clone(),
@@ -63,9 +63,9 @@ impl Maintenance for MaintenanceService {
     type SnapshotStream = BoxStream<'static, Result<SnapshotResponse, Status>>;
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        let mut response = Response::new(self.identity.status());
+        let mut response = Response::new(self.context.status());
         if overview::is_wanted(request.metadata()) {
-            Overview::of(&self.identity, &self.data_dir).attach(response.metadata_mut());
+            Overview::of(&self.context, &self.data_dir).attach(response.metadata_mut());
         }
         Ok(response)
     }
@@ -73,15 +73,15 @@ impl Maintenance for MaintenanceService {
     async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();
-        let Identity { consensus, mvcc, .. } = &self.identity;
+        let MemberContext { consensus, mvcc, .. } = &self.context;
         if request.action() == AlarmAction::Get {
             consensus.read_barrier().await?;
             let alarms = mvcc.alarms().of(request.alarm());
-            return Ok(Response::new(AlarmResponse { header: Some(self.identity.header()), alarms }));
+            return Ok(Response::new(AlarmResponse { header: Some(self.context.header()), alarms }));
         }
-        match self.gate.propose(&credentials, Op::Alarm(request)).await? {
+        match self.authorizer.propose(&credentials, Op::Alarm(request)).await? {
             Reply::Alarm(mut response) => {
-                self.identity.fill(&mut response.header);
+                self.context.fill(&mut response.header);
                 Ok(Response::new(response))
             }
             other => panic!("apply answered a command with {other:?}"),
@@ -93,37 +93,36 @@ impl Maintenance for MaintenanceService {
         request: Request<MoveLeaderRequest>,
     ) -> Result<Response<MoveLeaderResponse>, Status> {
         let target = request.into_inner().target_id;
-        if self.identity.mvcc.members().is_witness(target) {
+        if self.context.mvcc.members().is_witness(target) {
             return Err(Error::WitnessTransferee.into());
         }
-        self.identity.consensus.transfer_leader(target).await?;
-        Ok(Response::new(MoveLeaderResponse { header: Some(self.identity.header()) }))
+        self.context.consensus.transfer_leader(target).await?;
+        Ok(Response::new(MoveLeaderResponse { header: Some(self.context.header()) }))
     }
 
     async fn defragment(
         &self,
         _: Request<DefragmentRequest>,
     ) -> Result<Response<DefragmentResponse>, Status> {
-        self.defragmenter.run(&self.identity).await?;
-        Ok(Response::new(DefragmentResponse { header: Some(self.identity.header()) }))
+        self.defragmenter.run(&self.context).await?;
+        Ok(Response::new(DefragmentResponse { header: Some(self.context.header()) }))
     }
 
     async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
-        let mvcc = self.identity.mvcc.clone();
+        let mvcc = self.context.mvcc.clone();
         let began = Instant::now();
         let hash = host::spawn_blocking(move || mvcc.hash_all()).await;
         let hash = hash.unwrap_or(Err(Error::Stopped))?;
-        self.identity.consensus.metrics().hash_seconds.observe(began.elapsed().as_secs_f64());
-        Ok(Response::new(HashResponse { header: Some(self.identity.header()), hash }))
+        self.context.consensus.metrics().hash_seconds.observe(began.elapsed().as_secs_f64());
+        Ok(Response::new(HashResponse { header: Some(self.context.header()), hash }))
     }
 
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
-        Ok(Response::new(hash::answer(&self.identity, request.into_inner().revision).await?))
+        Ok(Response::new(hash::answer(&self.context, request.into_inner().revision).await?))
     }
 
     async fn snapshot(&self, _: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
-        let snapshots =
-            snapshot::stream(self.identity.clone(), self.snapshots.clone(), self.shutdown.clone());
+        let snapshots = snapshot::stream(self.context.clone(), self.snapshots.clone(), self.shutdown.clone());
         Ok(Response::new(Box::pin(snapshots)))
     }
 
@@ -144,7 +143,7 @@ impl Maintenance for MaintenanceService {
             }
             DowngradeAction::Cancel => {
                 let version = CLUSTER_VERSION.trim_end_matches(".0").to_owned();
-                Ok(Response::new(DowngradeResponse { header: Some(self.identity.header()), version }))
+                Ok(Response::new(DowngradeResponse { header: Some(self.context.header()), version }))
             }
         }
     }

@@ -34,29 +34,29 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
 use self::kv::KvService;
-use self::range_bytes::{RangeDoor, WithRange};
-use self::router::Dispatch;
-use crate::auth::authorizer::Gate;
+use self::range_bytes::{RangeBytes, WithRange};
+use self::router::Router;
+use crate::auth::authorizer::Authorizer;
 use crate::consensus::snapshot::SnapshotRoot;
+use crate::context::MemberContext;
 use crate::lease::leader::LeaderLeases;
 use crate::limits::GRPC_OVERHEAD_BYTES;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
 use crate::membership::LeaderMembers;
-use crate::status::Identity;
 use crate::watch::WatchHub;
 
 /// What the services share.
 #[derive(Clone)]
 pub struct Shared {
-    pub identity: Identity,
+    pub context: MemberContext,
     pub hub: WatchHub,
     pub leases: LeaderLeases,
     pub members: LeaderMembers,
     pub snapshots: SnapshotRoot,
     pub quota: Quota,
     pub defragmenter: Defragmenter,
-    pub gate: Gate,
+    pub authorizer: Authorizer,
     pub is_witness: bool,
     pub data_dir: PathBuf,
     pub bcrypt_cost: u32,
@@ -68,14 +68,14 @@ pub struct Shared {
 }
 
 /// All services of the client port.
-pub type Services = Dispatch<WithRange<KvServer<KvService>>>;
+pub type Services = Router<WithRange<KvServer<KvService>>>;
 
 pub fn services(shared: &Shared) -> Services {
     let recv_bytes = shared.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES);
     // etcd sets no bound on what it sends but that of the wire.
     let send_bytes = i32::MAX as usize;
     let kv = Arc::new(KvService::new(shared));
-    let ranges = RangeDoor { kv: kv.clone(), recv_bytes, send_bytes };
+    let ranges = RangeBytes { kv: kv.clone(), recv_bytes, send_bytes };
     let kv = KvServer::from_arc(kv);
     let watch = WatchServer::new(watch::WatchService::new(shared));
     let lease = LeaseServer::new(lease::LeaseService::new(shared));
@@ -97,5 +97,5 @@ pub fn services(shared: &Shared) -> Services {
             .add_service(lock)
             .add_service(election)
             .add_service(health);
-    Dispatch { first: ranges.before(kv), others }
+    Router { first: ranges.before(kv), others }
 }

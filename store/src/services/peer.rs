@@ -15,7 +15,7 @@ use crate::membership::Change;
 #[tonic::async_trait]
 impl Forwarded for Shared {
     async fn hash_kv(&self, revision: i64) -> Result<HashKvResponse, Error> {
-        hash::answer(&self.identity, revision).await
+        hash::answer(&self.context, revision).await
     }
 
     async fn keep_alive(&self, lease: i64) -> Result<LeaseKeepAliveResponse, Error> {

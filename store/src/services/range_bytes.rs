@@ -27,16 +27,16 @@ const RANGE_PATH: &str = "/etcdserverpb.KV/Range";
 const MESSAGE_HEAD_BYTES: usize = 5;
 
 #[derive(Clone)]
-pub struct RangeDoor {
+pub struct RangeBytes {
     pub kv: Arc<KvService>,
     pub recv_bytes: usize,
     pub send_bytes: usize,
 }
 
-impl RangeDoor {
+impl RangeBytes {
     /// `inner` gets what is no range.
     pub fn before<S>(self, inner: S) -> WithRange<S> {
-        WithRange { door: self, inner }
+        WithRange { ranges: self, inner }
     }
 
     /// The reply becomes the body as it is. tonic would copy it into a buffer of its own, so that it is given an empty one.
@@ -96,7 +96,7 @@ fn framed(mut reply: BytesMut, limit_bytes: usize) -> Result<Bytes, Status> {
 /// The KV service with its ranges answered here.
 #[derive(Clone)]
 pub struct WithRange<S> {
-    door: RangeDoor,
+    ranges: RangeBytes,
     inner: S,
 }
 
@@ -119,8 +119,8 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         if request.uri().path() == RANGE_PATH {
-            let door = self.door.clone();
-            return Box::pin(async move { Ok(door.answer(request).await) });
+            let ranges = self.ranges.clone();
+            return Box::pin(async move { Ok(ranges.answer(request).await) });
         }
         Box::pin(self.inner.call(request))
     }

@@ -13,10 +13,10 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::mvcc::scan::{Piece, Scan};
-use crate::status::Identity;
 
 /// Keys of the first chunk. etcd's value.
 const FIRST_CHUNK_KEYS: usize = 10;
@@ -46,13 +46,13 @@ type Chunks = mpsc::Sender<Result<RangeStreamResponse, Status>>;
 
 /// The answer to a request that [`check`] has passed.
 pub fn chunks(
-    identity: Identity,
+    context: MemberContext,
     request: RangeRequest,
     target_bytes: usize,
 ) -> impl Stream<Item = Result<RangeStreamResponse, Status>> + Send + 'static {
     let (chunks, receiver) = mpsc::channel(CHUNKS_IN_FLIGHT);
     tokio::spawn(async move {
-        if let Err(error) = send(&identity, request, target_bytes, &chunks).await {
+        if let Err(error) = send(&context, request, target_bytes, &chunks).await {
             // A receiver that is gone needs no reason.
             drop(chunks.send(Err(error.into())).await);
         }
@@ -61,18 +61,18 @@ pub fn chunks(
 }
 
 async fn send(
-    identity: &Identity,
+    context: &MemberContext,
     request: RangeRequest,
     target_bytes: usize,
     chunks: &Chunks,
 ) -> Result<(), Error> {
     let RangeRequest { key, range_end, revision, .. } = request.clone();
-    let mut scan = Scan::new(identity.mvcc.clone(), key, range_end, revision)?;
+    let mut scan = Scan::new(context.mvcc.clone(), key, range_end, revision)?;
     let mut total = Total { left: usize::try_from(request.limit).ok().filter(|limit| *limit > 0), count: 0 };
     if request.count_only {
         let (scan, count) = blocking(scan, |scan| scan.remaining()).await?;
         total.count = count;
-        give(chunks, total.last(identity, &scan, Vec::new(), false)).await;
+        give(chunks, total.last(context, &scan, Vec::new(), false)).await;
         return Ok(());
     }
     let mut limit = FIRST_CHUNK_KEYS;
@@ -90,7 +90,7 @@ async fn send(
             let (scan, remaining) =
                 if perhaps_more { blocking(scan, |scan| scan.remaining()).await? } else { (scan, 0) };
             total.count += remaining;
-            give(chunks, total.last(identity, &scan, rows, remaining > 0)).await;
+            give(chunks, total.last(context, &scan, rows, remaining > 0)).await;
             return Ok(());
         }
         if !give(chunks, RangeResponse { kvs: rows, ..RangeResponse::default() }).await {
@@ -113,8 +113,8 @@ impl Total {
         self.left = self.left.map(|left| left - rows);
     }
 
-    fn last(&self, identity: &Identity, scan: &Scan, kvs: Vec<KeyValue>, more: bool) -> RangeResponse {
-        let mut header = identity.header_without_revision();
+    fn last(&self, context: &MemberContext, scan: &Scan, kvs: Vec<KeyValue>, more: bool) -> RangeResponse {
+        let mut header = context.header_without_revision();
         header.revision = scan.store_revision();
         RangeResponse { header: Some(header), kvs, more, count: self.count as i64 }
     }

@@ -14,12 +14,12 @@ use tower::Service;
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub struct Dispatch<S> {
+pub struct Router<S> {
     pub first: S,
     pub others: Routes,
 }
 
-impl<S> Service<Request<Body>> for Dispatch<S>
+impl<S> Service<Request<Body>> for Router<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + NamedService,
 {

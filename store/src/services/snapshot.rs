@@ -19,23 +19,23 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use crate::consensus::snapshot::SnapshotRoot;
+use crate::context::{CLUSTER_VERSION, MemberContext};
 use crate::error::Error;
 use crate::host::{self, Pace};
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
 use crate::snapshot_file::{FileError, export};
-use crate::status::{CLUSTER_VERSION, Identity};
 
 type Chunks = mpsc::Sender<Result<SnapshotResponse, Status>>;
 
 /// The messages of one snapshot. Stops early at `shutdown`.
 pub fn stream(
-    identity: Identity,
+    context: MemberContext,
     files: SnapshotRoot,
     shutdown: CancellationToken,
 ) -> impl Stream<Item = Result<SnapshotResponse, Status>> + Send + 'static {
     let (chunks, receiver) = mpsc::channel(SNAPSHOT_CHUNKS_IN_FLIGHT);
     host::spawn_blocking_future(async move {
-        match build_and_send(&identity, &files, &shutdown, &chunks).await {
+        match build_and_send(&context, &files, &shutdown, &chunks).await {
             Ok(()) | Err(FileError::Unwanted) => {}
             Err(error) => {
                 tracing::error!(error = &error as &dyn std::error::Error, "a snapshot file was not made");
@@ -48,22 +48,22 @@ pub fn stream(
 }
 
 async fn build_and_send(
-    identity: &Identity,
+    context: &MemberContext,
     files: &SnapshotRoot,
     shutdown: &CancellationToken,
     chunks: &Chunks,
 ) -> Result<(), FileError> {
     let began = Instant::now();
     let wanted = || !chunks.is_closed() && !shutdown.is_cancelled();
-    let (mut file, total_bytes) = build(identity, files, wanted)?;
+    let (mut file, total_bytes) = build(context, files, wanted)?;
     send(&mut file, total_bytes, shutdown, chunks).await?;
-    identity.consensus.metrics().snapshot_file_seconds.observe(began.elapsed().as_secs_f64());
+    context.consensus.metrics().snapshot_file_seconds.observe(began.elapsed().as_secs_f64());
     Ok(())
 }
 
 /// The file, and how many bytes it has.
 fn build(
-    identity: &Identity,
+    context: &MemberContext,
     files: &SnapshotRoot,
     wanted: impl Fn() -> bool,
 ) -> Result<(File, u64), FileError> {
@@ -74,7 +74,7 @@ fn build(
         pace.rest();
         wanted()
     };
-    identity.mvcc.version().backend.view(&mut |view| {
+    context.mvcc.version().backend.view(&mut |view| {
         outcome = export::export(view, BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file), step);
     })?;
     outcome.map(|total_bytes| (file, total_bytes))

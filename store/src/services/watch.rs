@@ -16,18 +16,18 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Shared;
 use crate::auth::Permit;
-use crate::auth::authorizer::Gate;
+use crate::auth::authorizer::Authorizer;
+use crate::context::MemberContext;
 use crate::error::Error;
 use crate::limits::{GRPC_OVERHEAD_BYTES, RESPONSES_IN_A_ROW};
 use crate::middleware::need_leader;
 use crate::middleware::wording;
 use crate::net::credentials::Credentials;
-use crate::status::Identity;
 use crate::watch::{StreamOptions, WatchHub, WatchStream};
 
 pub struct WatchService {
-    identity: Identity,
-    gate: Gate,
+    context: MemberContext,
+    authorizer: Authorizer,
     hub: WatchHub,
     max_request_bytes: usize,
     election_timeout: Duration,
@@ -37,10 +37,18 @@ pub struct WatchService {
 
 impl WatchService {
     pub fn new(shared: &Shared) -> Self {
-        let Shared { identity, gate, hub, max_request_bytes, election_timeout, shutdown, .. } =
+        let Shared { context, authorizer, hub, max_request_bytes, election_timeout, shutdown, .. } =
             shared.clone();
         let progress_interval = shared.watch_progress_interval;
-        WatchService { identity, gate, hub, max_request_bytes, election_timeout, progress_interval, shutdown }
+        WatchService {
+            context,
+            authorizer,
+            hub,
+            max_request_bytes,
+            election_timeout,
+            progress_interval,
+            shutdown,
+        }
     }
 }
 
@@ -53,14 +61,14 @@ impl Watch for WatchService {
         request: Request<Streaming<WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let wanted = need_leader::wants_leader(request.metadata().as_ref());
-        let lost = need_leader::lost(wanted, self.identity.consensus.clone(), self.election_timeout);
+        let lost = need_leader::lost(wanted, self.context.consensus.clone(), self.election_timeout);
         let options = StreamOptions {
             progress_interval: self.progress_interval,
             fragment_bytes: self.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES),
         };
         let client = Client {
-            identity: self.identity.clone(),
-            gate: self.gate.clone(),
+            context: self.context.clone(),
+            authorizer: self.authorizer.clone(),
             credentials: Credentials::of(&request),
             requests: Some(request.into_inner()),
             watchers: self.hub.stream(options),
@@ -75,8 +83,8 @@ impl Watch for WatchService {
 
 /// The two directions of one client's stream. Polled by the connection itself: a response passes no channel.
 struct Client {
-    identity: Identity,
-    gate: Gate,
+    context: MemberContext,
+    authorizer: Authorizer,
     credentials: Credentials,
     /// `None` once the client has said all it wants to say; it may go on listening.
     requests: Option<Streaming<WatchRequest>>,
@@ -102,7 +110,7 @@ impl Client {
     async fn next(mut self) -> Option<(Result<WatchResponse, Status>, Self)> {
         while !self.ended {
             match self.turn().await {
-                Turn::Request(request) => match admit(&self.gate, &self.credentials, &request).await {
+                Turn::Request(request) => match admit(&self.authorizer, &self.credentials, &request).await {
                     Ok(()) => self.watchers.handle(request),
                     Err(refused) => self.watchers.refuse(&go_text(refused)),
                 },
@@ -137,7 +145,7 @@ impl Client {
 
     fn complete(&self, mut response: WatchResponse) -> WatchResponse {
         let revision = response.header.as_ref().map_or(0, |header| header.revision);
-        let mut header = self.identity.header_without_revision();
+        let mut header = self.context.header_without_revision();
         header.revision = revision;
         response.header = Some(header);
         response
@@ -150,15 +158,19 @@ fn go_text(error: Error) -> String {
 }
 
 /// Asked on the range as the client gave it: what it means is decided once (GHSA-xg4h-6gfc-h4m8).
-async fn admit(gate: &Gate, credentials: &Credentials, request: &WatchRequest) -> Result<(), Error> {
+async fn admit(
+    authorizer: &Authorizer,
+    credentials: &Credentials,
+    request: &WatchRequest,
+) -> Result<(), Error> {
     let Some(RequestUnion::CreateRequest(create)) = &request.request_union else { return Ok(()) };
     // A start below zero has its own answer.
-    if gate.is_open() || create.start_revision < 0 {
+    if authorizer.is_open() || create.start_revision < 0 {
         return Ok(());
     }
     let key = if create.key.is_empty() { Bytes::from_static(b"\0") } else { create.key.clone() };
     let readable = |permit: Permit<'_>| permit.read(&key, &create.range_end);
-    gate.admit(credentials, readable).await.map(|_| ())
+    authorizer.admit(credentials, readable).await.map(|_| ())
 }
 
 /// A request that cannot be read is the end of the stream, and the client is told why, if it is still there.

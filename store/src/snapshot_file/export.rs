@@ -11,13 +11,13 @@ use super::records::{self, ConfState};
 use super::{BoltWriter, FileError, copied};
 use crate::backend::{Column, View};
 use crate::consensus::stored;
+use crate::context::CLUSTER_VERSION;
 use crate::lease::Terms;
 use crate::membership::MemberTable;
 use crate::membership::join::PageMember;
 use crate::mvcc::read::corrupt;
 use crate::mvcc::{codec, history, load};
 use crate::revision::Revision;
-use crate::status::CLUSTER_VERSION;
 
 /// Changes between two looks at whether somebody still waits for the file.
 const CHANGES_PER_LOOK: usize = 1024;

@@ -78,7 +78,11 @@ pub struct ConfState {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
+    use crate::mvcc::codec::{Kind, Meta};
+    use crate::revision::Revision;
 
     #[test]
     fn changes_look_like_stocks() {

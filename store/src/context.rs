@@ -11,7 +11,7 @@ pub const CLUSTER_VERSION: &str = "3.6.0";
 
 /// Who this member is, and where its state stands. Cheap to clone.
 #[derive(Clone)]
-pub struct Identity {
+pub struct MemberContext {
     pub cluster_id: u64,
     pub member_id: u64,
     pub consensus: ConsensusHandle,
@@ -20,7 +20,7 @@ pub struct Identity {
     pub quota_bytes: i64,
 }
 
-impl Identity {
+impl MemberContext {
     /// A header at the current revision.
     pub fn header(&self) -> ResponseHeader {
         ResponseHeader { revision: self.mvcc.revision(), ..self.header_without_revision() }

@@ -1,4 +1,4 @@
-//! The fleet: a deployment's replica sets with the sizes that the plan gives them.
+//! A deployment's replica sets with the sizes that the plan gives them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,20 +12,20 @@ use super::strategy::{max_surge, replicas};
 use crate::action::{Action, Severity};
 use crate::object::{annotation, created_at, label, name_of};
 
-pub struct Ship {
+pub struct SizedSet {
     pub set: Arc<ReplicaSet>,
     /// Size after this plan.
     pub size: i32,
 }
 
-pub struct Fleet {
+pub struct ReplicaSets {
     /// Has the deployment's template.
-    pub new: Option<Ship>,
+    pub new: Option<SizedSet>,
     /// All others, oldest first.
-    pub old: Vec<Ship>,
+    pub old: Vec<SizedSet>,
 }
 
-impl Ship {
+impl SizedSet {
     fn new(set: Arc<ReplicaSet>) -> Self {
         let size = spec_replicas(&set);
         Self { set, size }
@@ -40,7 +40,7 @@ impl Ship {
     }
 }
 
-impl Fleet {
+impl ReplicaSets {
     /// Sorts sets into the new one and old ones. Of several with the same template the oldest is the new one. The hash is asked
     /// too: should the apiserver fill in more defaults for a set than for its deployment, the templates would never
     /// be equal, and each plan would make another set.
@@ -49,38 +49,38 @@ impl Fleet {
             let age = |set: &ReplicaSet| created_at(&set.metadata);
             age(a).cmp(&age(b)).then_with(|| name_of(&a.metadata).cmp(name_of(&b.metadata)))
         });
-        let new = position_of_new(deployment, &sets).map(|position| Ship::new(sets.remove(position)));
-        Self { new, old: sets.into_iter().map(Ship::new).collect() }
+        let new = position_of_new(deployment, &sets).map(|position| SizedSet::new(sets.remove(position)));
+        Self { new, old: sets.into_iter().map(SizedSet::new).collect() }
     }
 
-    pub fn all(&self) -> impl Iterator<Item = &Ship> {
+    pub fn all(&self) -> impl Iterator<Item = &SizedSet> {
         self.old.iter().chain(self.new.iter())
     }
 
-    pub fn all_mut(&mut self) -> impl Iterator<Item = &mut Ship> {
+    pub fn all_mut(&mut self) -> impl Iterator<Item = &mut SizedSet> {
         self.old.iter_mut().chain(self.new.iter_mut())
     }
 
     pub fn total_size(&self) -> i32 {
-        self.all().map(|ship| ship.size).sum()
+        self.all().map(|sized| sized.size).sum()
     }
 
     pub fn old_size(&self) -> i32 {
-        self.old.iter().map(|ship| ship.size).sum()
+        self.old.iter().map(|sized| sized.size).sum()
     }
 
     pub fn total_available(&self) -> i32 {
-        self.all().map(Ship::available).sum()
+        self.all().map(SizedSet::available).sum()
     }
 
     pub fn is_resized(&self) -> bool {
-        self.all().any(|ship| ship.size != spec_replicas(&ship.set))
+        self.all().any(|sized| sized.size != spec_replicas(&sized.set))
     }
 
     /// Patches for the sets whose size or remembered sizes changed, new one first.
     pub fn actions(&self, deployment: &Deployment) -> Vec<Action> {
-        let ships = self.new.iter().chain(self.old.iter());
-        ships.flat_map(|ship| resize(deployment, ship)).collect()
+        let sized_sets = self.new.iter().chain(self.old.iter());
+        sized_sets.flat_map(|sized| resize(deployment, sized)).collect()
     }
 }
 
@@ -88,19 +88,19 @@ pub fn spec_replicas(set: &ReplicaSet) -> i32 {
     set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1)
 }
 
-fn resize(deployment: &Deployment, ship: &Ship) -> Vec<Action> {
-    let before = spec_replicas(&ship.set);
+fn resize(deployment: &Deployment, sized: &SizedSet) -> Vec<Action> {
+    let before = spec_replicas(&sized.set);
     let annotations = size_annotations(replicas(deployment), max_surge(deployment));
     // Idle sets keep what they remember: rewriting all history at each resize would be many writes for nothing.
     let remembers =
-        annotations.iter().all(|(name, value)| annotation(&ship.set.metadata, name) == Some(value));
-    if ship.size == before && (remembers || ship.size == 0) {
+        annotations.iter().all(|(name, value)| annotation(&sized.set.metadata, name) == Some(value));
+    if sized.size == before && (remembers || sized.size == 0) {
         return Vec::new();
     }
-    let patch = json!({ "metadata": { "annotations": annotations }, "spec": { "replicas": ship.size } });
-    let mut actions = vec![Action::patch(&*ship.set, patch)];
-    if ship.size != before {
-        actions.push(scaled_note(deployment, ship.name(), before, ship.size));
+    let patch = json!({ "metadata": { "annotations": annotations }, "spec": { "replicas": sized.size } });
+    let mut actions = vec![Action::patch(&*sized.set, patch)];
+    if sized.size != before {
+        actions.push(scaled_note(deployment, sized.name(), before, sized.size));
     }
     actions
 }
