@@ -1,192 +1,322 @@
-//! One mount's conversation with the kernel: a request, an answer, in turn.
+//! Answers the kernel's FUSE requests for one mount.
 //!
-//! Single-threaded on purpose: a slow disk is slow for everybody who waits for it.
+//! One thread serves them on purpose: a slow disk delays every caller.
 
+use std::ffi::OsStr;
 use std::fs::File;
-use std::io::{ErrorKind, Read, Write};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
 
+use fuser::{
+    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
+    OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
+    ReplyStatfs, ReplyWrite, Request, Session, SessionACL, TimeOrNow, WriteFlags,
+};
 use nix::errno::Errno;
+use nix::libc::FALLOC_FL_KEEP_SIZE;
 
 use super::content::PAGE_BYTES;
-use super::state::{Disk, Kind};
-use super::wire::{self, Out, Request, opcode};
+use super::state::{Disk, Kind, Trouble};
 
-/// What `statfs` tells; a full disk tells that all of it is used.
+/// The size that `statfs` reports.
 const SIZE_BYTES: u64 = 8 << 30;
-/// Bits of `fuse_setattr_in.valid`.
-const SET_MODE: u32 = 1;
-const SET_SIZE: u32 = 1 << 3;
-const KEEP_SIZE: u32 = 1;
-const RENAME_NOREPLACE: u32 = 1;
-
-type Reply = Result<Vec<u8>, Errno>;
+/// Only this kernel changes the files, so its cache stays true.
+const VALID: Duration = Duration::from_secs(3600);
 
 /// Serves until the file system is unmounted or the connection aborted.
-pub fn serve(mut device: File, disk: &Arc<Mutex<Disk>>) {
-    let mut buffer = vec![0; wire::REQUEST_MAX_BYTES];
-    loop {
-        let length = match device.read(&mut buffer) {
-            Ok(length) => length,
-            // The request was interrupted before it was read.
-            Err(error)
-                if error.kind() == ErrorKind::Interrupted
-                    || error.raw_os_error() == Some(Errno::ENOENT as i32) =>
-            {
-                continue;
-            }
-            // ENODEV: unmounted.
-            Err(_) => return,
+pub fn serve(device: File, disk: &Arc<Mutex<Disk>>) {
+    let session =
+        Session::from_fd(Mounted(disk.clone()), device.into(), SessionACL::All, fuser::Config::default());
+    // A power cut aborts the connection, which ends the session with an error.
+    drop(session.and_then(Session::run));
+}
+
+struct Mounted(Arc<Mutex<Disk>>);
+
+impl Mounted {
+    fn disk(&self) -> MutexGuard<'_, Disk> {
+        // A panic elsewhere does not damage the state: each method leaves it whole.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits without the lock, so that a fault can be changed meanwhile.
+    fn disk_after(&self, delay: impl FnOnce(Trouble) -> Duration) -> MutexGuard<'_, Disk> {
+        let trouble = self.disk().trouble;
+        std::thread::sleep(delay(trouble));
+        self.disk()
+    }
+
+    /// Finds or makes an inode by its name, and counts that the kernel knows it.
+    fn named(
+        &self,
+        name: &OsStr,
+        find: impl FnOnce(&mut Disk, &str) -> Result<u64, Errno>,
+    ) -> Result<FileAttr, Errno> {
+        let mut disk = self.disk();
+        let number = find(&mut disk, text(name)?)?;
+        disk.remember(number);
+        attributes(&disk, number)
+    }
+}
+
+impl Filesystem for Mounted {
+    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        entry(self.named(name, |disk, name| disk.lookup(parent.0, name)), reply);
+    }
+
+    fn forget(&self, _: &Request, inode: INodeNo, count: u64) {
+        self.disk().forget(inode.0, count);
+    }
+
+    fn getattr(&self, _: &Request, inode: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        attr(attributes(&self.disk(), inode.0), reply);
+    }
+
+    fn setattr(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        mode: Option<u32>,
+        _uid: Option<u32>,
+        _gid: Option<u32>,
+        size: Option<u64>,
+        _: Option<TimeOrNow>,
+        _: Option<TimeOrNow>,
+        _: Option<SystemTime>,
+        _: Option<FileHandle>,
+        _: Option<SystemTime>,
+        _: Option<SystemTime>,
+        _: Option<SystemTime>,
+        _: Option<BsdFileFlags>,
+        _: bool,
+        reply: ReplyAttr,
+    ) {
+        let set = |disk: &mut Disk| {
+            size.map_or(Ok(()), |size| disk.truncate(inode.0, size))?;
+            mode.map_or(Ok(()), |mode| disk.set_mode(inode.0, mode))?;
+            attributes(disk, inode.0)
         };
-        let Some(request) = Request::parse(&buffer[..length]) else { continue };
-        if let Some(answer) = answer(&request, disk) {
-            // ENOENT: the process that asked was killed meanwhile.
-            let _ = device.write_all(&wire::reply(request.unique, answer));
-        }
+        attr(set(&mut self.disk()), reply);
     }
-}
 
-/// None: this request has no answer.
-fn answer(request: &Request, disk: &Mutex<Disk>) -> Option<Reply> {
-    let wait = delay(request.opcode, disk);
-    if !wait.is_zero() {
-        std::thread::sleep(wait);
+    fn mknod(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        _: u32,
+        _: Owner,
+        reply: ReplyEntry,
+    ) {
+        entry(self.named(name, |disk, name| disk.create(parent.0, name, mode)), reply);
     }
-    // A panic elsewhere does not damage the state: each method leaves it whole.
-    let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
-    match request.opcode {
-        opcode::FORGET => {
-            disk.forget(request.inode, request.u64(0));
-            None
+
+    fn mkdir(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        _: Owner,
+        reply: ReplyEntry,
+    ) {
+        entry(self.named(name, |disk, name| disk.make_folder(parent.0, name, mode)), reply);
+    }
+
+    fn create(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        _: i32,
+        _: bool,
+        _: Owner,
+        reply: ReplyCreate,
+    ) {
+        match self.named(name, |disk, name| disk.create(parent.0, name, mode)) {
+            Ok(made) => reply.created(&VALID, &made, Generation(0), FileHandle(0), FopenFlags::empty()),
+            Err(errno) => reply.error(code(errno)),
         }
-        opcode::BATCH_FORGET => {
-            for number in 0..request.u32(0) as usize {
-                disk.forget(request.u64(8 + 16 * number), request.u64(16 + 16 * number));
+    }
+
+    fn link(&self, _: &Request, inode: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        entry(self.named(name, |disk, name| disk.link(inode.0, parent.0, name).map(|()| inode.0)), reply);
+    }
+
+    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        done(text(name).and_then(|name| self.disk().unlink(parent.0, name)), reply);
+    }
+
+    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        done(text(name).and_then(|name| self.disk().remove_folder(parent.0, name)), reply);
+    }
+
+    fn rename(
+        &self,
+        _: &Request,
+        from: INodeNo,
+        name: &OsStr,
+        to: INodeNo,
+        new_name: &OsStr,
+        flags: RenameFlags,
+        _: Option<Owner>,
+        reply: ReplyEmpty,
+    ) {
+        let rename = |disk: &mut Disk| {
+            let (name, new_name) = (text(name)?, text(new_name)?);
+            if !RenameFlags::RENAME_NOREPLACE.contains(flags) {
+                return Err(Errno::EINVAL);
             }
-            None
+            if !flags.is_empty() && disk.lookup(to.0, new_name).is_ok() {
+                return Err(Errno::EEXIST);
+            }
+            disk.rename((from.0, name), (to.0, new_name))
+        };
+        done(rename(&mut self.disk()), reply);
+    }
+
+    fn read(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        size: u32,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyData,
+    ) {
+        match self.disk().file(inode.0) {
+            Ok(file) => reply.data(&file.live.read(offset, size.into())),
+            Err(errno) => reply.error(code(errno)),
         }
-        opcode::INTERRUPT => None,
-        _ => Some(handle(request, &mut disk)),
     }
-}
 
-fn delay(asked: u32, disk: &Mutex<Disk>) -> Duration {
-    let trouble = disk.lock().unwrap_or_else(PoisonError::into_inner).trouble;
-    match asked {
-        opcode::FSYNC | opcode::FSYNCDIR => trouble.sync_delay,
-        opcode::WRITE => trouble.write_delay,
-        _ => Duration::ZERO,
-    }
-}
-
-fn handle(request: &Request, disk: &mut Disk) -> Reply {
-    let inode = request.inode;
-    match request.opcode {
-        opcode::INIT => Ok(wire::init()),
-        opcode::LOOKUP => {
-            let number = disk.lookup(inode, request.name(0)?.0)?;
-            entry(disk, number)
+    fn write(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        data: &[u8],
+        _: WriteFlags,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyWrite,
+    ) {
+        match self.disk_after(|trouble| trouble.write_delay).write(inode.0, offset, data) {
+            Ok(()) => reply.written(data.len() as u32),
+            Err(errno) => reply.error(code(errno)),
         }
-        opcode::GETATTR => Ok(wire::attributes(inode, disk.inode(inode)?)),
-        opcode::SETATTR => set_attributes(request, disk),
-        opcode::MKNOD => {
-            let number = disk.create(inode, request.name(16)?.0, request.u32(0))?;
-            entry(disk, number)
+    }
+
+    fn fallocate(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        length: u64,
+        mode: i32,
+        reply: ReplyEmpty,
+    ) {
+        let allocated = match mode {
+            0 | FALLOC_FL_KEEP_SIZE if length > SIZE_BYTES => Err(Errno::EFBIG),
+            0 | FALLOC_FL_KEEP_SIZE => self.disk().allocate(inode.0, offset, length, mode != 0),
+            _ => Err(Errno::EOPNOTSUPP),
+        };
+        done(allocated, reply);
+    }
+
+    fn fsync(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        done(self.disk_after(|trouble| trouble.sync_delay).sync_file(inode.0), reply);
+    }
+
+    fn fsyncdir(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        done(self.disk_after(|trouble| trouble.sync_delay).sync_folder(inode.0), reply);
+    }
+
+    /// The offset counts entries.
+    fn readdir(&self, _: &Request, inode: INodeNo, _: FileHandle, offset: u64, mut reply: ReplyDirectory) {
+        let disk = self.disk();
+        let folder = match disk.folder(inode.0) {
+            Ok(folder) => folder,
+            Err(errno) => return reply.error(code(errno)),
+        };
+        for (next, (name, number)) in (1..).zip(&folder.live).skip(offset as usize) {
+            let kind = attributes(&disk, *number).map_or(FileType::RegularFile, |found| found.kind);
+            let is_full = reply.add(INodeNo(*number), next, kind, name);
+            if is_full {
+                break;
+            }
         }
-        opcode::MKDIR => {
-            let number = disk.make_folder(inode, request.name(8)?.0, request.u32(0))?;
-            entry(disk, number)
-        }
-        opcode::CREATE => {
-            let number = disk.create(inode, request.name(16)?.0, request.u32(4))?;
-            let mut reply = entry(disk, number)?;
-            reply.extend(wire::open());
-            Ok(reply)
-        }
-        opcode::UNLINK => done(disk.unlink(inode, request.name(0)?.0)),
-        opcode::RMDIR => done(disk.remove_folder(inode, request.name(0)?.0)),
-        opcode::RENAME => rename(request, disk, 8, 0),
-        opcode::RENAME2 => rename(request, disk, 16, request.u32(8)),
-        opcode::LINK => {
-            disk.link(request.u64(0), inode, request.name(8)?.0)?;
-            entry(disk, request.u64(0))
-        }
-        opcode::READ => Ok(disk.file(inode)?.live.read(request.u64(8), u64::from(request.u32(16)))),
-        opcode::WRITE => write(request, disk),
-        opcode::FALLOCATE => allocate(request, disk),
-        opcode::FSYNC => done(disk.sync_file(inode)),
-        opcode::FSYNCDIR => done(disk.sync_folder(inode)),
-        opcode::READDIR => list(request, disk),
-        opcode::STATFS => {
-            let used = if disk.trouble.full { SIZE_BYTES } else { disk.used_bytes() };
-            Ok(wire::statistics(SIZE_BYTES, used))
-        }
-        opcode::OPEN | opcode::OPENDIR => Ok(wire::open()),
-        // Closing makes nothing durable, here as elsewhere.
-        opcode::FLUSH | opcode::RELEASE | opcode::RELEASEDIR | opcode::DESTROY => Ok(Vec::new()),
-        // The kernel remembers this answer and does without.
-        _ => Err(Errno::ENOSYS),
+        reply.ok();
+    }
+
+    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+        let disk = self.disk();
+        let free =
+            if disk.trouble.full { 0 } else { SIZE_BYTES.saturating_sub(disk.used_bytes()) / PAGE_BYTES };
+        let page = PAGE_BYTES as u32;
+        reply.statfs(SIZE_BYTES / PAGE_BYTES, free, free, 1 << 20, 1 << 20, page, 255, page);
     }
 }
 
-fn done(result: Result<(), Errno>) -> Reply {
-    result.map(|()| Vec::new())
+fn attributes(disk: &Disk, number: u64) -> Result<FileAttr, Errno> {
+    let inode = disk.inode(number)?;
+    let (kind, size, pages) = match &inode.kind {
+        Kind::Folder(_) => (FileType::Directory, 0, 0),
+        Kind::File(file) => (FileType::RegularFile, file.live.size, file.live.page_count()),
+    };
+    Ok(FileAttr {
+        ino: INodeNo(number),
+        size,
+        blocks: pages * (PAGE_BYTES / 512),
+        atime: inode.modified,
+        mtime: inode.modified,
+        ctime: inode.modified,
+        crtime: inode.modified,
+        kind,
+        perm: (inode.mode & 0o7777) as u16,
+        nlink: 1,
+        uid: 0,
+        gid: 0,
+        rdev: 0,
+        blksize: PAGE_BYTES as u32,
+        flags: 0,
+    })
 }
 
-fn entry(disk: &mut Disk, number: u64) -> Reply {
-    disk.remember(number);
-    Ok(wire::entry(number, disk.inode(number)?))
+fn text(name: &OsStr) -> Result<&str, Errno> {
+    name.to_str().ok_or(Errno::EINVAL)
 }
 
-fn set_attributes(request: &Request, disk: &mut Disk) -> Reply {
-    let valid = request.u32(0);
-    if valid & SET_SIZE != 0 {
-        disk.truncate(request.inode, request.u64(16))?;
+fn code(errno: Errno) -> fuser::Errno {
+    fuser::Errno::from_i32(errno as i32)
+}
+
+fn entry(result: Result<FileAttr, Errno>, reply: ReplyEntry) {
+    match result {
+        Ok(found) => reply.entry(&VALID, &found, Generation(0)),
+        Err(errno) => reply.error(code(errno)),
     }
-    if valid & SET_MODE != 0 {
-        disk.set_mode(request.inode, request.u32(68))?;
-    }
-    Ok(wire::attributes(request.inode, disk.inode(request.inode)?))
 }
 
-fn rename(request: &Request, disk: &mut Disk, names_at: usize, flags: u32) -> Reply {
-    let to_folder = request.u64(0);
-    let (from, next) = request.name(names_at)?;
-    let (to, _) = request.name(next)?;
-    match flags {
-        0 => {}
-        RENAME_NOREPLACE if disk.lookup(to_folder, to).is_ok() => return Err(Errno::EEXIST),
-        RENAME_NOREPLACE => {}
-        _ => return Err(Errno::EINVAL),
+fn attr(result: Result<FileAttr, Errno>, reply: ReplyAttr) {
+    match result {
+        Ok(found) => reply.attr(&VALID, &found),
+        Err(errno) => reply.error(code(errno)),
     }
-    done(disk.rename((request.inode, from), (to_folder, to)))
 }
 
-fn write(request: &Request, disk: &mut Disk) -> Reply {
-    const DATA_AT: usize = 40;
-    let size = request.u32(16);
-    let data = request.body.get(DATA_AT..DATA_AT + size as usize).ok_or(Errno::EINVAL)?;
-    disk.write(request.inode, request.u64(8), data)?;
-    Ok(Out::default().u32(size).u32(0).bytes())
-}
-
-fn allocate(request: &Request, disk: &mut Disk) -> Reply {
-    let mode = request.u32(24);
-    if mode & !KEEP_SIZE != 0 {
-        return Err(Errno::EOPNOTSUPP);
+fn done(result: Result<(), Errno>, reply: ReplyEmpty) {
+    match result {
+        Ok(()) => reply.ok(),
+        Err(errno) => reply.error(code(errno)),
     }
-    let (offset, length) = (request.u64(8), request.u64(16));
-    if length / PAGE_BYTES > SIZE_BYTES / PAGE_BYTES {
-        return Err(Errno::EFBIG);
-    }
-    done(disk.allocate(request.inode, offset, length, mode & KEEP_SIZE != 0))
-}
-
-fn list(request: &Request, disk: &Disk) -> Reply {
-    let folder = disk.folder(request.inode)?;
-    let of_folder =
-        |number: &u64| disk.inode(*number).is_ok_and(|inode| matches!(inode.kind, Kind::Folder(_)));
-    let entries = folder.live.iter().map(|(name, number)| (name.as_str(), *number, of_folder(number)));
-    Ok(wire::entries(entries, request.u64(8), request.u32(16) as usize))
 }
