@@ -8,11 +8,12 @@ use futures::{Stream, StreamExt};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, header};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
+use prost_reflect::MethodDescriptor;
 use tonic::body::Body;
 use tonic::{Code, Status};
 use tower::{Service, ServiceExt};
 
-use super::schema::Method;
+use super::schema;
 
 /// `Grpc-Metadata-Token: x` is the metadata `token: x`.
 const METADATA_PREFIX: &str = "grpc-metadata-";
@@ -25,7 +26,7 @@ pub type Answers = BoxStream<'static, Result<Bytes, Status>>;
 /// Opens the call. `messages` end the client's side of it.
 pub async fn open<G>(
     services: G,
-    method: &Method,
+    method: &MethodDescriptor,
     headers: &HeaderMap,
     messages: impl Stream<Item = Vec<u8>> + Send + 'static,
 ) -> Result<Answers, Status>
@@ -36,7 +37,7 @@ where
     let frames = messages.map(|message| Ok::<_, Status>(Frame::data(framed(&message))));
     let mut request = Request::new(Body::new(StreamBody::new(frames)));
     *request.method_mut() = http::Method::POST;
-    *request.uri_mut() = method.path.parse().expect("the path of a method is a URI");
+    *request.uri_mut() = schema::path(method).parse().expect("the path of a method is a URI");
     *request.headers_mut() = metadata(headers);
     let response = match services.oneshot(request).await {
         Ok(response) => response,

@@ -25,16 +25,14 @@ pub fn http_status(code: Code) -> StatusCode {
 
 /// The body instead of an answer.
 pub fn body(status: &Status) -> String {
-    let mut message = String::new();
-    string(status.message(), &mut message);
+    let message = string(status.message());
     format!(r#"{{"error":{message},"message":{message},"code":{}}}"#, status.code() as i32)
 }
 
 /// The last line of a stream that failed.
 pub fn line(status: &Status) -> String {
     let http = http_status(status.code());
-    let mut message = String::new();
-    string(status.message(), &mut message);
+    let message = string(status.message());
     format!(
         "{{\"error\":{{\"grpc_code\":{},\"http_code\":{},\"message\":{message},\"http_status\":\"{}\"}}}}\n",
         status.code() as i32,

@@ -7,20 +7,17 @@ use prost::Message;
 use super::*;
 use balsa_proto::etcd::etcdserverpb as pb;
 
-fn id(method: &str) -> (MessageId, MessageId) {
-    let method = schema().method(method).expect("a method");
-    (method.input, method.output)
+fn input(method: &str) -> MessageDescriptor {
+    schema::method(method).expect("a method").input()
 }
 
 fn from(method: &str, json: &str) -> Result<Vec<u8>, String> {
     let value: Value = serde_json::from_str(json).expect("JSON");
-    from_json::message(schema(), id(method).0, &value).map_err(|error| error.to_string())
+    from_json::message(&input(method), value).map_err(|error| error.to_string())
 }
 
 fn to(method: &str, message: &impl Message) -> String {
-    let mut out = String::new();
-    to_json::write(schema(), id(method).1, message.encode_to_vec().into(), &mut out).expect("well-formed");
-    out
+    json(&schema::method(method).expect("a method"), message.encode_to_vec().into()).expect("well-formed")
 }
 
 #[test]
@@ -45,19 +42,19 @@ fn either_name_and_either_form_of_a_number() {
 #[test]
 fn what_cannot_be_meant_is_refused() {
     let rows = [
-        (r#"[]"#, "a message must be a JSON object"),
-        (r#"{"key":1}"#, "key must be a string"),
-        (r#"{"key":"???"}"#, "key must be bytes in base64"),
-        (r#"{"limit":1.5}"#, "limit must be a whole number that fits"),
-        (r#"{"limit":"x"}"#, "limit must be a whole number that fits"),
-        (r#"{"keys_only":"true"}"#, "keys_only must be true or false"),
-        (r#"{"sort_order":"NOPE"}"#, "unknown value \"NOPE\" for enum etcdserverpb.RangeRequest.SortOrder"),
+        ("Range", r#"[]"#),
+        ("Range", r#"{"key":1}"#),
+        ("Range", r#"{"key":"???"}"#),
+        ("Range", r#"{"key":"YQ==","limit":1.5}"#),
+        ("Range", r#"{"limit":"x"}"#),
+        ("Range", r#"{"keys_only":"true"}"#),
+        ("Range", r#"{"sort_order":"NOPE"}"#),
+        ("Txn", r#"{"compare":{}}"#),
+        ("Txn", r#"{"compare":[{"unknown":1,"target":"VALU"}]}"#),
     ];
-    for (json, want) in rows {
-        assert_eq!(from("etcdserverpb.KV/Range", json), Err(want.to_owned()), "{json}");
-    }
-    let not_a_list = from("etcdserverpb.KV/Txn", r#"{"compare":{}}"#);
-    assert_eq!(not_a_list, Err("compare must be a list".to_owned()));
+    let refusals =
+        rows.map(|(method, json)| from(&format!("etcdserverpb.KV/{method}"), json).expect_err(json));
+    expect_test::expect![[""]].assert_eq(&refusals.join("\n"));
 }
 
 #[test]
@@ -89,7 +86,7 @@ fn enums_have_names_and_strings_are_safe_in_html() {
 
 #[tokio::test]
 async fn a_body_is_one_object_after_the_other() {
-    let input = id("etcdserverpb.Lease/LeaseKeepAlive").0;
+    let input = input("etcdserverpb.Lease/LeaseKeepAlive");
     let parts = [r#"{"ID":"#, r#"7} {"ID""#, r#":"8"}"#, " "];
     let frames = stream::iter(parts.map(|part| Ok::<_, Infallible>(Frame::data(Bytes::from(part)))));
     let mut messages = Messages::new(StreamBody::new(Box::pin(frames)), input, 100);
@@ -102,9 +99,9 @@ async fn a_body_is_one_object_after_the_other() {
 
 #[tokio::test]
 async fn a_body_that_is_cut_off_or_too_long_is_refused() {
-    let input = id("etcdserverpb.KV/Range").0;
+    let input = input("etcdserverpb.KV/Range");
     let outcome = async |body: &'static str, max_bytes| {
-        let mut messages = Messages::new(Full::<Bytes>::from(body), input, max_bytes);
+        let mut messages = Messages::new(Full::<Bytes>::from(body), input.clone(), max_bytes);
         messages.next().await.map_err(|status| status.message().to_owned())
     };
     assert_eq!(outcome("", 10).await, Ok(None));

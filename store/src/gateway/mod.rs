@@ -13,7 +13,6 @@ pub mod from_json;
 pub mod schema;
 pub mod serve;
 pub mod to_json;
-pub mod wire;
 
 pub use serve::{is_gateway_path, serve};
 

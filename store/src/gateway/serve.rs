@@ -7,14 +7,14 @@ use futures::{StreamExt, stream};
 use http::{HeaderValue, Method as Verb, Request, Response, StatusCode, header};
 use http_body::Frame;
 use http_body_util::{BodyExt, Full, StreamBody};
+use prost_reflect::{MessageDescriptor, MethodDescriptor};
 use serde_json::Value;
 use tonic::Status;
 use tonic::body::Body;
 use tower::Service;
 
 use super::call::{self, Answers};
-use super::schema::{MessageId, Method, schema};
-use super::{PATHS, failure, from_json, to_json};
+use super::{PATHS, failure, from_json, schema, to_json};
 
 /// The second is of older clients; stock etcd takes both.
 const PREFIXES: [&str; 2] = ["/v3", "/v3beta"];
@@ -43,14 +43,14 @@ where
     if request.method() != Verb::POST {
         return text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     }
-    let method = schema().method(name).expect("a test holds the table to the schema");
+    let method = &schema::method(name).expect("a test holds the table to the schema");
     let (head, body) = request.into_parts();
-    let mut messages = Messages::new(body, method.input, max_body_bytes);
+    let mut messages = Messages::new(body, method.input(), max_body_bytes);
     let first = match messages.next().await {
         Ok(message) => message,
         Err(status) => return refused(&status),
     };
-    let answers = if method.client_streams {
+    let answers = if method.is_client_streaming() {
         let rest = stream::unfold(messages, |mut messages| async move {
             // What cannot be read ends the client's side: the answers so far stand.
             messages.next().await.ok().flatten().map(|message| (message, messages))
@@ -62,16 +62,16 @@ where
         call::open(services, method, &head.headers, stream::iter([only])).await
     };
     match answers {
-        Ok(answers) if method.server_streams => lines(method, answers).await,
+        Ok(answers) if method.is_server_streaming() => lines(method, answers).await,
         Ok(answers) => single(method, answers).await,
-        Err(status) if method.server_streams => failed_stream(&status),
+        Err(status) if method.is_server_streaming() => failed_stream(&status),
         Err(status) => refused(&status),
     }
 }
 
-async fn single(method: &Method, mut answers: Answers) -> Response<Body> {
+async fn single(method: &MethodDescriptor, mut answers: Answers) -> Response<Body> {
     match answers.next().await {
-        Some(Ok(message)) => match json(method, message, String::new()) {
+        Some(Ok(message)) => match json(method, message) {
             Ok(body) => object(StatusCode::OK, body),
             Err(status) => refused(&status),
         },
@@ -81,23 +81,22 @@ async fn single(method: &Method, mut answers: Answers) -> Response<Body> {
 }
 
 /// Waits for the first answer: the code of the response says whether there is one.
-async fn lines(method: &'static Method, mut answers: Answers) -> Response<Body> {
+async fn lines(method: &MethodDescriptor, mut answers: Answers) -> Response<Body> {
     let first = match answers.next().await {
         Some(Err(status)) => return failed_stream(&status),
         first => first,
     };
-    let rows = stream::iter(first).chain(answers).map(|answer| {
-        let row = answer.and_then(|message| json(method, message, String::from("{\"result\":")));
-        let line = row.map_or_else(|status| failure::line(&status), |row| row + "}\n");
+    let method = method.clone();
+    let rows = stream::iter(first).chain(answers).map(move |answer| {
+        let row = answer.and_then(|message| json(&method, message));
+        let line = row.map_or_else(|status| failure::line(&status), |row| format!("{{\"result\":{row}}}\n"));
         Ok::<_, Status>(Frame::data(Bytes::from(line)))
     });
     respond(StatusCode::OK, Body::new(StreamBody::new(rows)))
 }
 
-/// Appended to `out`.
-fn json(method: &Method, message: Bytes, mut out: String) -> Result<String, Status> {
-    let written = to_json::write(schema(), method.output, message, &mut out);
-    written.map(|()| out).map_err(|error| Status::internal(error.to_string()))
+fn json(method: &MethodDescriptor, message: Bytes) -> Result<String, Status> {
+    to_json::message(method.output(), message).map_err(|error| Status::internal(error.to_string()))
 }
 
 fn failed_stream(status: &Status) -> Response<Body> {
@@ -134,7 +133,7 @@ fn text(status: StatusCode, body: &'static str) -> Response<Body> {
 /// The JSON objects of a request's body, one after the other, as messages in their wire form.
 struct Messages<B> {
     body: B,
-    input: MessageId,
+    input: MessageDescriptor,
     max_bytes: usize,
     buffer: BytesMut,
     /// The body has ended.
@@ -146,7 +145,7 @@ where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
 {
-    fn new(body: B, input: MessageId, max_bytes: usize) -> Self {
+    fn new(body: B, input: MessageDescriptor, max_bytes: usize) -> Self {
         let is_whole = body.is_end_stream();
         Messages { body, input, max_bytes, buffer: BytesMut::new(), is_whole }
     }
@@ -155,7 +154,7 @@ where
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Status> {
         loop {
             if let Some(value) = self.take_value()? {
-                let message = from_json::message(schema(), self.input, &value);
+                let message = from_json::message(&self.input, value);
                 return message.map(Some).map_err(|error| Status::invalid_argument(error.to_string()));
             }
             if self.is_whole {

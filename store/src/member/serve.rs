@@ -25,7 +25,6 @@ use crate::membership::{Publisher, witness};
 use crate::middleware::authz::{Authz, AuthzLayer};
 use crate::middleware::client_version::ClientVersion;
 use crate::middleware::filter::{FilterLayer, Filtered};
-use crate::middleware::inflate::{Inflate, InflateLayer};
 use crate::middleware::learner::LearnerFilter;
 use crate::middleware::need_leader::NeedLeader;
 use crate::middleware::observe::{Observe, Observed};
@@ -36,11 +35,9 @@ use crate::services;
 
 /// The services of the client port with all that stands before them.
 pub type ClientServices = Observed<
-    Inflate<
-        Filtered<
-            ClientVersion,
-            Filtered<WitnessFilter, Filtered<NeedLeader, Authz<Filtered<LearnerFilter, services::Services>>>>,
-        >,
+    Filtered<
+        ClientVersion,
+        Filtered<WitnessFilter, Filtered<NeedLeader, Authz<Filtered<LearnerFilter, services::Services>>>>,
     >,
 >;
 
@@ -99,12 +96,10 @@ impl Member {
         let need_leader = FilterLayer(NeedLeader { consensus: self.consensus().clone() });
         let observe = Observe { stats: self.rpc_stats.clone() };
         let authz = AuthzLayer { authorizer: self.shared.authorizer.clone() };
-        let inflate =
-            InflateLayer { max_bytes: self.shared.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES) };
         let witness = FilterLayer(WitnessFilter { is_witness: self.shared.is_witness });
         let services =
             FilterLayer(ClientVersion).layer(witness.layer(need_leader.layer(authz.layer(services))));
-        observe.layer(inflate.layer(services))
+        observe.layer(services)
     }
 
     /// Serves clients once the member has found its place in the cluster, until `shutdown`.

@@ -3,7 +3,6 @@
 pub mod authz;
 pub mod client_version;
 pub mod filter;
-pub mod inflate;
 pub mod learner;
 pub mod need_leader;
 pub mod observe;

@@ -44,6 +44,7 @@ pub fn reworded_status(status: Status) -> Status {
 fn gos(status: &Status) -> Option<Status> {
     match status.code() {
         Code::OutOfRange => too_large(status.message()),
+        Code::ResourceExhausted => inflates_too_far(status.message()),
         Code::Internal => status.message().strip_prefix("failed to decode Protobuf message").map(malformed),
         _ => None,
     }
@@ -54,6 +55,13 @@ fn too_large(text: &str) -> Option<Status> {
     let (found, limit) = sizes.split_once(" bytes, the limit is: ")?;
     let limit = limit.strip_suffix(" bytes")?;
     Some(Status::resource_exhausted(format!("grpc: received message larger than max ({found} vs. {limit})")))
+}
+
+fn inflates_too_far(text: &str) -> Option<Status> {
+    let (limit, _) = text.strip_prefix("Error decompressing: size limit, of ")?.split_once(' ')?;
+    Some(Status::resource_exhausted(format!(
+        "grpc: received message after decompression larger than max {limit}"
+    )))
 }
 
 /// Only transactions nest. Ours may be some 50 deep, where stock etcd allows `--max-txn-ops`.

@@ -31,6 +31,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
+use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
 
 use self::kv::KvService;
@@ -87,15 +88,17 @@ pub fn services(shared: &Shared) -> Services {
     let election = ElectionServer::new(election::ElectionService::new(shared));
     let health = HealthServer::new(health::HealthService::new(shared));
     let kv = kv.max_decoding_message_size(recv_bytes).max_encoding_message_size(send_bytes);
-    let others =
-        Routes::new(watch.max_decoding_message_size(recv_bytes).max_encoding_message_size(send_bytes))
-            .add_service(lease.max_encoding_message_size(send_bytes))
-            .add_service(cluster)
-            .add_service(maintenance)
-            .add_service(auth)
-            .add_service(history)
-            .add_service(lock)
-            .add_service(election)
-            .add_service(health);
+    let watch = watch.max_decoding_message_size(recv_bytes).max_encoding_message_size(send_bytes);
+    // Requests may be compressed. Answers never are, which every client accepts.
+    let kv = kv.accept_compressed(Gzip);
+    let others = Routes::new(watch.accept_compressed(Gzip))
+        .add_service(lease.max_encoding_message_size(send_bytes).accept_compressed(Gzip))
+        .add_service(cluster.accept_compressed(Gzip))
+        .add_service(maintenance.accept_compressed(Gzip))
+        .add_service(auth.accept_compressed(Gzip))
+        .add_service(history.accept_compressed(Gzip))
+        .add_service(lock.accept_compressed(Gzip))
+        .add_service(election.accept_compressed(Gzip))
+        .add_service(health.accept_compressed(Gzip));
     Router { first: ranges.before(kv), others }
 }

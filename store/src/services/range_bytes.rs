@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codec::{Codec, CompressionEncoding, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, NamedService, UnaryService};
 use tower::Service;
 
@@ -41,7 +41,9 @@ impl RangeBytes {
 
     /// The reply becomes the body as it is. tonic would copy it into a buffer of its own, so that it is given an empty one.
     async fn answer(self, request: Request<Body>) -> Response<Body> {
-        let mut grpc = Grpc::new(RangeCodec).max_decoding_message_size(self.recv_bytes);
+        let mut grpc = Grpc::new(RangeCodec)
+            .accept_compressed(CompressionEncoding::Gzip)
+            .max_decoding_message_size(self.recv_bytes);
         let reply = Arc::default();
         let range = Range { kv: self.kv, send_bytes: self.send_bytes, reply: Arc::clone(&reply) };
         let response = grpc.unary(range, request).await;
