@@ -242,7 +242,7 @@ pub const COUNT_REPLAY_CHANGES: i64 = 100_000;
 /// A range at an old revision replays at most this many revisions for each row. Further back, a scan of the range is cheaper.
 pub const REPLAY_REVISIONS_PER_ROW: usize = 8;
 
-/// Bounds the values that are kept for lists.
+/// Bounds the values that are kept in memory for reads and for the `prev_kv` of events.
 pub const VALUE_CACHE_BYTES: usize = 12 << 20;
 /// One list uses the cache for this much, so that a long list does not evict its own beginning.
 pub const VALUE_CACHE_LIST_BYTES: usize = 5 << 20;
@@ -251,6 +251,10 @@ pub const VALUE_CACHE_LARGEST_BYTES: usize = 16 << 10;
 
 /// Steps over superseded versions of one key before a seek past them: a step is about ten times cheaper than a seek.
 pub const STEPS_BEFORE_SEEK: usize = 8;
+
+/// Values that a list fetches one by one after its cursor met history, until it tries a cursor again. A cursor that fails costs
+/// about as much as eight point reads.
+pub const POINT_READS_BEFORE_SEEK: usize = 64;
 
 /// Recent changes the watch hub keeps, so that a watcher that starts in the near past needs no disk.
 pub const HUB_HISTORY_REVISIONS: usize = 1024;

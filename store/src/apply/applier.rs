@@ -185,7 +185,7 @@ impl Applier {
     }
 
     /// Backend first, then readers, then watchers: whoever hears of a revision can read it.
-    fn commit(&mut self, changes: Vec<Vec<Changed>>) -> Result<(), FatalError> {
+    fn commit(&mut self, mut changes: Vec<Vec<Changed>>) -> Result<(), FatalError> {
         let position = &self.position;
         let log_index = position.log_index;
         failpoint::pass(Point::ApplyBeforeWrite);
@@ -198,6 +198,7 @@ impl Applier {
         self.mvcc.counts().commit_seconds.observe(began.elapsed().as_secs_f64());
         failpoint::pass(Point::ApplyAfterWrite);
         let compact_revision = version.compact_revision;
+        self.mvcc.cache_values(changes.iter_mut().flatten());
         self.mvcc.publish(version);
         self.count(&changes);
         self.hub.notify(changes);

@@ -48,7 +48,7 @@ impl Core {
     pub fn finish(&mut self, unix_ms: i64) -> Vec<Changed> {
         let changes = self.writer.finish(unix_ms);
         for change in &changes {
-            self.lessor.moved(&change.kv.key, change.previous_lease, change.kv.lease);
+            self.lessor.moved(&change.kv.key, change.replaced.map_or(0, |live| live.lease), change.kv.lease);
         }
         changes
     }

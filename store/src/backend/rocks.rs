@@ -329,6 +329,8 @@ fn family_options(column: Column, cache: &Cache) -> Options {
         Column::Kv => {
             // A read of a live key knows its exact revision from the index, so the whole key is in the filter.
             table.set_bloom_filter(10.0, false);
+            options.set_memtable_whole_key_filtering(true);
+            options.set_memtable_prefix_bloom_ratio(0.01);
             options.set_write_buffer_size(limits::STATE_KV_WRITE_BUFFER_BYTES);
         }
         Column::Log => options.set_write_buffer_size(limits::STATE_LOG_WRITE_BUFFER_BYTES),

@@ -11,6 +11,7 @@ use crate::backend::{Backend, RocksBackend};
 
 const KEYS: u8 = 20;
 const VERSIONS: u16 = 500;
+const FAR_BACK: u16 = 200;
 const SKIPPED_PER_ROW: u64 = 40;
 
 #[test]
@@ -24,7 +25,8 @@ fn a_list_passes_neither_old_versions_nor_their_tombstones() {
     }
     let now = writer.commit(|_| {}).unwrap().revision;
     let check = |state: &str| {
-        for back in [0, 1] {
+        // The last is too far back for a replay.
+        for back in [0, 1, FAR_BACK] {
             set_perf_stats(PerfStatsLevel::EnableCount);
             let mut counters = PerfContext::default();
             counters.reset();
@@ -39,7 +41,8 @@ fn a_list_passes_neither_old_versions_nor_their_tombstones() {
     };
     check("updated");
     backend.sync().unwrap();
-    let mut compaction = Compaction::resume(&*backend, load::NEVER_COMPACTED, now - 1).unwrap();
+    let mut compaction =
+        Compaction::resume(&*backend, load::NEVER_COMPACTED, now - i64::from(FAR_BACK)).unwrap();
     while !compaction.step(&*backend).unwrap() {}
     check("compacted");
     backend.sync().unwrap();

@@ -123,6 +123,17 @@ impl Mvcc {
         });
     }
 
+    /// Keeps the new values in memory, and hands each change the value that it supersedes.
+    pub(crate) fn cache_values<'a>(&self, changes: impl Iterator<Item = &'a mut write::Changed>) {
+        let values = &self.shared.values;
+        for change in changes {
+            change.replaced_value = change.replaced.and_then(|live| values.take(live.modified));
+            if change.kind == codec::Kind::Put {
+                values.insert(change.revision, change.kv.value.len(), || change.kv.value.clone());
+            }
+        }
+    }
+
     pub fn version(&self) -> Arc<Version> {
         self.shared.current.load_full()
     }
@@ -144,7 +155,7 @@ impl Mvcc {
         self.shared.counts.ranges.add(1);
         self.consistent(|reader| {
             let mut out = BytesMut::zeroed(room_bytes);
-            if range_wire::is_plain(request) {
+            if range_wire::is_plain(request) && reader.answers_by_replay(request)? {
                 return reader.range_wire(request, &header, out);
             }
             let mut response = reader.range(request)?;

@@ -1,6 +1,6 @@
 //! The reply to a plain Range, written straight from the disk's records to the bytes that go on the wire.
 //!
-//! Plain is what lists and pages are: live keys, in key order, with values, unfiltered. It is the same answer as
+//! Plain is what lists and pages are: many keys, in key order, with values, unfiltered. It is the same answer as
 //! [`Reader::range`] gives, without a struct and two allocations per key; every other request takes that way.
 //! Invariant, and tested: the bytes decode to what the other way answers.
 
@@ -12,7 +12,7 @@ use bytes::BytesMut;
 use prost::encoding::{WireType, uint64};
 
 use super::read::{ReadError, Reader};
-use super::values::Values;
+use super::replay::Replay;
 use super::{KeyRange, Live};
 
 /// Fields of RangeResponse.
@@ -32,7 +32,7 @@ const LEASE: u32 = 6;
 /// Rows after which their mean size tells how much room all of them will take.
 const SAMPLE_ROWS: usize = 32;
 
-/// Whether [`Reader::range_wire`] can answer it.
+/// Whether the request has the form that [`Reader::range_wire`] answers.
 pub fn is_plain(request: &RangeRequest) -> bool {
     let unfiltered = request.min_mod_revision == 0
         && request.max_mod_revision == 0
@@ -41,12 +41,17 @@ pub fn is_plain(request: &RangeRequest) -> bool {
     let in_key_order = request.sort_target == SortTarget::Key as i32
         && (request.sort_order == SortOrder::None as i32 || request.sort_order == SortOrder::Ascend as i32);
     let many_values = !request.range_end.is_empty() && !request.count_only && !request.keys_only;
-    many_values && unfiltered && in_key_order && request.revision <= 0
+    many_values && unfiltered && in_key_order
 }
 
 impl Reader<'_> {
-    /// Answers a request that [`is_plain`] behind what `out` holds, for a reader of a published version. `header` completes
-    /// the revision.
+    /// False for a revision so far back that a scan is cheaper.
+    pub(super) fn answers_by_replay(&self, request: &RangeRequest) -> Result<bool, ReadError> {
+        let range = KeyRange::from_bytes(request.key.clone(), request.range_end.clone());
+        Ok(self.is_near(&range, self.resolve(request.revision)?, request.limit.max(0) as usize))
+    }
+
+    /// Appends the answer to a request that [`is_plain`] to `out`. `header` makes the header for a revision.
     pub fn range_wire(
         &self,
         request: &RangeRequest,
@@ -54,14 +59,17 @@ impl Reader<'_> {
         mut out: BytesMut,
     ) -> Result<BytesMut, ReadError> {
         let range = KeyRange::from_bytes(request.key.clone(), request.range_end.clone());
-        let count = if range.is_empty() { 0 } else { self.index.count(&range) };
+        let revision = self.resolve(request.revision)?;
         let limit = if request.limit > 0 { request.limit as usize } else { usize::MAX };
         prost::encoding::message::encode(HEADER, &header(self.revision), &mut out);
-        if count > 0 {
-            self.viewing_at(self.revision, |view| {
-                self.rows_wire(&range, count.min(limit), Values::new(self, view), &mut out)
-            })?;
+        if range.is_empty() {
+            return Ok(out);
         }
+        let count = self.viewing_at(revision, |view| {
+            let replay = self.replay(view, &range, revision)?;
+            let count = replay.count();
+            write_rows(&replay, count.min(limit), &mut out).map(|()| count)
+        })?;
         if count > limit {
             uint64::encode(MORE, &1, &mut out);
         }
@@ -70,31 +78,19 @@ impl Reader<'_> {
         }
         Ok(out)
     }
+}
 
-    fn rows_wire(
-        &self,
-        range: &KeyRange,
-        rows: usize,
-        mut values: Values<'_>,
-        out: &mut BytesMut,
-    ) -> Result<(), ReadError> {
-        let mut written = 0;
-        let stopped = self.index.visit(range, &mut |key, live| {
-            if written == rows {
-                return ControlFlow::Break(Ok(()));
-            }
-            if let Err(error) = values.read(key, live.modified, |value| write_row(key, live, value, out)) {
-                return ControlFlow::Break(Err(error));
-            }
-            written += 1;
-            if written == SAMPLE_ROWS {
-                // A little more than the mean says: growing once more would copy everything.
-                out.reserve(out.len() / SAMPLE_ROWS * (rows - written) * 17 / 16);
-            }
-            ControlFlow::Continue(())
-        });
-        stopped.unwrap_or(Ok(()))
-    }
+fn write_rows(replay: &Replay<'_>, rows: usize, out: &mut BytesMut) -> Result<(), ReadError> {
+    let mut written = 0;
+    replay.visit(|key, live, value| {
+        write_row(key, live, value, out);
+        written += 1;
+        if written == SAMPLE_ROWS {
+            // A little more than the mean says: growing once more would copy everything.
+            out.reserve(out.len() / SAMPLE_ROWS * rows.saturating_sub(written) * 17 / 16);
+        }
+        if written >= rows { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })
 }
 
 /// Five copies: what is small is put together beside first, which also tells how long the row is.

@@ -9,10 +9,11 @@ use balsa_proto::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::codec::{self, Kind, Record};
+use super::value_cache::ValueCache;
 use super::{Index, KeyRange, Live, Mvcc, Version, key_value};
 use crate::backend::{Backend, BackendError, Column, Cursor, View};
 use crate::error::Error;
-use crate::limits::{COUNT_REPLAY_CHANGES, REPLAY_REVISIONS_PER_ROW, STEPS_BEFORE_SEEK};
+use crate::limits::{COUNT_REPLAY_CHANGES, STEPS_BEFORE_SEEK};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
@@ -79,7 +80,15 @@ impl<'a> Reader<'a> {
         Ok(Some(key_value(Bytes::copy_from_slice(key), live.modified, live.meta(), value)))
     }
 
+    /// The writer has none: its newest revisions are not committed yet.
+    pub(super) fn cache(&self) -> Option<&'a ValueCache> {
+        self.live.map(|mvcc| &mvcc.shared.values)
+    }
+
     fn value(&self, key: &[u8], live: &Live) -> Result<Bytes, ReadError> {
+        if let Some(value) = self.cache().and_then(|cache| cache.read(live.modified, Bytes::clone)) {
+            return Ok(value);
+        }
         let at = codec::kv_key(key, live.modified);
         let bytes = match self.pending.and_then(|pending| pending.get(&at[..])) {
             Some(bytes) => Some(bytes.clone()),
@@ -124,8 +133,9 @@ impl<'a> Reader<'a> {
         if revision == self.revision || range.is_empty() {
             return Ok(if range.is_empty() { 0 } else { self.index.count(range) });
         }
-        if self.revision - revision <= COUNT_REPLAY_CHANGES && !range.is_single() {
-            return self.viewing_at(revision, |view| self.count_by_replay(view, range, revision));
+        let is_near = self.revision - revision <= COUNT_REPLAY_CHANGES || self.is_near(range, revision, 0);
+        if is_near && !range.is_single() {
+            return self.viewing_at(revision, |view| Ok(self.replay(view, range, revision)?.count()));
         }
         Ok(self.rows(range, revision, 0, false)?.len())
     }
@@ -140,11 +150,9 @@ impl<'a> Reader<'a> {
         if range.is_single() {
             return Ok(self.value_at(range.start(), revision)?.into_iter().collect());
         }
-        let live = self.index.count(range);
-        let expected = if bound.rows == 0 { live } else { live.min(bound.rows) };
-        let is_near = self.revision - revision <= (expected * REPLAY_REVISIONS_PER_ROW) as i64;
+        let is_near = self.is_near(range, revision, bound.rows);
         self.viewing_at(revision, |view| match self.pending {
-            _ if is_near => self.rows_by_replay(view, range, revision, bound),
+            _ if is_near => self.replay(view, range, revision)?.rows(bound),
             None => scan_at(view, range, revision, bound),
             Some(pending) => {
                 // Each pending record may delete one row.
@@ -219,7 +227,8 @@ pub(super) fn scan_at(
         }
         let mut past_key = prefix;
         past_key.extend_from_slice(&[0xff; 13]);
-        advance(&mut *cursor, &past_key)?;
+        // A step behind the oldest version would pass the tombstones of all compacted ones.
+        if record.meta.version == 1 { advance(&mut *cursor, &past_key)? } else { cursor.seek(&past_key)? }
     }
     Ok(rows)
 }

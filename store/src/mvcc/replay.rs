@@ -9,60 +9,97 @@ use bytes::Bytes;
 use super::codec::{self, Kind, Meta, Record};
 use super::read::{Bound, ReadError, Reader, corrupt, decode, log_record};
 use super::values::Values;
-use super::{KeyRange, key_value};
+use super::{KeyRange, Live, key_value};
 use crate::backend::{Column, View};
+use crate::limits::REPLAY_REVISIONS_PER_ROW;
 use crate::revision::Revision;
 
-impl Reader<'_> {
-    pub(super) fn rows_by_replay(
-        &self,
-        view: &dyn View,
-        range: &KeyRange,
-        revision: i64,
-        bound: Bound,
-    ) -> Result<Vec<KeyValue>, ReadError> {
-        let changed = self.changed_since(view, range, revision)?;
-        let mut former = changed.iter().filter_map(|(key, was_live)| was_live.then_some(&key[..])).peekable();
-        let mut values = Values::new(self, view);
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        let mut add = |row: Result<Option<KeyValue>, ReadError>| match row {
-            Err(error) => ControlFlow::Break(Err(error)),
-            Ok(None) => ControlFlow::Continue(()),
-            Ok(Some(row)) => {
-                bytes += row.key.len() + row.value.len();
-                rows.push(row);
-                let is_full = rows.len() == bound.rows || bytes >= bound.bytes;
-                if is_full { ControlFlow::Break(Ok(())) } else { ControlFlow::Continue(()) }
-            }
-        };
-        let stopped = self.index.visit(range, &mut |key, live| {
-            while let Some(earlier) = former.next_if(|former| *former <= key) {
-                add(self.version_at(view, earlier, revision))?;
-            }
-            if live.modified.main > revision {
-                return ControlFlow::Continue(());
-            }
-            add(values.read(key, live.modified, |value| {
-                let (key, value) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value));
-                Some(key_value(key, live.modified, live.meta(), value))
-            }))
-        });
-        let rest = || former.try_for_each(|key| add(self.version_at(view, key, revision))).break_value();
-        stopped.or_else(rest).transpose()?;
-        Ok(rows)
+/// One range at one revision.
+pub(super) struct Replay<'a> {
+    reader: &'a Reader<'a>,
+    view: &'a dyn View,
+    range: &'a KeyRange,
+    revision: i64,
+    /// The keys of the range that changed after the revision, and whether each was live at it.
+    changed: BTreeMap<Vec<u8>, bool>,
+}
+
+impl Replay<'_> {
+    pub fn count(&self) -> usize {
+        let index = self.reader.index;
+        self.changed.iter().fold(index.count(self.range), |count, (key, was_live)| {
+            count + usize::from(*was_live) - usize::from(index.get(key).is_some())
+        })
     }
 
-    pub(super) fn count_by_replay(
+    /// Calls `row` with each key, its metadata and its value, in key order, until it breaks.
+    pub fn visit(
         &self,
-        view: &dyn View,
-        range: &KeyRange,
+        mut row: impl FnMut(&[u8], &Live, &[u8]) -> ControlFlow<()>,
+    ) -> Result<(), ReadError> {
+        let mut former =
+            self.changed.iter().filter_map(|(key, was_live)| was_live.then_some(&key[..])).peekable();
+        let mut values = Values::new(self.reader, self.view);
+        let mut visit = |key: &[u8], unchanged: Option<&Live>| {
+            let flow = match unchanged {
+                Some(live) => values.read(key, live.modified, |value| row(key, live, value)).map(Some),
+                None => values.read_at(key, self.revision, |live, value| row(key, live, value)),
+            };
+            match flow {
+                Ok(None | Some(ControlFlow::Continue(()))) => ControlFlow::Continue(()),
+                ended => ControlFlow::Break(ended.map(drop)),
+            }
+        };
+        let stopped = self.reader.index.visit(self.range, &mut |key, live| {
+            while let Some(earlier) = former.next_if(|former| *former <= key) {
+                visit(earlier, None)?;
+            }
+            if live.modified.main > self.revision {
+                ControlFlow::Continue(())
+            } else {
+                visit(key, Some(live))
+            }
+        });
+        stopped.or_else(|| former.try_for_each(|key| visit(key, None)).break_value()).unwrap_or(Ok(()))
+    }
+
+    pub fn rows(&self, bound: Bound) -> Result<Vec<KeyValue>, ReadError> {
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        self.visit(|key, live, value| {
+            bytes += key.len() + value.len();
+            let (key, value) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value));
+            rows.push(key_value(key, live.modified, live.meta(), value));
+            let is_full = rows.len() == bound.rows || bytes >= bound.bytes;
+            if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok(rows)
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn replay<'a>(
+        &'a self,
+        view: &'a dyn View,
+        range: &'a KeyRange,
         revision: i64,
-    ) -> Result<usize, ReadError> {
-        let mut count = self.index.count(range);
-        for (key, was_live) in self.changed_since(view, range, revision)? {
-            count = count + usize::from(was_live) - usize::from(self.index.get(&key).is_some());
+    ) -> Result<Replay<'a>, ReadError> {
+        Ok(Replay {
+            reader: self,
+            view,
+            range,
+            revision,
+            changed: self.changed_since(view, range, revision)?,
+        })
+    }
+
+    /// Whether a replay is cheaper than a scan for `limit` rows of the range; 0 means all.
+    pub(super) fn is_near(&self, range: &KeyRange, revision: i64, limit: usize) -> bool {
+        if revision == self.revision {
+            return true;
         }
-        Ok(count)
+        let live = self.index.count(range);
+        let expected = if limit == 0 { live } else { live.min(limit) };
+        self.revision - revision <= (expected * REPLAY_REVISIONS_PER_ROW) as i64
     }
 
     /// Finds the version of `key` that was live at `revision`, with one seek.

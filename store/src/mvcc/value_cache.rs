@@ -1,11 +1,13 @@
-//! Values that lists have read, by the revision that wrote them.
+//! Values that were written or listed lately, by the revision that wrote them.
 //!
-//! A revision names one value for good, so nothing here becomes wrong and writes never touch the cache. Each shard has two
-//! generations: a hit moves a value to the young one, and the old one is dropped when the young one is full.
+//! A revision names one value for good, so nothing here becomes wrong. A write takes out the value that it supersedes, so a key
+//! that changes often holds one entry. Each shard has two generations: a hit moves a value to the young one, and the old one is
+//! dropped when the young one is full.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::limits::{VALUE_CACHE_BYTES, VALUE_CACHE_LARGEST_BYTES};
@@ -14,14 +16,14 @@ use crate::revision::Revision;
 const SHARDS: usize = 32;
 const GENERATION_BYTES: usize = VALUE_CACHE_BYTES / SHARDS / 2;
 /// The map and the allocator take about this much beside each value.
-const ENTRY_BYTES: usize = 64;
+const ENTRY_BYTES: usize = 128;
 
 #[derive(Default)]
 pub struct ValueCache {
     shards: [Mutex<Shard>; SHARDS],
 }
 
-type Generation = HashMap<Revision, Box<[u8]>, BuildHasherDefault<Mixer>>;
+type Generation = HashMap<Revision, Bytes, BuildHasherDefault<Mixer>>;
 
 #[derive(Default)]
 struct Shard {
@@ -32,7 +34,7 @@ struct Shard {
 
 impl ValueCache {
     /// Calls `read` with the value if it is cached. A lock is held meanwhile.
-    pub fn read<T>(&self, revision: Revision, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+    pub fn read<T>(&self, revision: Revision, read: impl FnOnce(&Bytes) -> T) -> Option<T> {
         let mut shard = self.shard(revision).lock();
         if let Some(value) = shard.young.get(&revision) {
             return Some(read(value));
@@ -43,11 +45,19 @@ impl ValueCache {
         Some(result)
     }
 
-    pub fn insert(&self, revision: Revision, value: &[u8]) {
-        if value.len() <= VALUE_CACHE_LARGEST_BYTES {
-            let value = value.into();
+    /// `own` is called only if a value of this size is kept. It must not return a part of a larger buffer.
+    pub fn insert(&self, revision: Revision, bytes: usize, own: impl FnOnce() -> Bytes) {
+        if bytes <= VALUE_CACHE_LARGEST_BYTES {
+            let value = own();
             self.shard(revision).lock().insert(revision, value);
         }
+    }
+
+    pub fn take(&self, revision: Revision) -> Option<Bytes> {
+        let mut shard = self.shard(revision).lock();
+        let Some(value) = shard.young.remove(&revision) else { return shard.old.remove(&revision) };
+        shard.young_bytes -= weight(&value);
+        Some(value)
     }
 
     pub fn clear(&self) {
@@ -65,7 +75,7 @@ pub fn weight(value: &[u8]) -> usize {
 }
 
 impl Shard {
-    fn insert(&mut self, revision: Revision, value: Box<[u8]>) {
+    fn insert(&mut self, revision: Revision, value: Bytes) {
         if self.young_bytes + weight(&value) > GENERATION_BYTES {
             self.old = std::mem::take(&mut self.young);
             self.young_bytes = 0;
@@ -110,13 +120,24 @@ mod tests {
 
     #[test]
     fn the_cache_is_bounded_and_keeps_what_is_read() {
-        let (cache, value) = (ValueCache::default(), [7; 4096]);
+        let (cache, value) = (ValueCache::default(), Bytes::from(vec![7; 4096]));
         let revisions = || (0..3 * VALUE_CACHE_BYTES / value.len()).map(|main| Revision::new(main as i64, 0));
         for revision in revisions() {
-            cache.insert(revision, &value);
-            assert_eq!(cache.read(Revision::new(0, 0), <[u8]>::len), Some(value.len()));
+            cache.insert(revision, value.len(), || value.clone());
+            assert_eq!(cache.read(Revision::new(0, 0), Bytes::len), Some(value.len()));
         }
         let kept = cache.shards.iter().map(Mutex::lock).map(|shard| shard.young.len() + shard.old.len());
         assert!(kept.sum::<usize>() * weight(&value) <= VALUE_CACHE_BYTES);
+    }
+
+    #[test]
+    fn updates_of_one_key_evict_nothing() {
+        let (cache, value) = (ValueCache::default(), Bytes::from(vec![7; 4096]));
+        cache.insert(Revision::new(0, 0), value.len(), || value.clone());
+        for main in 2..3 * (VALUE_CACHE_BYTES / value.len()) as i64 {
+            assert_eq!(cache.take(Revision::new(main - 1, 0)).is_some(), main > 2);
+            cache.insert(Revision::new(main, 0), value.len(), || value.clone());
+        }
+        assert_eq!(cache.take(Revision::new(0, 0)), Some(value));
     }
 }

@@ -26,10 +26,10 @@ pub struct Changed {
     pub kind: Kind,
     /// Of a delete: key and `mod_revision` only.
     pub kv: KeyValue,
-    /// Where the version that was replaced stands, if there was one.
-    pub previous: Option<Revision>,
-    /// The lease that the replaced version was attached to; 0 for none.
-    pub previous_lease: i64,
+    /// The version that was replaced, if there was one.
+    pub replaced: Option<Live>,
+    /// Its value, if that was in memory when the change was published.
+    pub replaced_value: Option<Bytes>,
 }
 
 #[derive(Debug)]
@@ -191,8 +191,6 @@ impl Writer {
     }
 
     fn change(&mut self, revision: Revision, kind: Kind, kv: KeyValue, replaced: Option<Live>) {
-        let previous = replaced.map(|live| live.modified);
-        let previous_lease = replaced.map_or(0, |live| live.lease);
-        self.changes.push(Changed { revision, kind, kv, previous, previous_lease });
+        self.changes.push(Changed { revision, kind, kv, replaced, replaced_value: None });
     }
 }

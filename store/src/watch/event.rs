@@ -5,11 +5,12 @@ use std::sync::OnceLock;
 use balsa_proto::etcd::mvccpb::{self, KeyValue, event::EventType};
 
 use crate::limits::SHARED_PREVIOUS_BYTES;
-use crate::mvcc::Mvcc;
 use crate::mvcc::codec::Kind;
 use crate::mvcc::write::Changed;
+use crate::mvcc::{Mvcc, key_value};
 
-/// Key and value are shared bytes. The previous version is looked up when the first watcher asks for it.
+/// Key and value are shared bytes. The previous version comes with the change if it was in memory, and is
+/// read from disk for the first watcher that asks for it otherwise.
 #[derive(Debug)]
 pub struct Event {
     kind: Kind,
@@ -29,11 +30,16 @@ enum Previous {
 
 impl From<Changed> for Event {
     fn from(change: Changed) -> Self {
-        Self {
-            kind: change.kind,
-            kv: change.kv,
-            replaces: change.previous.is_some(),
-            previous: OnceLock::new(),
+        let Changed { revision, kind, kv, replaced, replaced_value } = change;
+        let event = Self { kind, kv, replaces: replaced.is_some(), previous: OnceLock::new() };
+        // A version that this very revision wrote is not the one of the revision before.
+        let previous = replaced.filter(|live| live.modified.main < revision.main).zip(replaced_value);
+        match previous.filter(|(_, value)| event.shares(value.len())) {
+            Some((live, value)) => {
+                let previous = key_value(event.kv.key.clone(), live.modified, live.meta(), value);
+                Self { previous: Previous::Known(Some(previous)).into(), ..event }
+            }
+            None => event,
         }
     }
 }
@@ -61,6 +67,11 @@ impl Event {
         self.kv.key.len() + self.kv.value.len() + 64
     }
 
+    /// Whether [`Event::wire`] reads the disk for the previous version.
+    pub fn previous_is_on_disk(&self) -> bool {
+        self.replaces && !matches!(self.previous.get(), Some(Previous::Known(_)))
+    }
+
     pub fn wire(&self, mvcc: &Mvcc, want_previous: bool) -> mvccpb::Event {
         let kind = match self.kind {
             Kind::Put => EventType::Put,
@@ -72,11 +83,14 @@ impl Event {
 
     /// The version one revision earlier; none if that is compacted.
     fn previous(&self, mvcc: &Mvcc) -> Option<KeyValue> {
+        if self.kv.mod_revision <= mvcc.compact_revision() {
+            return None;
+        }
         let mut found = None;
         let previous = self.previous.get_or_init(|| {
             let read = self.read_previous(mvcc);
             let bytes = read.as_ref().map_or(0, |kv| kv.value.len());
-            if bytes <= self.size_bytes().max(SHARED_PREVIOUS_BYTES) {
+            if self.shares(bytes) {
                 return Previous::Known(read);
             }
             found = read;
@@ -86,6 +100,10 @@ impl Event {
             Previous::Known(previous) => previous.clone(),
             Previous::TooLarge => found.or_else(|| self.read_previous(mvcc)),
         }
+    }
+
+    fn shares(&self, previous_bytes: usize) -> bool {
+        previous_bytes <= self.size_bytes().max(SHARED_PREVIOUS_BYTES)
     }
 
     /// A disk that cannot be read counts as compacted: the reader has logged it, and clients treat a missing previous version as

@@ -66,6 +66,8 @@ pub struct WatchStream {
     ready: VecDeque<Ready>,
     outbox: VecDeque<WatchResponse>,
     catching_up: Option<JoinHandle<Result<Vec<Caught>, BackendError>>>,
+    /// Responses that wait for previous versions from disk.
+    rendering: Option<JoinHandle<Vec<WatchResponse>>>,
     next_tick: Instant,
     tick_interval: Duration,
 }
@@ -102,6 +104,7 @@ impl WatchStream {
             ready: VecDeque::new(),
             outbox: VecDeque::new(),
             catching_up: None,
+            rendering: None,
             next_tick: Instant::now() + tick_interval,
             tick_interval,
         }
@@ -129,6 +132,7 @@ impl WatchStream {
             self.start_catching_up();
             tokio::select! {
                 biased;
+                rendered = finished(&mut self.rendering) => self.outbox.extend(rendered),
                 () = self.inbox.filled() => {}
                 caught = finished(&mut self.catching_up) => self.caught_up(caught),
                 () = tokio::time::sleep_until(self.next_tick), if self.notified > 0 => self.tick(),
@@ -260,7 +264,8 @@ impl WatchStream {
 
     /// One pass at a time, for all watchers that are behind.
     fn start_catching_up(&mut self) {
-        if self.catching_up.is_some() {
+        // While responses wait, another pass would only pile up more of them.
+        if self.catching_up.is_some() || self.rendering.is_some() {
             return;
         }
         let follower = |(token, &next_revision)| Follower {
@@ -275,7 +280,6 @@ impl WatchStream {
     }
 
     fn caught_up(&mut self, caught: Result<Vec<Caught>, BackendError>) {
-        self.catching_up = None;
         let caught = match caught {
             Ok(caught) => caught,
             Err(error) => {
@@ -327,12 +331,10 @@ fn watched_range(key: &[u8], range_end: &[u8]) -> KeyRange {
     KeyRange::new(key, range_end)
 }
 
-/// Never, without a pass under way. A pass that panicked takes the stream with it.
-async fn finished(
-    pass: &mut Option<JoinHandle<Result<Vec<Caught>, BackendError>>>,
-) -> Result<Vec<Caught>, BackendError> {
-    match pass {
-        Some(pass) => pass.await.expect("a catch-up pass does not panic and is not aborted"),
-        None => std::future::pending().await,
-    }
+/// Takes the result of the task, and never returns without one. A task that panicked takes the stream with it.
+async fn finished<T>(task: &mut Option<JoinHandle<T>>) -> T {
+    let Some(running) = task else { return std::future::pending().await };
+    let result = running.await.expect("a read for a watcher does not panic and is not aborted");
+    *task = None;
+    result
 }

@@ -327,6 +327,25 @@ async fn a_delete_at_the_compact_revision_is_seen() {
     assert_eq!(next(&mut stream).await, "1 canceled compact=3 ");
 }
 
+#[tokio::test(start_paused = true)]
+async fn previous_versions_come_from_memory_or_keep_their_order_off_the_async_thread() {
+    let mut store = Store::new();
+    let mut stream = store.stream();
+    create(&mut stream, pb::WatchCreateRequest { prev_kv: true, ..everything(0) });
+    assert_eq!(next(&mut stream).await, "0 created @1");
+    store.put("a", "1");
+    store.put("a", "2");
+    assert_eq!(stream.ready().as_ref().map(describe).as_deref(), Some("0 2:+a 3:+a(was 1) @3"));
+
+    let uncached = "x".repeat(crate::limits::VALUE_CACHE_LARGEST_BYTES + 1);
+    store.put("a", &uncached);
+    store.delete("a");
+    request_progress(&mut stream);
+    assert_eq!(stream.ready(), None, "this thread must not read the disk");
+    assert_eq!(next(&mut stream).await, format!("0 4:+a(was 2) 5:-a(was {uncached}) @5"));
+    assert_eq!(next(&mut stream).await, "-1 progress @5");
+}
+
 /// Rows 5 and 9: replacing the state shows no watcher an old revision (etcd #15271, #20221).
 #[tokio::test(start_paused = true)]
 async fn a_replaced_state_repeats_nothing() {

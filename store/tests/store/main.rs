@@ -8,6 +8,7 @@ mod cluster;
 mod cluster_storage;
 mod conformance;
 mod etcd_bugs;
+mod gzip;
 mod harness;
 mod levels;
 mod moved;

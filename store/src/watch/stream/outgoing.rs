@@ -8,7 +8,9 @@ use std::sync::atomic::Ordering;
 use balsa_proto::etcd::etcdserverpb::WatchResponse;
 
 use super::{NO_WATCH_ID, WatchStream, response};
+use crate::host;
 use crate::limits::WATCH_RESPONSE_BYTES;
+use crate::mvcc::Mvcc;
 use crate::watch::event::Event;
 use crate::watch::fragment;
 use crate::watch::inbox::Item;
@@ -28,12 +30,15 @@ impl WatchStream {
             if let Some(response) = self.outbox.pop_front() {
                 return Some(response);
             }
+            if self.rendering.is_some() {
+                return None;
+            }
             if self.ready.is_empty() {
                 self.drain_inbox();
             }
             match self.ready.pop_front()? {
                 Ready::Response(response) => self.outbox.push_back(response),
-                Ready::Events { token, revision, events, .. } => self.render(token, revision, &events),
+                Ready::Events { token, revision, events, .. } => self.render(token, revision, events),
             }
         }
     }
@@ -87,18 +92,28 @@ impl WatchStream {
         self.ready.push_back(Ready::Response(response(revision, id)));
     }
 
-    /// Events of a watcher that was cancelled meanwhile are dropped.
-    fn render(&mut self, token: Token, revision: i64, events: &[Arc<Event>]) {
+    /// Drops the events of a watcher that was cancelled meanwhile. A response that needs the disk is made on a blocking thread,
+    /// and all later ones wait for it.
+    fn render(&mut self, token: Token, revision: i64, events: Vec<Arc<Event>>) {
         let Some(entry) = self.watchers.get_mut(&token) else { return };
         entry.quiet = false;
         self.counts.sent_events.fetch_add(events.len() as u64, Ordering::Relaxed);
-        let mvcc = self.hub.mvcc();
-        let events = events.iter().map(|event| event.wire(mvcc, entry.prev_kv)).collect();
-        let whole = WatchResponse { events, ..response(revision, entry.id) };
-        if entry.fragment {
-            self.outbox.extend(fragment::split(whole, self.options.fragment_bytes));
+        let (id, prev_kv, fragment_bytes) =
+            (entry.id, entry.prev_kv, entry.fragment.then_some(self.options.fragment_bytes));
+        let needs_disk = prev_kv && events.iter().any(|event| event.previous_is_on_disk());
+        let render = move |mvcc: &Mvcc| {
+            let events = events.iter().map(|event| event.wire(mvcc, prev_kv)).collect();
+            let whole = WatchResponse { events, ..response(revision, id) };
+            match fragment_bytes {
+                Some(bytes) => fragment::split(whole, bytes),
+                None => vec![whole],
+            }
+        };
+        if needs_disk {
+            let mvcc = self.hub.mvcc().clone();
+            self.rendering = Some(host::spawn_blocking(move || render(&mvcc)));
         } else {
-            self.outbox.push_back(whole);
+            self.outbox.extend(render(self.hub.mvcc()));
         }
     }
 }
