@@ -18,6 +18,7 @@ bench store [--quick] [--only PART] [--stock PATH] [--tls]
                                    the same, but short rounds and no large state (under three minutes), only the rows
                                    whose name holds PART, beside another etcd than the one on the path, or with members
                                    and clients that talk over TLS; writes nothing
+bench layouts                      ways to read current values from RocksDB as they age, without a server
 bench node [--quick]               an idle node, the start of pods and 110 probes a second, with the runtime's share
 bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
                                    our API server and store beside a kube-apiserver and its etcd, which Go builds unless
@@ -42,6 +43,7 @@ fn main() -> Result<()> {
         Some("api") => api::run(&api_options(&words[1..])?),
         Some("proxy") => proxy::run(&proxy::Options::parse_from(&words)),
         Some("controllers") => controllers::run(&controllers::Options::parse_from(&words)),
+        Some("layouts") if words.len() == 1 => store::layouts::run(),
         Some("scheduler") if words.len() == 1 => scheduler::run(),
         Some("cluster") if words.len() == 1 => run_cluster(),
         Some(_) => bail!("these arguments are not understood; the usage is\n{USAGE}"),

@@ -81,8 +81,11 @@ fn render(row: &Row) -> String {
     let (ours, theirs) = (of(&row.ours, |s| s.per_second), of(&row.theirs, |s| s.per_second));
     let (p50, p99, cpu) = (pair(|s| s.p50_ms), pair(|s| s.p99_ms), pair(|s| s.cpu_us));
     let longest = pair(|s| s.longest_ms);
-    // Nobody looks at the processors while a large state is busy.
-    let cpu = if cpu.0 > 0.0 { format!("{:.0} : {:.0}", cpu.0, cpu.1) } else { String::new() };
+    let mut cpu = if cpu.0 > 0.0 { format!("{:.0} : {:.0}", cpu.0, cpu.1) } else { String::new() };
+    let client = pair(|s| s.client_cpu_us).0;
+    if client > 0.0 {
+        let _ = write!(cpu, " (client {client:.0})");
+    }
     format!(
         "| {} | {ours} | {theirs} | {:.2} | {} | {:.2} : {:.2} | {:.2} : {:.2} | {:.2} | {} | {:.0} : {:.0} | {cpu} |",
         row.name,

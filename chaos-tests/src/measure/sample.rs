@@ -9,8 +9,9 @@ pub struct Sample {
     pub p50_ms: f64,
     pub p99_ms: f64,
     pub longest_ms: f64,
-    /// Processor time of all servers per operation; filled in by whoever can see their processes.
+    /// Processor time per operation, of all servers and of the clients. Zero where it was not measured.
     pub cpu_us: f64,
+    pub client_cpu_us: f64,
 }
 
 impl Sample {
@@ -27,7 +28,7 @@ impl Sample {
             p50_ms: at(0.5),
             p99_ms: at(0.99),
             longest_ms: at(1.0),
-            cpu_us: 0.0,
+            ..Sample::default()
         }
     }
 }

@@ -110,7 +110,7 @@ fn for_each(mut message: &[u8], field: u32, visit: &mut impl FnMut(&[u8]) -> Res
     Ok(())
 }
 
-async fn write(endpoint: &str, events: usize, epoch: Instant) -> Result<()> {
+pub(super) async fn write(endpoint: &str, events: usize, epoch: Instant) -> Result<()> {
     let next = Arc::new(AtomicUsize::new(0));
     let writers: Vec<_> = Client::connect(endpoint, WRITERS)
         .await?

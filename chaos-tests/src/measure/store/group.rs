@@ -11,6 +11,7 @@ use balsa_proto::etcd::etcdserverpb::{RangeRequest, RangeResponse, StatusRequest
 use tokio::runtime::Runtime;
 
 use super::super::machine;
+use super::super::sample::Sample;
 use super::super::spread::Spread;
 use super::socket::channel;
 use super::wire::{self, Client};
@@ -163,6 +164,17 @@ impl Group {
     /// Of all members since they started.
     pub fn cpu_seconds(&self) -> f64 {
         self.members.iter().map(|member| machine::cpu_seconds(member.pid())).sum()
+    }
+
+    /// Runs one round, and adds the processor time that the members and this process took for each operation.
+    pub fn metered(&self, runtime: &Runtime, round: impl Future<Output = Result<Sample>>) -> Result<Sample> {
+        let used = || [self.cpu_seconds(), machine::cpu_seconds(std::process::id())];
+        let before = used();
+        let sample = runtime.block_on(round)?;
+        let after = used();
+        let [cpu_us, client_cpu_us] =
+            [0, 1].map(|at| (after[at] - before[at]) * 1e6 / sample.operations.max(1) as f64);
+        Ok(Sample { cpu_us, client_cpu_us, ..sample })
     }
 
     pub fn pid(&self, member: usize) -> u32 {

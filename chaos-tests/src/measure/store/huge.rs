@@ -32,7 +32,7 @@ const RESTARTS: usize = 3;
 const NAME: &str = "10 GiB";
 
 pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
-    if options.only.as_ref().is_some_and(|part| !NAME.contains(part.as_str())) {
+    if !options.wants(NAME) {
         return Ok(());
     }
     let ours = one(&options.ours(), dir, runtime)?;

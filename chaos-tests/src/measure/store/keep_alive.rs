@@ -12,7 +12,7 @@ use super::load::CLIENTS_PER_LINE;
 use super::wire::{self, Client};
 use crate::measure::sample::Sample;
 
-const TTL_SECONDS: i64 = 600;
+pub(super) const TTL_SECONDS: i64 = 600;
 
 pub async fn run(endpoint: &str, streams: usize, round: Duration) -> Result<Sample> {
     let mut client = Client::connect(endpoint, 1).await?.remove(0);

@@ -6,15 +6,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::{
-    CompactionRequest, CompactionResponse, DefragmentRequest, RangeRequest, RangeResponse, SnapshotRequest,
-};
+use balsa_proto::etcd::etcdserverpb::{DefragmentRequest, SnapshotRequest};
 use tokio::runtime::Runtime;
 
 use super::group::{Group, Setup};
 use super::load::{self, Operation};
 use super::socket::channel;
-use super::wire::{self, Client};
+use super::wire::Client;
 use super::{MEMBERS, Options};
 use crate::measure::report::{Report, Row};
 use crate::measure::sample::Sample;
@@ -29,13 +27,13 @@ const MISSED: Duration = Duration::from_secs(6);
 const NAME: &str = "1,000,000 keys";
 
 pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
-    if options.only.as_ref().is_some_and(|part| !NAME.contains(part.as_str())) {
+    if !options.wants(NAME) {
         return Ok(());
     }
     let ours = one(&options.ours(), dir, runtime)?;
     let theirs = one(&options.stock(), dir, runtime)?;
     report.figure("memory per member at 1,000,000 keys × 256 B, MiB", "≤ 0.5", ours.memory, theirs.memory);
-    report.figure("restart to serving at 1,000,000 keys, s", "< 2 s", ours.restart, theirs.restart);
+    report.figure("restart to serving at 1,000,000 keys, s", "< 1 s", ours.restart, theirs.restart);
     let rows = ours.puts.into_iter().zip(theirs.puts);
     for ((name, ours), (_, theirs)) in rows {
         report.row(Row { name, aim: "", p99_aim: "", ours: vec![ours], theirs: vec![theirs] });
@@ -94,12 +92,7 @@ async fn put_during(endpoint: &str, other: impl Future<Output = Result<()>>) -> 
 }
 
 async fn compact(endpoint: &str) -> Result<()> {
-    let mut clients = Client::connect(endpoint, 1).await?;
-    let get = RangeRequest { key: "list/".into(), ..RangeRequest::default() };
-    let now: RangeResponse = clients[0].ask(wire::RANGE, &get).await?;
-    let revision = now.header.context("an answer has a header")?.revision;
-    let compact = CompactionRequest { revision, physical: true };
-    clients[0].ask::<CompactionResponse>(wire::COMPACT, &compact).await.map(drop)
+    Client::connect(endpoint, 1).await?[0].compact().await
 }
 
 /// One after the other, for as long as the puts go on.

@@ -59,9 +59,7 @@ pub async fn run(endpoint: &str, operation: Operation, clients: usize, round: Du
         .enumerate()
         .map(|(at, line)| {
             let sharing = CLIENTS_PER_LINE.min(clients - at * CLIENTS_PER_LINE);
-            let new_caller =
-                || Caller { operation, next: next.clone(), deadline, asked: started, step: Step::Begin };
-            let callers = (0..sharing).map(|_| new_caller()).collect();
+            let callers = (0..sharing).map(|_| Caller::new(operation, &next, deadline)).collect();
             tokio::spawn(work(line, callers))
         })
         .collect();
@@ -105,14 +103,14 @@ async fn work(mut line: Line, mut callers: Vec<Caller>) -> Result<Vec<Duration>>
     Ok(latencies)
 }
 
-type Call = (&'static str, Vec<u8>);
+pub(super) type Call = (&'static str, Vec<u8>);
 
-/// Who waits for an answer before the next question.
-struct Caller {
+/// One client, which waits for each answer before it asks again.
+pub(super) struct Caller {
     operation: Operation,
     next: Arc<AtomicU64>,
     deadline: Instant,
-    asked: Instant,
+    pub asked: Instant,
     step: Step,
 }
 
@@ -124,8 +122,13 @@ enum Step {
 }
 
 impl Caller {
+    /// `next` numbers the operations of all callers.
+    pub fn new(operation: Operation, next: &Arc<AtomicU64>, deadline: Instant) -> Self {
+        Caller { operation, next: next.clone(), deadline, asked: Instant::now(), step: Step::Begin }
+    }
+
     /// `None` once the round is over.
-    fn begin(&mut self) -> Option<Call> {
+    pub fn begin(&mut self) -> Option<Call> {
         self.asked = Instant::now();
         if self.asked >= self.deadline {
             return None;
@@ -148,8 +151,8 @@ impl Caller {
         get(key, false)
     }
 
-    /// What belongs to the same operation still.
-    fn take(&mut self, answer: &[u8]) -> Result<Option<Call>> {
+    /// Returns the next call of the same operation, if it has one.
+    pub fn take(&mut self, answer: &[u8]) -> Result<Option<Call>> {
         match self.operation {
             Operation::Update => self.go_on(answer),
             Operation::List => {
@@ -206,11 +209,22 @@ pub async fn fill(endpoint: &str, prefix: &'static str, count: u64) -> Result<()
     fill_with(endpoint, prefix, count, VALUE).await
 }
 
-/// The same with another value; of a large one each transaction puts fewer.
+/// Puts the same keys `times` times.
+pub async fn rewrite(endpoint: &str, prefix: &'static str, keys: u64, times: usize) -> Result<()> {
+    put_rounds(endpoint, prefix, keys, keys * times as u64, VALUE).await
+}
+
+/// [`fill`] with another value; of a large one each transaction puts fewer.
 pub async fn fill_with(endpoint: &str, prefix: &'static str, count: u64, value: Bytes) -> Result<()> {
-    let txn_puts = (FILL_TXN_BYTES / value.len() as u64).clamp(1, FILL_TXN_PUTS);
+    put_rounds(endpoint, prefix, count, count, value).await
+}
+
+/// Makes `count` puts that go round `keys` keys.
+async fn put_rounds(endpoint: &str, prefix: &'static str, keys: u64, count: u64, value: Bytes) -> Result<()> {
+    // A transaction may not put one key twice, so few keys need many clients.
+    let txn_puts = (FILL_TXN_BYTES / value.len() as u64).clamp(1, FILL_TXN_PUTS).min(keys);
     let next = Arc::new(AtomicU64::new(0));
-    let clients = Client::connect(endpoint, FILL_CLIENTS).await?;
+    let clients = Client::connect(endpoint, if keys < FILL_TXN_PUTS { 512 } else { FILL_CLIENTS }).await?;
     let workers: Vec<_> = clients
         .into_iter()
         .map(|mut client| {
@@ -222,7 +236,7 @@ pub async fn fill_with(endpoint: &str, prefix: &'static str, count: u64, value: 
                         return anyhow::Ok(());
                     }
                     let puts = (from..count.min(from + txn_puts)).map(|number| PutRequest {
-                        key: key(prefix, number),
+                        key: key(prefix, number % keys),
                         value: value.clone(),
                         ..PutRequest::default()
                     });

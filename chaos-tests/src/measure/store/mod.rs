@@ -1,4 +1,5 @@
-//! `./dev bench store`: three members of ours beside three of stock etcd, row by row in turns, over one load generator.
+//! `./dev bench store`: three members of ours beside three of stock etcd, row by row in turns, with an ordinary client and with
+//! a load generator of frames.
 //!
 //! All six members and the clients share this machine, fsync is on, and every request goes to the leader. A row is
 //! repeated in turns (ours, stock, ours, …), so that a machine whose speed drifts does not favour one; what is told is the
@@ -8,12 +9,15 @@
 mod aged;
 pub mod fan_out;
 pub mod group;
+mod growth;
 pub mod huge;
 pub mod keep_alive;
 pub mod large;
+pub mod layouts;
 pub mod line;
 pub mod load;
 mod many_watchers;
+mod ordinary;
 pub mod socket;
 pub mod wire;
 
@@ -47,6 +51,10 @@ pub struct Options {
 }
 
 impl Options {
+    fn wants(&self, name: &str) -> bool {
+        self.only.as_ref().is_none_or(|part| name.contains(part.as_str()))
+    }
+
     fn ours(&self) -> Setup {
         Setup { program: Program::Balsa, tls: self.tls }
     }
@@ -58,9 +66,29 @@ impl Options {
 
 #[derive(Debug, Clone, Copy)]
 enum Work {
-    Requests { operation: Operation, clients: usize },
-    FanOut { watchers: usize, streams: usize, events: usize },
-    KeepAlive { streams: usize },
+    Requests {
+        operation: Operation,
+        clients: usize,
+    },
+    FanOut {
+        watchers: usize,
+        streams: usize,
+        events: usize,
+    },
+    KeepAlive {
+        streams: usize,
+    },
+    /// The same three through tonic, which decodes every answer.
+    OrdinaryRequests {
+        operation: Operation,
+        clients: usize,
+    },
+    OrdinaryFanOut {
+        prev_kv: bool,
+    },
+    OrdinaryKeepAlive {
+        streams: usize,
+    },
 }
 
 struct Line {
@@ -74,30 +102,61 @@ const fn requests(name: &'static str, operation: Operation, clients: usize, aims
     Line { name, work: Work::Requests { operation, clients }, aim: aims[0], p99_aim: aims[1] }
 }
 
-const LINES: [Line; 12] = [
-    requests("put, 1 client", Operation::Put, 1, ["≥ 1", ""]),
-    requests("put, 64 clients", Operation::Put, 64, ["≥ 4", "≤ 0.5"]),
-    requests("put, 512 clients", Operation::Put, 512, ["≥ 4", "≤ 0.5"]),
-    requests("read, then compare and set, 64 clients", Operation::Update, 64, ["", ""]),
-    requests("get, 64 clients", Operation::Get, 64, ["≥ 3", ""]),
-    requests("serializable get, 64 clients", Operation::SerializableGet, 64, ["≥ 3", ""]),
-    requests("list of 10,000 keys, 8 clients", Operation::List, 8, ["≥ 4", ""]),
-    requests("page of 500 of 10,000 keys, 8 clients", Operation::Page, 8, ["≥ 8", ""]),
-    requests("count of 10,000 keys, 8 clients", Operation::Count, 8, ["≥ 20", ""]),
+const fn tonic(name: &'static str, operation: Operation, clients: usize, aim: &'static str) -> Line {
+    Line { name, work: Work::OrdinaryRequests { operation, clients }, aim, p99_aim: "" }
+}
+
+const LINES: [Line; 24] = [
+    tonic("tonic: put, 1 client", Operation::Put, 1, "≥ 1.2"),
+    tonic("tonic: put, 64 clients", Operation::Put, 64, "≥ 3"),
+    tonic("tonic: put, 512 clients", Operation::Put, 512, "≥ 3"),
+    tonic("tonic: read, then compare and set, 64 clients", Operation::Update, 64, "≥ 3"),
+    tonic("tonic: get, 64 clients", Operation::Get, 64, "≥ 2"),
+    tonic("tonic: serializable get, 64 clients", Operation::SerializableGet, 64, "≥ 2"),
+    tonic("tonic: list of 10,000 keys, 8 clients", Operation::List, 8, "≥ 4"),
+    tonic("tonic: page of 500 of 10,000 keys, 8 clients", Operation::Page, 8, "≥ 4"),
+    tonic("tonic: count of 10,000 keys, 8 clients", Operation::Count, 8, "≥ 10"),
     Line {
-        name: "deliveries, 200 watchers × 500 events",
+        name: "tonic: deliveries, 200 watchers",
+        work: Work::OrdinaryFanOut { prev_kv: false },
+        aim: "≥ 3",
+        p99_aim: "",
+    },
+    Line {
+        name: "tonic: deliveries with prev_kv",
+        work: Work::OrdinaryFanOut { prev_kv: true },
+        aim: "",
+        p99_aim: "",
+    },
+    Line {
+        name: "tonic: lease keep-alive, 64 streams",
+        work: Work::OrdinaryKeepAlive { streams: 64 },
+        aim: "≥ 1",
+        p99_aim: "",
+    },
+    requests("frames: put, 1 client", Operation::Put, 1, ["≥ 1", ""]),
+    requests("frames: put, 64 clients", Operation::Put, 64, ["≥ 4", "≤ 0.5"]),
+    requests("frames: put, 512 clients", Operation::Put, 512, ["≥ 4", "≤ 0.5"]),
+    requests("frames: read, then compare and set, 64 clients", Operation::Update, 64, ["", ""]),
+    requests("frames: get, 64 clients", Operation::Get, 64, ["≥ 3", ""]),
+    requests("frames: serializable get, 64 clients", Operation::SerializableGet, 64, ["≥ 3", ""]),
+    requests("frames: list of 10,000 keys, 8 clients", Operation::List, 8, ["≥ 4", ""]),
+    requests("frames: page of 500 of 10,000 keys, 8 clients", Operation::Page, 8, ["≥ 8", ""]),
+    requests("frames: count of 10,000 keys, 8 clients", Operation::Count, 8, ["≥ 20", ""]),
+    Line {
+        name: "frames: deliveries, 200 watchers × 500 events",
         work: Work::FanOut { watchers: 200, streams: 200, events: 500 },
         aim: "≥ 4",
         p99_aim: "≤ 0.3",
     },
     Line {
-        name: "deliveries, 5,000 watchers × 40 events",
+        name: "frames: deliveries, 5,000 watchers × 40 events",
         work: Work::FanOut { watchers: 5_000, streams: 100, events: 40 },
         aim: "≥ 4",
         p99_aim: "≤ 0.3",
     },
     Line {
-        name: "lease keep-alive, 64 streams",
+        name: "frames: lease keep-alive, 64 streams",
         work: Work::KeepAlive { streams: 64 },
         aim: "",
         p99_aim: "",
@@ -137,6 +196,7 @@ pub fn run(options: &Options) -> Result<()> {
     aged::run(options, &plan, dir.path(), &runtime, &mut report)?;
     if !options.quick {
         many_watchers::run(options, dir.path(), &runtime, &mut report)?;
+        growth::run(options, dir.path(), &runtime, &mut report)?;
         large::run(options, dir.path(), &runtime, &mut report)?;
         huge::run(options, dir.path(), &runtime, &mut report)?;
     }
@@ -153,8 +213,7 @@ fn small_state(
     runtime: &Runtime,
     report: &mut Report,
 ) -> Result<()> {
-    let wanted = |line: &&Line| options.only.as_ref().is_none_or(|part| line.name.contains(part.as_str()));
-    let lines: Vec<&Line> = LINES.iter().filter(wanted).collect();
+    let lines: Vec<&Line> = LINES.iter().filter(|line| options.wants(line.name)).collect();
     if lines.is_empty() {
         return Ok(());
     }
@@ -163,6 +222,12 @@ fn small_state(
     for group in [&balsa, &etcd] {
         runtime.block_on(load::fill(&group.leader_endpoint(runtime)?, "list/", load::LIST_KEYS))?;
     }
+    report.figure(
+        "memory per member with 10,000 keys, MiB",
+        "≤ 1",
+        balsa.resident_mib(),
+        etcd.resident_mib(),
+    );
     for line in lines {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..plan.rounds {
@@ -171,22 +236,24 @@ fn small_state(
         }
         report.row(Row { name: line.name, aim: line.aim, p99_aim: line.p99_aim, ours, theirs });
     }
-    report.figure("memory per member after this, MiB", "", balsa.resident_mib(), etcd.resident_mib());
+    report.figure("… after these rows", "", balsa.resident_mib(), etcd.resident_mib());
     Ok(())
 }
 
 fn measure(group: &Group, work: Work, round: Duration, runtime: &Runtime) -> Result<Sample> {
     let endpoint = group.leader_endpoint(runtime)?;
-    let before = group.cpu_seconds();
-    let mut sample = runtime.block_on(async {
+    group.metered(runtime, async {
         match work {
             Work::Requests { operation, clients } => load::run(&endpoint, operation, clients, round).await,
             Work::FanOut { watchers, streams, events } => {
                 fan_out::run(&endpoint, watchers, streams, events).await
             }
             Work::KeepAlive { streams } => keep_alive::run(&endpoint, streams, round).await,
+            Work::OrdinaryRequests { operation, clients } => {
+                ordinary::requests(&endpoint, operation, clients, round).await
+            }
+            Work::OrdinaryFanOut { prev_kv } => ordinary::fan_out(&endpoint, prev_kv).await,
+            Work::OrdinaryKeepAlive { streams } => ordinary::keep_alive(&endpoint, streams, round).await,
         }
-    })?;
-    sample.cpu_us = (group.cpu_seconds() - before) * 1e6 / sample.operations.max(1) as f64;
-    Ok(sample)
+    })
 }

@@ -1,6 +1,7 @@
-//! A gRPC client that hands bytes through, for what is done before and beside a measurement; loads go by [`super::line`].
+//! A tonic client that takes and returns the bytes of messages.
 
 use anyhow::{Context, Result};
+use balsa_proto::etcd::etcdserverpb::{CompactionRequest, RangeRequest, RangeResponse};
 use bytes::{Buf, BufMut, Bytes};
 use http::uri::PathAndQuery;
 use prost::Message;
@@ -60,6 +61,19 @@ impl Decoder for Raw {
     }
 }
 
+/// One channel for each of `count` clients, [`CLIENTS_PER_CONNECTION`] to a connection.
+pub async fn channels(endpoint: &str, count: usize) -> Result<Vec<Channel>> {
+    let mut channels = Vec::with_capacity(count);
+    while channels.len() < count {
+        let windows = |client: Endpoint| {
+            client.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(2 * WINDOW_BYTES)
+        };
+        let sharing = CLIENTS_PER_CONNECTION.min(count - channels.len());
+        channels.extend(std::iter::repeat_n(socket::channel(endpoint, windows).await?, sharing));
+    }
+    Ok(channels)
+}
+
 /// One client. Clones share the connection.
 #[derive(Debug, Clone)]
 pub struct Client {
@@ -67,27 +81,27 @@ pub struct Client {
 }
 
 impl Client {
-    /// `count` clients, [`CLIENTS_PER_CONNECTION`] to a connection.
     pub async fn connect(endpoint: &str, count: usize) -> Result<Vec<Client>> {
-        let mut clients = Vec::with_capacity(count);
-        while clients.len() < count {
-            let windows = |client: Endpoint| {
-                client
-                    .initial_stream_window_size(WINDOW_BYTES)
-                    .initial_connection_window_size(2 * WINDOW_BYTES)
-            };
-            let channel = socket::channel(endpoint, windows).await?;
-            let client = Client { grpc: Grpc::new(channel).max_decoding_message_size(usize::MAX) };
-            let sharing = CLIENTS_PER_CONNECTION.min(count - clients.len());
-            clients.extend(std::iter::repeat_n(client, sharing));
-        }
-        Ok(clients)
+        let client = |channel| Client { grpc: Grpc::new(channel).max_decoding_message_size(usize::MAX) };
+        Ok(channels(endpoint, count).await?.into_iter().map(client).collect())
     }
 
     pub async fn call(&mut self, path: &'static str, message: Bytes) -> Result<Bytes> {
         self.grpc.ready().await.context("wait for the connection")?;
         let answer = self.grpc.unary(Request::new(message), PathAndQuery::from_static(path), Raw).await;
         Ok(answer.with_context(|| path.to_owned())?.into_inner())
+    }
+
+    pub async fn revision(&mut self) -> Result<i64> {
+        let answer: RangeResponse =
+            self.ask(RANGE, &RangeRequest { key: "-".into(), ..Default::default() }).await?;
+        Ok(answer.header.context("the answer has no header")?.revision)
+    }
+
+    /// Compacts all history, and returns when it is removed.
+    pub async fn compact(&mut self) -> Result<()> {
+        let request = CompactionRequest { revision: self.revision().await?, physical: true };
+        self.call(COMPACT, request.encode_to_vec().into()).await.map(drop)
     }
 
     /// Calls and reads the answer as `T`.
