@@ -1,4 +1,8 @@
-//! The house rules that a compiler does not check: arrows between crates, paths named in ARCHITECTURE.md, file heads.
+//! The house rules that a compiler does not check: arrows between crates and between the store's modules, paths named in
+//! ARCHITECTURE.md, file heads.
+
+#[path = "tidy/imports.rs"]
+mod imports;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,11 +15,64 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("proto", &[]),
     ("cel", &["balsa-proto"]),
     ("store", &["balsa-proto"]),
+    ("balsactl", &["balsa-proto", "balsa-store"]),
     ("apiserver", &["balsa-proto", "balsa-cel"]),
     ("controllers", &["balsa-proto", "balsa-cel"]),
     ("ingress", &["balsa-proto"]),
     ("nodeagent", &["balsa-proto"]),
 ];
+
+/// The layers of `store/src`, lowest first. A module may import its own layer and those below; the longest name that fits counts.
+const STORE_LAYERS: &[&[&str]] = &[
+    &["limits", "revision", "failpoint", "host", "error"],
+    &["metrics"],
+    &["config"],
+    &["net"],
+    &["backend"],
+    // The applied state: keys, users and members.
+    &[
+        "mvcc",
+        "auth::ROOT",
+        "auth::state",
+        "auth::record",
+        "auth::user",
+        "auth::role",
+        "auth::ranges",
+        "membership::table",
+        "membership::level",
+        "membership::witness",
+    ],
+    &["lease", "watch", "auth"],
+    &["apply"],
+    &["consensus"],
+    &["context"],
+    // A running member's work beside the log.
+    &["membership", "lease::leader", "lease::revoker", "auth::authorizer", "maintenance", "overview"],
+    &["snapshot_file", "data_dir"],
+    &["middleware"],
+    &["services"],
+    &["gateway", "http"],
+    &["flags", "args"],
+    &["member", "run", "former"],
+];
+
+#[test]
+fn arrows_between_the_stores_modules_go_down() {
+    let layer = |path: &str| {
+        let named =
+            STORE_LAYERS.iter().enumerate().flat_map(|(at, names)| names.iter().map(move |name| (at, name)));
+        let fitting = named.filter(|(_, name)| format!("{path}::").starts_with(&format!("{name}::")));
+        fitting.max_by_key(|(_, name)| name.len()).unwrap_or_else(|| panic!("{path} is in no layer")).0
+    };
+    let imports = imports::of_crate(&Path::new(ROOT).join("store/src"), &sources());
+    assert!(
+        imports.len() > 500,
+        "only {} imports were found: is the test reading them right?",
+        imports.len()
+    );
+    let upward: Vec<_> = imports.iter().filter(|(from, to)| layer(from) < layer(to)).collect();
+    assert!(upward.is_empty(), "modules that import a higher layer: {upward:#?}");
+}
 
 #[test]
 fn arrows_between_crates_go_one_way() {
@@ -24,7 +81,7 @@ fn arrows_between_crates_go_one_way() {
         let used = manifest
             .lines()
             .filter_map(|line| line.split(['.', ' ', '=']).next())
-            .filter(|word| word.starts_with("balsa-") || *word == "balsa");
+            .filter(|word| word.starts_with("balsa"));
         for dependency in used {
             assert!(
                 allowed.contains(&dependency),
@@ -54,6 +111,7 @@ fn looks_like_a_path(word: &str) -> bool {
         "proto",
         "cel",
         "store",
+        "balsactl",
         "apiserver",
         "controllers",
         "ingress",
@@ -87,6 +145,7 @@ fn sources() -> Vec<PathBuf> {
         "proto",
         "cel",
         "store",
+        "balsactl",
         "apiserver",
         "controllers",
         "ingress",

@@ -20,6 +20,7 @@ pub mod data_dir;
 pub mod error;
 pub mod failpoint;
 pub mod flags;
+mod former;
 pub mod gateway;
 pub mod host;
 pub mod http;
@@ -42,4 +43,6 @@ pub mod watch;
 pub use args::Args;
 pub use config::Config;
 pub use error::Error;
+#[allow(deprecated)]
+pub use former::{server, status};
 pub use run::{StartError, run};

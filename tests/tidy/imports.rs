@@ -1,0 +1,71 @@
+//! Finds which module of a crate names which other, from its text. Tests and comments do not count.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use regex::Regex;
+
+/// Returns pairs of a module and a path that it names, both from the crate's root. A re-exported item counts where it is defined.
+pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> {
+    let path = Regex::new(r"\b(?:crate|super)::(?:\w+::)*(?:\w+|\{[^;]*\})").expect("a pattern");
+    let export = Regex::new(r"(?m)^pub use ([^;]*);").expect("a pattern");
+    let (mut named, mut exports) = (BTreeSet::new(), BTreeMap::new());
+    for (file, module) in
+        sources.iter().filter_map(|file| Some((file, module_of(file.strip_prefix(root).ok()?)?)))
+    {
+        let text = super::read(file);
+        let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        let code: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        let code = code.join("\n");
+        for tree in export.captures_iter(&code) {
+            for origin in leaves(&tree[1]) {
+                let name = origin.rsplit("::").next().unwrap_or_default();
+                exports.insert(absolute(&module, name), absolute(&module, &origin));
+            }
+        }
+        for leaf in path.find_iter(&code).flat_map(|tree| leaves(tree.as_str())) {
+            named.insert((module.clone(), absolute(&module, &leaf)));
+        }
+    }
+    let defined = |path: String| {
+        let mut origins =
+            exports.iter().filter(|(name, _)| format!("{path}::").starts_with(&format!("{name}::")));
+        origins.next().map_or(path.clone(), |(_, origin)| origin.clone())
+    };
+    named.into_iter().filter(|(from, _)| !from.is_empty()).map(|(from, to)| (from, defined(to))).collect()
+}
+
+fn module_of(file: &Path) -> Option<String> {
+    let name = file.to_str()?.strip_suffix(".rs").filter(|name| !name.ends_with("_test"))?;
+    Some(if name == "lib" { String::new() } else { name.trim_end_matches("/mod").replace('/', "::") })
+}
+
+fn absolute(module: &str, path: &str) -> String {
+    let mut parts: Vec<_> = module.split("::").filter(|part| !part.is_empty()).collect();
+    for part in path.split("::") {
+        match part {
+            "crate" => parts.clear(),
+            "super" => drop(parts.pop()),
+            "self" => {}
+            part => parts.push(part),
+        }
+    }
+    parts.join("::")
+}
+
+/// `a::{b, c::{d as e}}` has the leaves `a::b` and `a::c::d`.
+fn leaves(tree: &str) -> Vec<String> {
+    let (mut found, mut prefixes) = (Vec::new(), Vec::new());
+    for piece in tree.split_inclusive(['{', '}', ',']) {
+        let name = piece.trim_end_matches(['{', '}', ',']).split_whitespace().next().unwrap_or_default();
+        if piece.ends_with('{') {
+            prefixes.push(name);
+        } else if !name.is_empty() {
+            found.push(prefixes.concat() + name);
+        }
+        if piece.ends_with('}') {
+            prefixes.pop();
+        }
+    }
+    found
+}
