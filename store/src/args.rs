@@ -180,7 +180,7 @@ impl Args {
         }
     }
 
-    /// What must have been [resolved](Args::resolve).
+    /// The arguments must have been [resolved](Args::resolve).
     pub fn into_config(self) -> Result<Config, ConfigError> {
         let listen_client_urls = parse_urls("listen-client-urls", &self.listen_client_urls)?;
         let advertise = self.advertise_client_urls.as_ref().unwrap_or(&self.listen_client_urls);

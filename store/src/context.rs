@@ -1,4 +1,4 @@
-//! What a member says of itself, and the header on every answer.
+//! A member's ids and handles, its `Status`, and the header on every answer.
 
 use balsa_proto::etcd::etcdserverpb::{AlarmMember, AlarmType, ResponseHeader, StatusResponse};
 
@@ -9,14 +9,14 @@ use crate::mvcc::Mvcc;
 pub const SERVER_VERSION: &str = "3.6.14";
 pub const CLUSTER_VERSION: &str = "3.6.0";
 
-/// Who this member is, and where its state stands. Cheap to clone.
+/// The ids of this member, its consensus handle and its state. Cheap to clone.
 #[derive(Clone)]
 pub struct MemberContext {
     pub cluster_id: u64,
     pub member_id: u64,
     pub consensus: ConsensusHandle,
     pub mvcc: Mvcc,
-    /// What `--quota-backend-bytes` came to; negative: without bound.
+    /// The effective `--quota-backend-bytes`; negative means no limit.
     pub quota_bytes: i64,
 }
 

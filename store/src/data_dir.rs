@@ -1,8 +1,8 @@
 //! Whose a data directory is: looked at before anything in it is made, changed or removed.
 //!
-//! A member of ours has written `member/id` before all else. Without that file there may be what a first start left that was
-//! cut short, or a log whose member lost the file. Anything else is somebody else's: a stock etcd keeps its data in folders of
-//! the very names `member/wal` and `member/snap`.
+//! A member of ours has written `member/id` before all else. Without that file there may be what a first start left that was cut
+//! short, or a log whose member lost the file. Anything else belongs to another program: a stock etcd keeps its data in folders
+//! of the very names `member/wal` and `member/snap`.
 
 use std::ffi::OsStr;
 use std::io;
@@ -29,7 +29,7 @@ pub enum ForeignData {
 /// Whether a file of this name is one of ours.
 type IsOwn = fn(&str) -> bool;
 
-/// What a member without the file `id` may have left in the folders of `member`.
+/// The files that a member without the file `id` may have left in the folders of `member`.
 const OWN_FILES: &[(&str, IsOwn)] = &[
     ("", |name| name == id_file::UNFINISHED),
     ("wal", wal::is_own),
@@ -43,7 +43,7 @@ pub fn check(data_dir: &Path) -> Result<(), ForeignData> {
     if member.join(id_file::FILE).is_file() {
         return Ok(());
     }
-    // The second, if somebody names the folder `member` itself.
+    // The second covers a `--data-dir` that names the folder `member` itself.
     for dir in [&*member, data_dir] {
         if holds_etcd(dir)? {
             return Err(ForeignData::Etcd { path: data_dir.to_owned() });
@@ -77,7 +77,7 @@ fn name(path: &Path) -> Option<&str> {
     path.file_name().and_then(OsStr::to_str)
 }
 
-/// What is in a folder but for folders and links to them; nothing if there is no such folder.
+/// Lists a folder without its subfolders and links to them. A missing folder is empty.
 fn files(dir: &Path) -> Result<Vec<PathBuf>, ForeignData> {
     let list = || -> io::Result<Vec<PathBuf>> {
         let mut files = Vec::new();

@@ -10,7 +10,7 @@ use crate::host::watch::Closed;
 /// Declares the enum and its table in one place: a variant cannot lack a code or a text.
 macro_rules! client_errors {
     ($($variant:ident $code:ident $text:literal),+ $(,)?) => {
-        /// What an RPC of the store can answer instead of a reply.
+        /// The errors that an RPC of the store can return.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
         pub enum Error {
             $(#[error("{}", $text)] $variant,)+

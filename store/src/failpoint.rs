@@ -17,7 +17,7 @@ pub enum Point {
     LogAfterSync,
     /// Committed entries are about to be written to the state.
     ApplyBeforeWrite,
-    /// They are in the state; nobody was told.
+    /// The entries are in the state, but readers and watchers have not been told.
     ApplyAfterWrite,
     /// The state is about to be synced, so that the log may be purged.
     StateBeforeSync,

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-/// What a client may send in one request, unless `--max-request-bytes` says otherwise. etcd's default.
+/// The largest request, unless `--max-request-bytes` says otherwise. etcd's default.
 pub const DEFAULT_MAX_REQUEST_BYTES: u64 = 1_572_864;
 
-/// What `--max-request-bytes` may say at most: a request travels in one record of the raft log, which no reader takes if it is larger
+/// The largest `--max-request-bytes`: a request travels in one record of the raft log, which no reader takes if it is larger
 /// than `MAX_RECORD_BYTES`.
 pub const MAX_REQUEST_BYTES: usize = 40 * 1024 * 1024;
 
@@ -85,11 +85,11 @@ pub const LOG_SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 /// says little: with `LOG_KEEP_BYTES` this bounds what the log takes on disk and what a start has to read of it, unless a member
 /// is sent the state (`LOG_TRANSFER_BYTES`).
 pub const LOG_SNAPSHOT_BYTES: u64 = 64 * 1024 * 1024;
-/// What the log keeps at most behind that, for followers that lag; who lags further gets the state.
+/// The log keeps at most this much behind that for followers that lag. A follower that lags further gets a snapshot.
 pub const LOG_KEEP_BYTES: u64 = 64 * 1024 * 1024;
 
-/// What the log keeps at most while a member is sent the state, and until it has caught up from there: as much as a busy cluster
-/// writes in some minutes. By entries too, since the place of each takes 16 bytes of memory.
+/// The log keeps at most this much while a member is sent the state, and until it has caught up from there. A busy cluster
+/// writes it in some minutes. By entries too, since the place of each takes 16 bytes of memory.
 pub const LOG_TRANSFER_BYTES: u64 = 1024 * 1024 * 1024;
 pub const LOG_TRANSFER_ENTRIES: u64 = 2_000_000;
 
@@ -109,8 +109,8 @@ pub const APPEND_ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest message between members: one append with one entry of the largest legal size on top.
 pub const MAX_PEER_MESSAGE_BYTES: usize = 64 * 1024 * 1024;
 
-/// What the leader answers at most to the member that forwarded a batch: what etcd's clients take in one message. A transaction may
-/// read as much as the store holds, whatever the size of its request.
+/// The largest answer to a member that forwarded a batch. etcd's clients accept the same in one message. A transaction may read
+/// as much as the store holds, whatever the size of its request.
 pub const MAX_FORWARDED_REPLY_BYTES: usize = i32::MAX as usize;
 
 /// Largest record that a reader accepts from disk or from a peer: a hostile length is an error, not an allocation.
@@ -211,14 +211,14 @@ pub const MAX_COMMIT_TIMES: usize = 10_000;
 
 /// One cache for the blocks, indexes and filters of all column families: the resident price of an idle store.
 pub const STATE_BLOCK_CACHE_BYTES: usize = 32 << 20;
-/// Of indexes and filters, which are read and cached in parts of this size.
+/// Indexes and filters are read and cached in parts of this size.
 pub const STATE_METADATA_BLOCK_BYTES: usize = 4 << 10;
 /// All memtables together. Bounds what a restart after a crash applies again from the raft log.
 pub const STATE_WRITE_BUFFER_BYTES: usize = 32 << 20;
 pub const STATE_KV_WRITE_BUFFER_BYTES: usize = 16 << 20;
 pub const STATE_LOG_WRITE_BUFFER_BYTES: usize = 8 << 20;
-/// Of the columns that a state has little of. All columns are flushed when one is full, and the position of each batch counts
-/// here: none of them may be full before the large ones are.
+/// The write buffer of the small columns. All columns are flushed when one is full, and the position of each batch counts here:
+/// none of them may be full before the large ones are.
 pub const STATE_SMALL_WRITE_BUFFER_BYTES: usize = 8 << 20;
 
 /// Changes that a start sorts at a time on their way into the index: bounds what it takes of memory beside the index.

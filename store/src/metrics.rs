@@ -1,7 +1,7 @@
 //! The member's metrics, under etcd's names and with its labels and buckets, so that its dashboards and alerts work.
 //!
-//! What is counted as it happens is a field here, or of [`crate::mvcc::counts`] and [`crate::watch::counts`] for what
-//! happens there; what is a reading of the state is read when somebody asks.
+//! Events are counted in the fields here, in [`crate::mvcc::counts`] and in [`crate::watch::counts`]. Readings of the state are
+//! taken when the page is requested.
 
 pub(crate) mod health_checks;
 pub mod instrument;
@@ -34,7 +34,7 @@ pub struct Metrics {
     pub promotions: Counter,
     pub defragmentations: Gauge,
     pub defragment_seconds: Histogram,
-    /// Of files for `Maintenance.Snapshot`.
+    /// The time to make a file for `Maintenance.Snapshot`.
     pub snapshot_file_seconds: Histogram,
     pub hash_seconds: Histogram,
     pub hash_kv_seconds: Histogram,
@@ -44,7 +44,7 @@ pub struct Metrics {
     pub peers: PeerMetrics,
 }
 
-/// Of the raft log.
+/// The metrics of the raft log.
 #[derive(Debug, Clone)]
 pub struct LogMetrics {
     pub fsync_seconds: Histogram,
@@ -57,7 +57,7 @@ impl Default for LogMetrics {
     }
 }
 
-/// Of snapshots that a leader sends to this member.
+/// The metrics of snapshots that a leader sends to this member.
 #[derive(Debug, Clone)]
 pub struct InstallMetrics {
     pub under_way: Gauge,
@@ -65,7 +65,7 @@ pub struct InstallMetrics {
     pub save_seconds: Histogram,
 }
 
-/// Of ranges, without the wait for the right to read.
+/// The durations of ranges, without the read barrier.
 #[derive(Debug, Clone)]
 pub struct RangeSeconds {
     pub succeeded: Histogram,

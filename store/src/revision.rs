@@ -14,7 +14,7 @@ pub struct Revision {
 }
 
 impl Revision {
-    /// The revision of a store that nobody has written to.
+    /// The revision of a store before its first write.
     pub const FRESH_STORE: i64 = 1;
 
     pub const fn new(main: i64, sub: u32) -> Self {

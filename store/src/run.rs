@@ -1,4 +1,4 @@
-//! Runs a member: finds out who it is, starts it, serves until it is told to stop, and stops it in order.
+//! Runs a member: finds its ids, starts it, serves until it is told to stop, and stops it in order.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -36,7 +36,7 @@ pub struct AppliedPosition {
     pub membership: Option<Bytes>,
 }
 
-/// What must be equal on all members while their level is 0, since it takes part in apply.
+/// Settings that take part in apply. They must be equal on all members while the level is 0.
 #[derive(Debug, Clone, Copy)]
 pub struct ApplyOptions {
     /// Shorter leases are granted this long: one and a half election timeouts, rounded up to seconds.
@@ -184,7 +184,7 @@ impl Applier {
         Ok(replies)
     }
 
-    /// Backend first, then readers, then watchers: whoever hears of a revision can read it.
+    /// Writes the backend, then publishes to readers, then tells watchers, so a watcher can read every revision that it is sent.
     fn commit(&mut self, mut changes: Vec<Vec<Changed>>) -> Result<(), FatalError> {
         let position = &self.position;
         let log_index = position.log_index;
@@ -244,7 +244,7 @@ impl Applier {
         }
     }
 
-    /// What makes all that was applied by now survive a power cut.
+    /// Returns a handle that makes all applied entries durable.
     pub fn syncer(&self) -> Syncer {
         Syncer { backend: self.mvcc.version().backend.clone() }
     }
@@ -265,20 +265,20 @@ impl Applier {
         self.position = load_position(&*backend).map_err(FatalError::Install)?;
         self.core.lessor.reload(&version).map_err(FatalError::Install)?;
         self.core.writer = Writer::new(version.clone(), made_unix_ms);
-        // What ended them in the meantime was not seen here.
+        // This member did not see the commands that ended tokens in the meantime.
         self.core.tokens.forget_all();
         self.compaction = version.compact_revision;
         let revision = version.revision;
         self.mvcc.publish(version);
         self.hub.restored(revision);
-        // Somebody may wait for a compaction that the new state has behind it.
+        // A client may wait for a compaction that the new state has already finished.
         self.mvcc.compaction_done(compact_finished);
         self.remove_from(compact_finished, false);
         Ok(())
     }
 }
 
-/// Syncs the state away from its owner, who goes on applying meanwhile: to be done before the raft log is purged.
+/// Syncs the state on another thread while apply goes on. Call it before the raft log is purged.
 #[derive(Debug)]
 pub struct Syncer {
     backend: Arc<dyn Backend>,
@@ -303,7 +303,7 @@ fn put_position(batch: &mut WriteBatch, position: &Position) {
     }
 }
 
-/// How far the state is, for who only looks at it.
+/// The applied index, for read-only tools.
 pub fn applied_index(backend: &dyn Backend) -> Result<u64, BackendError> {
     load_position(backend).map(|position| position.log_index)
 }

@@ -1,4 +1,4 @@
-//! What alarms forbid. Decided here, on the state, so that every member refuses the same commands.
+//! The commands that alarms forbid. Decided here, on the state, so that every member refuses the same commands.
 //!
 //! | alarm | refused | error |
 //! |---|---|---|
@@ -15,7 +15,7 @@ use balsa_proto::store::command::Op;
 use crate::error::Error;
 use crate::mvcc::alarms::Alarms;
 
-/// What a key costs beside its bytes, and a lease. etcd's estimates.
+/// The cost of a key beside its bytes, and of a lease, as etcd estimates them.
 const KEY_OVERHEAD_BYTES: u64 = 256;
 const LEASE_OVERHEAD_BYTES: u64 = 64;
 
@@ -41,7 +41,7 @@ fn changes_data(op: &Op) -> bool {
     )
 }
 
-/// What the quota counts a command as; 0 of what takes no space.
+/// The bytes that the quota counts for a command; 0 if it takes no space.
 pub fn cost_bytes(op: &Op) -> u64 {
     match op {
         Op::Put(request) => put(request),

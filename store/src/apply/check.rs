@@ -1,4 +1,4 @@
-//! What a request must satisfy before it is proposed: rules that need no state.
+//! The rules that a request must satisfy before it is proposed. They need no state.
 //!
 //! The server asks here first, so that a request that can never succeed does not take a place in the log.
 //! Source: etcd v3.6 `server/etcdserver/api/v3rpc/key.go`.
@@ -61,7 +61,7 @@ fn ops(request: &TxnRequest, max_ops: usize) -> Result<(), Error> {
     })
 }
 
-/// What a list of operations may change.
+/// The keys that a list of operations may change.
 #[derive(Default)]
 struct Touched {
     puts: BTreeSet<Bytes>,

@@ -14,7 +14,7 @@ use crate::lease::Lessor;
 use crate::mvcc::read::ReadError;
 use crate::mvcc::write::{Changed, Writer};
 
-/// What a command answers. Headers carry the revision only; the server fills in the rest.
+/// The answer to a command. Headers carry the revision only; the server fills in the rest.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Reply {
     Put(pb::PutResponse),
@@ -27,11 +27,11 @@ pub enum Reply {
     /// All members, after a change.
     Members(Vec<MemberRecord>),
     Auth(AuthChanged),
-    /// Of a command that no client waits for.
+    /// No client waits for this command.
     Done,
 }
 
-/// What commands work on.
+/// The state that commands work on.
 #[derive(Debug)]
 pub struct Core {
     pub writer: Writer,
@@ -39,7 +39,7 @@ pub struct Core {
     /// This member's memory of the tokens that commands gave out.
     pub tokens: SimpleTokens,
     pub options: ApplyOptions,
-    /// Of the batch that is being applied: what all members know that apply it.
+    /// The level of the batch that is being applied. Every member that applies it has that level.
     pub batch_level: u32,
 }
 
@@ -56,7 +56,7 @@ impl Core {
 
 /// Does one command, if its caller may. An error of the client kind means that nothing was changed.
 pub fn apply(core: &mut Core, log_index: u64, command: &Command) -> Result<Reply, ReadError> {
-    // Of a newer version: every member of this version refuses it alike.
+    // The command is from a newer version. Every member of this version refuses it alike.
     let Some(op) = &command.op else { return Err(Error::NotCapable.into()) };
     if core.writer.auth().is_enabled() {
         let permit = Permit { state: core.writer.auth(), caller: &Caller::of(command) };

@@ -13,7 +13,7 @@ pub fn apply(core: &mut Core, request: &PutRequest) -> Result<PutResponse, ReadE
     execute(core, request)
 }
 
-/// What must hold of the state before the put; a transaction asks it of all its puts before the first write.
+/// Checks the state before the put. A transaction checks all its puts before the first write.
 pub fn check(core: &Core, request: &PutRequest) -> Result<(), Error> {
     if needs_previous(request) && core.writer.reader().index.get(&request.key).is_none() {
         return Err(Error::KeyNotFound);

@@ -1,4 +1,4 @@
-//! Who sends a request, and whether he may: what every service asks before it does anything.
+//! Identifies the sender of a request and checks its permissions. Every service does this first.
 //!
 //! A follower may lag behind a change of users and roles that its client already knows of. So a refusal counts only
 //! after this member has caught up: it then looks a second time.
@@ -88,7 +88,7 @@ impl Authorizer {
         Ok(caller)
     }
 
-    /// Proposes in the sender's name, if he may.
+    /// Proposes in the sender's name, if the sender is permitted to.
     pub async fn propose(&self, credentials: &Credentials, op: Op) -> Result<Reply, Error> {
         if self.is_open() && credentials.is_empty() {
             return self.context.consensus.propose(Caller::Nobody, op).await;
@@ -116,7 +116,7 @@ impl Authorizer {
         refused && !credentials.is_empty()
     }
 
-    /// After a read: nobody's permission changed while it was under way.
+    /// Checks after a read that no permission changed while it was under way.
     pub fn unchanged(&self, caller: &Caller) -> Result<(), Error> {
         match caller {
             Caller::User { auth_revision, .. } if *auth_revision != self.context.mvcc.auth().revision() => {

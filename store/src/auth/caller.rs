@@ -7,7 +7,7 @@ use balsa_proto::store::command::Op;
 pub enum Caller {
     /// The cluster itself: it needs no permission.
     Server,
-    /// A client that did not say who it is.
+    /// A client without credentials.
     Nobody,
     User {
         name: String,

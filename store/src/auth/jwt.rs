@@ -1,4 +1,4 @@
-//! Signed tokens: who, at which auth revision, until when. No member has to remember them.
+//! Signed tokens, which hold a user, an auth revision and an expiry. No member has to remember them.
 //!
 //! Signed with the private key and verified with the public one; a member that has only the public key verifies what
 //! others sign. The claims are etcd's: `username`, `revision`, `exp`.

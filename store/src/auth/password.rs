@@ -6,7 +6,7 @@ use bcrypt::Version;
 
 use super::state::PasswordHash;
 
-/// What bcrypt looks at; more would be ignored silently.
+/// bcrypt reads this many bytes and would silently ignore more.
 pub const MAX_PASSWORD_BYTES: usize = 72;
 
 #[derive(Debug, thiserror::Error)]

@@ -33,12 +33,12 @@ enum Access {
 }
 
 impl<'a> Permit<'a> {
-    /// Nothing is asked of the cluster itself, nor of anybody while access control is off.
+    /// The cluster's own commands are always permitted, and all are while access control is off.
     fn is_free(&self) -> bool {
         !self.state.is_enabled() || *self.caller == Caller::Server
     }
 
-    /// Whoever it is, he is one of the users.
+    /// Permits any known user.
     pub fn user(&self) -> Result<(), Error> {
         match self.caller {
             _ if self.is_free() => Ok(()),
@@ -134,7 +134,7 @@ impl<'a> Permit<'a> {
         lessor.keys(lease).iter().try_for_each(|key| self.keys(access, key, &Bytes::new()))
     }
 
-    /// What a command needs, at every member alike.
+    /// Checks the permissions that a command needs, with the same result on every member.
     pub fn command(&self, op: &Op, lessor: &Lessor) -> Result<(), Error> {
         if self.is_free() {
             return Ok(());

@@ -130,7 +130,7 @@ fn who_is_let_through() {
     }
 }
 
-/// Between the check at the door and apply somebody may have taken the permission away.
+/// A permission may be revoked between the first check and apply.
 #[test]
 fn a_change_in_between_makes_the_request_old() {
     let (mut state, lessor) = (state(), lessor());

@@ -55,7 +55,7 @@ fn load_all<T>(
     Ok(all)
 }
 
-/// What a change touched, and what every change may have.
+/// Writes the records that a change touched, and those that any change may touch.
 pub fn save(batch: &mut WriteBatch, state: &AuthState, touched: &Touched) {
     batch.put(Column::Meta, ENABLED, vec![u8::from(state.enabled)]);
     batch.put(Column::Meta, REVISION, codec::i64_value(state.revision as i64));

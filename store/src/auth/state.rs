@@ -21,7 +21,7 @@ pub struct AuthState {
     pub(super) revision: u64,
     pub(super) users: BTreeMap<String, User>,
     pub(super) roles: BTreeMap<String, Role>,
-    /// What each user may do by all of its roles: made of the two above, at every change.
+    /// The permissions of each user through all its roles. They are computed from the two maps above at every change.
     grants: BTreeMap<String, Grants>,
 }
 
@@ -33,7 +33,7 @@ pub struct User {
     pub roles: Vec<String>,
 }
 
-/// What bcrypt made of a password. Empty: no password fits.
+/// The bcrypt hash of a password. Empty: no password fits.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PasswordHash(pub Bytes);
 
@@ -109,7 +109,7 @@ impl AuthState {
         self.grants.get(user)
     }
 
-    /// From now on requests need permission. There must be somebody who can switch it off again.
+    /// From now on requests need permission. Requires a root user, who can switch it off again.
     pub fn enable(&mut self) -> Result<Touched, Error> {
         if self.enabled {
             return Ok(Touched::default());

@@ -17,7 +17,7 @@ pub struct WriteBatch {
     size_bytes: usize,
 }
 
-/// What a change takes beside key and value: kind, column, and two lengths.
+/// The bytes of a change beside key and value: kind, column, and two lengths.
 const CHANGE_HEAD_BYTES: usize = 1 + 5 + 5 + 5;
 
 impl WriteBatch {

@@ -31,7 +31,7 @@ impl MemoryBackend {
         MemoryBackend { columns: RwLock::new(self.columns.read().clone()) }
     }
 
-    /// What [`Backend::install`] returns, as what it is.
+    /// Like [`Backend::install`], with the concrete type.
     pub fn installed(&self, dir: &Path) -> Result<Self, BackendError> {
         let bytes = std::fs::read(dir.join(CHECKPOINT_FILE))
             .map_err(|source| BackendError::Install { path: dir.into(), source: source.into() })?;
@@ -74,7 +74,7 @@ impl Backend for MemoryBackend {
     }
 
     fn defragment(&self) -> Result<(), BackendError> {
-        // What is deleted is gone already.
+        // Memory is freed when a record is deleted.
         Ok(())
     }
 

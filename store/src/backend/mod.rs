@@ -85,8 +85,8 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
     /// Writes the state of this moment into `dir`, which must not exist: plain files, no folders.
     fn checkpoint(&self, dir: &Path) -> Result<(), BackendError>;
 
-    /// Takes over a directory that [`Backend::checkpoint`] wrote, and makes it what the next start opens. Whoever still
-    /// holds `self` goes on reading the old state.
+    /// Takes over a directory that [`Backend::checkpoint`] wrote, and makes it what the next start opens. Holders of `self` go
+    /// on reading the old state.
     fn install(&self, dir: &Path) -> Result<Arc<dyn Backend>, BackendError>;
 
     /// Gives the space of what was deleted back, beside reads and writes. Takes as long as rewriting everything.

@@ -36,7 +36,7 @@ pub struct RocksBackend {
     generation: u64,
     /// Dropped after the database, whose files they are.
     files: Files,
-    /// Dropped after the database: who waits for its tracker knows that the database is closed.
+    /// Held while the database is open, and dropped after it. Shutdown waits for it.
     open: Option<TaskTrackerToken>,
 }
 
@@ -80,7 +80,7 @@ impl RocksBackend {
             return Err(BackendError::NoPointer { path: root.join(POINTER_FILE) });
         }
         let dir = generation_dir(root, generation);
-        // What was there once and is not there now is missing, and must not be made anew.
+        // A database that existed once and is gone now was lost, and must not be created again.
         let db = open_db(&dir, pointer.is_none() && is_vacant(&dir))?;
         // Only now is it certain that no other process is about to put one of them in force.
         remove_other_generations(root, generation).map_err(failed)?;
@@ -97,7 +97,7 @@ impl RocksBackend {
         let cache = Cache::new_lru_cache(limits::STATE_BLOCK_CACHE_BYTES);
         let families = Column::ALL
             .map(|column| ColumnFamilyDescriptor::new(column.name(), family_options(column, &cache)));
-        // RocksDB writes a log of its own even so: not into this folder, and nobody reads it.
+        // RocksDB writes an info log even when it is read-only. It goes to a temporary folder.
         let notes = make_temporary_dir().map_err(failed)?;
         let mut options = Options::default();
         options.set_db_log_dir(&notes);
@@ -223,7 +223,7 @@ fn generation_of(name: &str) -> Option<u64> {
     name.parse().ok().filter(|number| name == format!("{number:08}"))
 }
 
-/// Made here, so that it may be removed again: a name that is taken is somebody else's.
+/// Creates a new folder, which is safe to remove later. It skips names that exist.
 fn make_temporary_dir() -> std::io::Result<PathBuf> {
     loop {
         let name = format!("balsa-look-{}-{:08x}", std::process::id(), rand::random::<u32>());
@@ -298,7 +298,7 @@ fn database_options(create: bool) -> Options {
     // Writes go to memory alone; all column families reach the disk together, and with them the applied position
     // (docs/adr/0023-state-without-a-log-of-its-own.md).
     options.set_atomic_flush(true);
-    // Earlier versions wrote a log without syncing it: a power cut may have left gaps. What stands before the first one is a
+    // Earlier versions wrote a log without syncing it: a power cut may have left gaps. The records before the first gap are a
     // whole state of some moment, and the rest is applied again from the raft log.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     options.create_missing_column_families(true);

@@ -1,4 +1,4 @@
-//! What a configuration must not say: one sentence for each mistake, before anything is touched.
+//! Validates a configuration before anything is touched, with one sentence for each mistake.
 
 use std::collections::{BTreeMap, BTreeSet};
 

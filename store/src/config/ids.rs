@@ -4,14 +4,14 @@ use std::time::SystemTime;
 
 use sha1::{Digest, Sha1};
 
-/// Of a member of a new cluster: all members compute the same from the same flags.
+/// The id of a member of a new cluster. All members compute the same from the same flags.
 pub fn member_id(peer_urls: &[String], cluster_token: &str) -> u64 {
     let mut urls = peer_urls.to_vec();
     urls.sort();
     sha1_first_eight(&[urls.concat().as_bytes(), cluster_token.as_bytes()].concat())
 }
 
-/// Of a member that is added later: a member that comes back under the same URLs is another one.
+/// The id of a member that is added later. A member that comes back under the same URLs gets a new one.
 pub fn added_member_id(peer_urls: &[String], now: SystemTime) -> u64 {
     let unix_seconds = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
     member_id(peer_urls, &unix_seconds.to_string())
@@ -34,7 +34,7 @@ fn sha1_first_eight(bytes: &[u8]) -> u64 {
 mod tests {
     use super::*;
 
-    /// What a stock etcd with nothing but its defaults has.
+    /// These are the ids of a stock etcd with default flags.
     #[test]
     fn ids_are_those_of_stock_etcd() {
         let id = member_id(&["http://localhost:2380".to_owned()], "etcd-cluster");

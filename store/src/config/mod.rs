@@ -1,4 +1,4 @@
-//! What a member was told to be. [`check`] says what it must not be told.
+//! The configuration of a member. [`check`] says what it must not be told.
 
 mod check;
 pub mod ids;
@@ -55,11 +55,11 @@ pub struct Config {
     pub access: Access,
 }
 
-/// How clients prove who they are.
+/// The settings of authentication.
 #[derive(Debug, Clone)]
 pub struct Access {
     pub tokens: TokenOptions,
-    /// Of a simple token, after its last use.
+    /// A simple token lives this long after its last use.
     pub token_ttl: Duration,
     pub bcrypt_cost: u32,
 }
@@ -121,7 +121,7 @@ impl Default for Serving {
     }
 }
 
-/// What a member does by itself to stay healthy. The default is etcd's.
+/// The settings of a member's background maintenance. The default is etcd's.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Maintenance {
     /// 0: the default; negative: without bound.

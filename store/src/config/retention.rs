@@ -5,14 +5,14 @@ use std::time::Duration;
 use super::ConfigError;
 use balsa_proto::flags::duration;
 
-/// What is kept.
+/// The history that auto compaction keeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retention {
     Periodic(Duration),
     Revisions(i64),
 }
 
-/// What `--auto-compaction-mode` and `--auto-compaction-retention` say; `None`: nothing is compacted. A number without a
+/// Parses `--auto-compaction-mode` and `--auto-compaction-retention`; `None` means that nothing is compacted. A number without a
 /// unit is hours, or revisions.
 pub fn parse_retention(mode: AutoCompactionMode, text: &str) -> Result<Option<Retention>, ConfigError> {
     let number = text.parse::<u32>().ok();
@@ -31,7 +31,7 @@ pub fn parse_retention(mode: AutoCompactionMode, text: &str) -> Result<Option<Re
     }
 }
 
-/// What `--auto-compaction-retention` counts.
+/// The unit of `--auto-compaction-retention`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum AutoCompactionMode {
     Periodic,

@@ -7,7 +7,7 @@ use jsonwebtoken::Algorithm;
 
 use balsa_proto::flags::duration;
 
-/// What `--auth-token` says.
+/// The parsed `--auth-token`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum TokenOptions {
     #[default]

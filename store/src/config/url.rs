@@ -53,7 +53,7 @@ impl Url {
         }
     }
 
-    /// What HTTP names as the host.
+    /// The value of HTTP's `Host` header.
     pub fn authority(&self) -> String {
         match &self.address {
             Address::Tcp { host, port } => format!("{host}:{port}"),

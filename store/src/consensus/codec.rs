@@ -3,10 +3,10 @@
 //! ```text
 //! magic u16 | codec u8 | schema u16 | flags u8 | len u32 | crc32c u32 | body      (little endian)
 //! ```
-//! Only records of fixed shape pass here (entry header, vote, log id, membership): bincode cannot evolve. What must
-//! evolve, the command inside an entry, is a protobuf message that the entry record carries as bytes.
-//! bincode's legacy configuration is byte-identical to bincode 1 and to its maintained successors, so the crate can
-//! be changed without touching data. A length is checked against a limit before anything is allocated.
+//! Only records of fixed shape pass here (entry header, vote, log id, membership): bincode cannot evolve. The command inside an
+//! entry must evolve, so it is a protobuf message that the entry record carries as bytes. bincode's legacy configuration is
+//! byte-identical to bincode 1 and to its maintained successors, so the crate can be changed without touching data. A length is
+//! checked against a limit before anything is allocated.
 
 use bincode::{Decode, Encode};
 use bytes::{BufMut, Bytes};

@@ -1,4 +1,4 @@
-//! How clients prove who they are, once access control is on.
+//! The flags of authentication, which act once access control is on.
 
 use std::time::Duration;
 

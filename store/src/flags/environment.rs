@@ -14,7 +14,7 @@ use crate::args::Args;
 const PREFIX: &str = "ETCD_";
 const CONFIG_FILE: &str = "config_file";
 
-/// Of a flag, or of the id that clap gives to it.
+/// The environment variable of a flag, or of the id that clap gives to it.
 pub fn variable(flag: &str) -> String {
     format!("{PREFIX}{}", flag.replace('-', "_").to_uppercase())
 }

@@ -24,7 +24,7 @@ const GATES: &[Gate] = &[
     gate("SetMemberLocalAddr", Some(false), "connections to peers use the address that the routes give"),
     gate("StopGRPCServiceOnDefrag", None, "defragmenting does not stop the service"),
     gate("TxnModeWriteWithSharedBuffer", None, "transactions read from a version that nobody changes"),
-    // Of etcd 3.7.
+    // etcd 3.7 added this one.
     gate("FastLeaseKeepAlive", None, "a renewal waits for what was committed before it, with either value"),
     gate("PriorityRequest", Some(false), "requests are served in the order in which they come"),
 ];

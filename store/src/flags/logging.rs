@@ -36,12 +36,12 @@ pub enum LogFormat {
     Console,
 }
 
-/// What the flags come to.
+/// The logging settings that result from the flags.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSettings {
     pub outputs: Vec<LogOutput>,
     pub format: LogFormat,
-    /// Of the one file among the outputs.
+    /// Applies to the one file among the outputs.
     pub rotation: Option<Rotation>,
 }
 

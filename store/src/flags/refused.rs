@@ -84,7 +84,7 @@ pub const REFUSALS: &[Refusal] = &[
         &["true", "false", ""],
         "transactions read from a version that nobody changes",
     ),
-    // Of etcd 3.4, which 3.5 and 3.6 dropped.
+    // etcd 3.4 has these, and 3.5 and 3.6 dropped them.
     no("debug", OFF, "etcd 3.5 removed this flag; use --log-level=debug"),
     no("log-package-levels", &[""], "etcd 3.5 removed this flag; use --log-level"),
     no("enable-v2", OFF, V2),

@@ -8,7 +8,7 @@ use clap::{ArgMatches, Args as _, Command};
 use super::environment::variable;
 use crate::args::Args;
 
-/// What 3.4 and 3.5 call `experimental-…`.
+/// etcd 3.4 and 3.5 call these flags `experimental-…`.
 const RENAMED: [&str; 18] = [
     "backend-bbolt-freelist-type",
     "bootstrap-defrag-threshold-megabytes",

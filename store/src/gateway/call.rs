@@ -76,7 +76,7 @@ fn framed(message: &[u8]) -> Bytes {
     frame.freeze()
 }
 
-/// What has come of the response and is not yet said.
+/// A response body, with the bytes that are not yet a whole message.
 struct Reading {
     body: Body,
     buffer: BytesMut,

@@ -52,7 +52,7 @@ where
     };
     let answers = if method.is_client_streaming() {
         let rest = stream::unfold(messages, |mut messages| async move {
-            // What cannot be read ends the client's side: the answers so far stand.
+            // An unreadable message ends the client's side of the stream. Earlier answers stand.
             messages.next().await.ok().flatten().map(|message| (message, messages))
         });
         call::open(services, method, &head.headers, stream::iter(first).chain(rest)).await

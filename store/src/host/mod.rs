@@ -1,11 +1,11 @@
-//! What a member takes from the machine that it runs on: threads, the wall clock, chance, and in what
-//! order who waits is woken.
+//! The services that a member takes from its machine: threads, the wall clock, random numbers, and the order in which waiting
+//! tasks wake.
 //!
-//! In earnest these are the operating system's. A simulator ([`Simulated`]) brings its own for the thread that it plays
-//! members on: nothing there leaves that thread, waits in earnest or is left to chance, so that a seed decides
-//! everything. What else a member stands on is handed to it when it is put together: the disk of its log
-//! ([`crate::consensus::wal::Disk`]), its state ([`crate::backend::Backend`]) and the way to its peers
-//! ([`crate::consensus::peers::Dialer`]). Monotonic time is tokio's, which a simulator can pause by itself.
+//! In earnest these are the operating system's. A simulator ([`Simulated`]) brings its own for the thread that it plays members
+//! on: nothing there leaves that thread, waits in earnest or is left to chance, so that a seed decides everything. The rest is
+//! passed in when the member is built: the disk of its log ([`crate::consensus::wal::Disk`]), its state
+//! ([`crate::backend::Backend`]) and the way to its peers ([`crate::consensus::peers::Dialer`]). Monotonic time is tokio's,
+//! which a simulator can pause by itself.
 //!
 //! Invariant: outside of this folder the store starts no thread, and reads neither the wall clock nor random numbers for
 //! anything that changes what it does. (Keys, salts and certificates are another matter: they must not be predictable.)

@@ -25,7 +25,7 @@ impl Simulated {
         })
     }
 
-    /// What the wall clock shows from now on, counted from 1970.
+    /// Sets the wall clock, counted from 1970.
     pub fn set_wall_clock(&self, unix_time: Duration) {
         self.unix_time.set(unix_time);
     }

@@ -1,7 +1,7 @@
 //! A value that many wait for changes of: only the newest counts.
 //!
-//! Tokio's, but for one promise more: who waits is woken in the order in which it came to wait. Tokio spreads its waiters by
-//! chance, which no seed decides, so that a simulation would never be the same twice.
+//! It is like tokio's, but also wakes tasks in the order in which they began to wait. Tokio spreads its waiters by chance, which
+//! no seed decides, so that a simulation would never be the same twice.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl<T> Sender<T> {
         Ref(self.shared.value.read())
     }
 
-    /// Returns the value if nobody can receive it.
+    /// Returns the value if there is no receiver.
     pub fn send(&self, value: T) -> Result<(), T> {
         if self.shared.receivers.load(Ordering::Acquire) == 0 {
             return Err(value);
@@ -92,7 +92,7 @@ impl<T> Sender<T> {
         });
     }
 
-    /// Nobody is told when `modify` returns false. Returns what it returned.
+    /// Receivers are not woken when `modify` returns false. Returns what it returned.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         {
             let mut value = self.shared.value.write();
@@ -117,7 +117,7 @@ impl<T> Receiver<T> {
         Ref(value)
     }
 
-    /// What there is counts as seen.
+    /// Marks the current value as seen.
     pub fn mark_unchanged(&mut self) {
         self.seen = self.shared.version.load(Ordering::Acquire);
     }

@@ -1,4 +1,4 @@
-//! Who may look at the pages from a browser: `--cors` and `--host-whitelist`.
+//! Decides which browsers may read the pages: `--cors` and `--host-whitelist`.
 //!
 //! A page of a foreign site can make its visitor's browser ask; the headers say whether it may read the answer. A name that
 //! an attacker points here (DNS rebinding) would pass for the same site, so that without TLS the host names can be listed.

@@ -16,7 +16,7 @@ impl Check {
             Check::DataCorruption if context.mvcc.alarms().any(AlarmType::Corrupt) => {
                 Err("alarm activated: CORRUPT".to_owned())
             }
-            // Damage of the log or the state stops the member, so that there is nobody to ask.
+            // Damage of the log or the state stops the member, so a member that answers has none.
             Check::DataCorruption | Check::SerializableRead => Ok(()),
             Check::LinearizableRead => read(context).await.map_err(|error| error.to_string()),
             Check::NonLearner if context.is_learner() => Err("the member is a learner".to_owned()),
@@ -29,7 +29,7 @@ async fn read(context: &MemberContext) -> Result<(), Error> {
     context.consensus.read_barrier().await
 }
 
-/// `/health`: JSON for those who have always asked it.
+/// `/health` answers in JSON, for older clients.
 pub async fn health(context: &MemberContext, metrics: &Metrics, query: &str) -> Response<Body> {
     let serializable = parameters(query).any(|(key, value)| key == "serializable" && value == "true");
     let outcome = if let Some(alarm) = alarm(context, query) {
@@ -61,7 +61,7 @@ fn alarm(context: &MemberContext, query: &str) -> Option<&'static str> {
     names.find(|name| !parameters(query).any(|(key, value)| key == "exclude" && value == *name))
 }
 
-/// What a path asks for.
+/// The checks that a path asks for.
 #[derive(Debug, Clone, Copy)]
 pub struct Checks {
     checks: &'static [Check],

@@ -6,7 +6,7 @@ use crate::mvcc::counts::Counts;
 use crate::watch::WatchHub;
 
 impl Metrics {
-    /// What this member has to tell at this moment.
+    /// Writes all metrics as they are now.
     pub fn render(&self, page: &mut Page, context: &MemberContext, hub: &WatchHub) {
         self.of_server(page, context);
         self.of_disk(page, context);
@@ -168,7 +168,7 @@ fn of_watches(page: &mut Page, hub: &WatchHub) {
     page.count("etcd_debugging_mvcc_events_total", "Events sent to watchers", totals.sent_events);
 }
 
-/// What is said by a label, with the value 1.
+/// Writes the metrics that carry their information in a label and have the value 1.
 fn facts(page: &mut Page, context: &MemberContext) {
     let id = format!("{:x}", context.member_id);
     let facts = [

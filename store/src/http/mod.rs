@@ -1,5 +1,5 @@
-//! Plain HTTP beside gRPC, on each port what etcd has there, and JSON below `/v3` for clients. What says of itself that it
-//! is gRPC is gRPC.
+//! Plain HTTP beside gRPC, on each port what etcd has there, and JSON below `/v3` for clients. A request with gRPC's content
+//! type goes to the services.
 
 pub mod cors;
 pub mod health;
@@ -38,13 +38,13 @@ pub struct PortRouter<G> {
     speaks_grpc: bool,
 }
 
-/// Of the JSON gateway.
+/// The limits of the JSON gateway.
 #[derive(Debug, Clone, Copy)]
 pub struct GatewayLimits {
     pub max_body_bytes: usize,
 }
 
-/// Whom a port serves decides about its pages.
+/// The kind of a port decides which pages it has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Port {
     Client,
@@ -109,7 +109,7 @@ where
     }
 }
 
-/// For whom a browser may act, as with the pages.
+/// Serves the gateway under the same CORS rules as the pages.
 async fn json<G>(grpc: G, pages: &Pages, limits: GatewayLimits, request: Request<Incoming>) -> Response<Body>
 where
     G: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Send,

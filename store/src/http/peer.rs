@@ -16,7 +16,7 @@ pub fn members(context: &MemberContext) -> Response<Body> {
 }
 
 /// `/version`. A stock etcd that is to join reads here whether it fits to the cluster. It does not, and would wait for ever for
-/// messages that nobody sends: since the cluster has no version, it logs what stands in its place, and ends.
+/// messages that are never sent: since the cluster has no version, it logs what stands in its place, and ends.
 pub fn version() -> Response<Body> {
     let version = format!(
         r#"{{"etcdserver":"{SERVER_VERSION}","etcdcluster":"{NOT_OF_ETCD}","storage":"{CLUSTER_VERSION}"}}"#

@@ -20,8 +20,8 @@ pub struct Expiry {
 }
 
 impl Expiry {
-    /// Of a leader that has just been elected: `leases` with what is left of them. All get `extend` on top, since nobody
-    /// could renew them during the election, and no second ends more of them than can be revoked in it.
+    /// Starts the deadlines on a new leader from the remaining time of `leases`. All get `extend` on top, since they could not
+    /// be renewed during the election. No second ends more of them than can be revoked in it.
     pub fn start(leases: impl Iterator<Item = (i64, Duration)>, now: Instant, extend: Duration) -> Self {
         let mut ordered: Vec<(Instant, i64)> =
             leases.map(|(id, left)| (after(now, left + extend), id)).collect();
@@ -53,7 +53,7 @@ impl Expiry {
         self.deadlines.get(&id).is_some_and(|deadline| *deadline <= now)
     }
 
-    /// What is left; zero if it has expired.
+    /// The remaining time; zero if the lease has expired.
     pub fn remaining(&self, id: i64, now: Instant) -> Option<Duration> {
         self.deadlines.get(&id).map(|deadline| deadline.saturating_duration_since(now))
     }
@@ -62,7 +62,7 @@ impl Expiry {
         self.deadlines.get(&id).copied()
     }
 
-    /// Leases to revoke, the longest expired first. Each is handed out again after a while if nobody removes it.
+    /// Leases to revoke, the longest expired first. Each is returned again after a while unless it has been removed.
     pub fn expired(&mut self, now: Instant, max: usize) -> Vec<i64> {
         let due: Vec<(Instant, i64)> =
             self.queue.iter().take_while(|(look, _)| *look <= now).take(max).copied().collect();

@@ -11,7 +11,7 @@ use crate::context::MemberContext;
 use crate::error::Error;
 use crate::limits::LEASE_APPLIED_WAIT;
 
-/// What the leader answers about leases, to its clients and to the other members. Cheap to clone.
+/// Answers the leader's clients and the other members about leases. Cheap to clone.
 #[derive(Clone)]
 pub struct LeaderLeases {
     pub context: MemberContext,

@@ -1,7 +1,6 @@
 //! All leases of a member: their terms and keys (state), and on the leader their deadlines.
 //!
-//! Cheap to clone. Apply is the only one who changes terms and keys; the lock is held for one small step at a time and
-//! never across I/O.
+//! Cheap to clone. Only apply changes terms and keys. The lock is held for one small step at a time and never across I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -160,7 +159,7 @@ impl Lessor {
         self.state.lock().expiry.as_mut().map(|expiry| expiry.expired(now, max)).unwrap_or_default()
     }
 
-    /// This member leads from now on. `extend` is the time that nobody could renew: one election timeout.
+    /// This member leads from now on. `extend` makes up for the election, during which no lease could be renewed.
     pub fn promote(&self, extend: Duration) {
         self.promote_at(extend, Instant::now());
     }

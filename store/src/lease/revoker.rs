@@ -68,7 +68,7 @@ impl Revoker {
         let revokes = expired.iter().map(|id| Op::LeaseRevoke(LeaseRevokeRequest { id: *id })).collect();
         match self.consensus.propose_in_term(term, revokes).await {
             Ok(_) => self.consensus.metrics().leases_expired.add(expired.len() as u64),
-            // What is not revoked now is handed out again later.
+            // Leases that are not revoked now come up again later.
             Err(error) => {
                 tracing::debug!(%error, count = expired.len(), "expired leases are not revoked yet")
             }

@@ -1,4 +1,4 @@
-//! What a lease was granted, and its record in the column family `lease`.
+//! The time that a lease was granted, and its record in the column family `lease`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -23,7 +23,7 @@ impl Terms {
         bytes.is_empty().then_some(terms)
     }
 
-    /// What a new leader starts the deadline from.
+    /// A new leader starts the deadline from this many seconds.
     pub fn starting_seconds(&self) -> u64 {
         let seconds = if self.remaining_seconds > 0 { self.remaining_seconds } else { self.ttl_seconds };
         seconds.max(0) as u64

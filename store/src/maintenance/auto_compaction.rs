@@ -25,7 +25,7 @@ use crate::limits::{AUTO_COMPACTION_LOOKS_PER_PERIOD, AUTO_COMPACTION_REVISION_I
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
-/// What to compact and when, without doing it.
+/// Decides which revision to compact and when, without I/O.
 #[derive(Debug)]
 pub enum Plan {
     Periodic(Periodic),
@@ -70,7 +70,7 @@ impl Plan {
         }
     }
 
-    /// `revision` is compacted, by us or by somebody else.
+    /// Notes that `revision` is compacted, by this task or by a client.
     pub fn done(&mut self, now: Instant, revision: i64) {
         match self {
             Plan::Revisions { last, .. } => *last = revision,

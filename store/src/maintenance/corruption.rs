@@ -30,7 +30,7 @@ pub struct CorruptionChecker {
     pub context: MemberContext,
 }
 
-/// What another member answered.
+/// Another member's answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerHash {
     pub member_id: u64,
@@ -126,7 +126,7 @@ impl CorruptionChecker {
         host::spawn_blocking(move || mvcc.hash_kv(revision)).await.unwrap_or(Err(Error::Stopped))
     }
 
-    /// Of those who answer in time.
+    /// Returns the hashes of the members that answer in time.
     async fn peer_hashes(&self, revision: i64) -> Vec<PeerHash> {
         let consensus = &self.context.consensus;
         let others = consensus.members();
@@ -181,7 +181,7 @@ fn periodic_verdict(leader: u64, before: KvHash, after: KvHash, peers: &[PeerHas
     }
     let damaged = |peer: &&PeerHash| {
         let theirs = &peer.hash;
-        // Nobody can be ahead of a leader that has just confirmed that it leads.
+        // No member can be ahead of a leader that has just confirmed that it leads.
         theirs.current_revision > after.current_revision
             || theirs.compact_revision > after.compact_revision
             || (theirs.compact_revision == before.compact_revision && theirs.hash != before.hash)
@@ -194,7 +194,7 @@ enum Verdict {
     Agreed,
     /// These members; 0 for all of them, if there is no majority to go by.
     Corrupt(Vec<u64>),
-    /// Not everybody answered for this compaction.
+    /// Some member did not answer for this compaction.
     Unknown,
 }
 

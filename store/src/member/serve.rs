@@ -1,4 +1,4 @@
-//! What a member serves: its peers and its pages early, its clients once it has found its place in the cluster.
+//! A member serves its peers and its pages early, and its clients once it has found its place in the cluster.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ pub type ClientServices = Observed<
 >;
 
 impl Member {
-    /// What the other members may call.
+    /// The services of the peer port.
     pub fn peer_routes(&self) -> Inbound<Routes> {
         let MemberContext { cluster_id, member_id, consensus, mvcc, .. } = self.shared.context.clone();
         let service = self.started.peer_service(self.shared.clone());
@@ -55,8 +55,8 @@ impl Member {
         Inbound { inner, peers: self.metrics.peers.clone() }
     }
 
-    /// What must answer before the member serves clients: the other members need this one, and whoever looks at a member
-    /// that does not get on must see why.
+    /// Serves the peer and metrics ports before clients are served. The other members need this one, and an operator must be
+    /// able to see why a member is stuck.
     pub fn serve_early(&self, ports: &mut Ports, raft_thread: &RaftThread) -> Vec<JoinHandle<()>> {
         let for_peers = PortRouter::new(self.peer_routes(), self.pages(Port::Peer));
         let for_metrics = PortRouter::new(NoGrpc, self.pages(Port::Metrics));
@@ -89,7 +89,7 @@ impl Member {
         })
     }
 
-    /// What clients may call, once the member [has found its place](Self::publish).
+    /// The services of the client port. Serve them once the member [has found its place](Self::publish).
     pub fn client_services(&self) -> ClientServices {
         let services = FilterLayer(LearnerFilter { context: self.shared.context.clone() })
             .layer(services::services(&self.shared));
@@ -136,7 +136,7 @@ impl Member {
         serving
             .extend(http.map(|listener| tokio::spawn(listener.serve(pages.clone(), self.clients.clone()))));
         announce(config);
-        // Whoever started the member may not care.
+        // The receiver may have been dropped.
         let _ = ready.send(());
 
         let outcome = tokio::select! {
@@ -156,8 +156,8 @@ impl Member {
         outcome
     }
 
-    /// Tells the cluster what this member is, and again whenever its members need it. That the first time succeeds also shows that
-    /// there is a majority.
+    /// Tells the cluster what this member is, and again whenever its members need it. The first success also shows that there is
+    /// a majority.
     pub async fn publish(&self, config: &Config) {
         let publisher = self.publisher(config);
         publisher.publish().await;

@@ -44,7 +44,7 @@ use crate::services::Shared;
 /// Opens the state; the token counts how long it is open.
 pub type OpenState = Box<dyn FnOnce(TaskTrackerToken) -> Result<Arc<dyn Backend>, BackendError> + Send>;
 
-/// What a member stands on, besides its flags. A simulator brings a disk, a state and a network of its own.
+/// A member's disk, state and network. A simulator brings a disk, a state and a network of its own.
 pub struct Ground {
     pub log_disk: Arc<dyn Disk>,
     pub dialer: Dialer,

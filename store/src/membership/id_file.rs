@@ -1,19 +1,19 @@
-//! `<data-dir>/member/id`: who this member is, so that a restart need not be told again.
+//! `<data-dir>/member/id` holds the ids of cluster and member, so that a restart needs no flags for them.
 //!
-//! One line, `cluster-id member-id` in hexadecimal, synced before anything else is written; and the word `started` behind
-//! them once there is a raft log. From then on a directory without one has lost it: the member has voted and promised
-//! things that nobody would remember.
+//! One line, `cluster-id member-id` in hexadecimal, synced before anything else is written; and the word `started` behind them
+//! once there is a raft log. From then on a directory without one has lost it: the member has cast votes and made promises that
+//! it would not remember.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
 pub const FILE: &str = "id";
-/// What it is called until it is whole.
+/// The file has this name until it is whole.
 pub const UNFINISHED: &str = "id.tmp";
 const STARTED: &str = "started";
 
-/// What the file says.
+/// The content of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Found {
     pub ids: (u64, u64),
@@ -44,12 +44,12 @@ fn parse(text: &str) -> Option<Found> {
     }
 }
 
-/// Of a member without anything yet.
+/// Writes the file for a member that has no data yet.
 pub fn write(dir: &Path, (cluster_id, member_id): (u64, u64)) -> io::Result<()> {
     replace(dir, &format!("{cluster_id:x} {member_id:x}"))
 }
 
-/// Of a member that has its log.
+/// Notes that the member has its log.
 pub fn mark_started(dir: &Path, ids: (u64, u64)) -> io::Result<()> {
     let found = Found { ids, has_started: true };
     if read(dir)? == Some(found) {

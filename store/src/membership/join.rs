@@ -1,4 +1,4 @@
-//! How a starting member that has no data yet finds out who it is.
+//! A starting member that has no data yet finds its ids here.
 //!
 //! A member of a new cluster computes it from its flags; one that joins asks the members that run, over the page
 //! `/members` of their peer ports, and goes on only if they know it under its URLs. Source: etcd v3.6
@@ -44,7 +44,7 @@ impl From<MemberRecord> for PageMember {
     }
 }
 
-/// What another member says.
+/// The cluster as another member describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunningCluster {
     pub cluster_id: u64,
@@ -159,7 +159,7 @@ fn sorted(urls: impl Iterator<Item = String>) -> Vec<String> {
     urls
 }
 
-/// What the first of them says that answers, and which one that is. Nobody is waited for once one has spoken.
+/// Returns the first answer, and the member that gave it. The others are not waited for.
 async fn ask_all(urls: &[Url], connector: &Connector) -> Option<(Url, RunningCluster)> {
     let asked = urls.iter().map(|url| {
         Box::pin(async move {

@@ -21,7 +21,7 @@ use crate::host;
 /// A learner is ready once it has this share of the leader's log. etcd's value.
 const READY_PERCENT: u64 = 90;
 
-/// What the flags say about changes.
+/// The flags that restrict changes.
 #[derive(Debug, Clone, Copy)]
 pub struct Rules {
     pub strict: bool,
@@ -159,7 +159,7 @@ impl LeaderMembers {
     }
 }
 
-/// What raft's membership shows once it has followed a change.
+/// The state of raft's membership once it has followed a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Arrived {
     Known(u64),
@@ -178,7 +178,7 @@ impl Arrived {
     }
 }
 
-/// Who is heard by the leader.
+/// Tells which members the leader hears from.
 struct Health<'a> {
     own_id: u64,
     peers: &'a dyn Fn(u64) -> Option<PeerView>,
@@ -223,14 +223,14 @@ fn may_remove(table: &MemberTable, id: u64, health: &Health<'_>) -> Result<(), E
     if heard < 2 + voters.saturating_sub(1) / 2 { Err(Error::Unhealthy) } else { Ok(()) }
 }
 
-/// Who is to vote from now on.
+/// The member that is to become a voter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Candidate {
     Learner(u64),
     New,
 }
 
-/// That a majority of the voters has started, with the candidate among them.
+/// Checks that a majority of the voters, the candidate included, has started.
 fn enough_started(table: &MemberTable, candidate: Candidate) -> Result<(), Error> {
     let learner = match candidate {
         Candidate::Learner(id) => table.get(id),

@@ -14,7 +14,7 @@
 
 use super::MemberTable;
 
-/// Of this program.
+/// The level of this program.
 pub const LEVEL: u32 = 1;
 
 /// From here on a lease has the time to live that stands in its command.
@@ -35,7 +35,7 @@ pub fn check(found: u32) -> Result<(), TooNew> {
     if found > LEVEL { Err(TooNew { found }) } else { Ok(()) }
 }
 
-/// What the leader may use: the level in force, or a higher one that all members have.
+/// The level that the leader may use: the one in force, or a higher one that all members have.
 pub fn usable(table: &MemberTable) -> u32 {
     common(table).min(LEVEL).max(table.level())
 }

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, and how that changes while it runs.
+//! The members of the cluster, and how they change while it runs.
 //!
 //! The truth is the [`MemberTable`] in the applied state: changes are commands in the log, judged by the table's rules
 //! when they are applied, so that every member agrees and a restart or a snapshot keeps them. Raft's own membership

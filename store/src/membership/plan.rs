@@ -10,7 +10,7 @@ use crate::consensus::heir;
 use crate::consensus::{MemberNode, MemberView, PeerView, Reconfiguration};
 use crate::limits::MAX_HEIR_LAG_ENTRIES;
 
-/// What a leader looks at.
+/// The input of a leader's plan.
 pub struct Situation<'a> {
     pub own_id: u64,
     pub table: &'a MemberTable,
@@ -18,7 +18,7 @@ pub struct Situation<'a> {
     pub members: &'a [MemberView],
     /// A change of voters was begun, perhaps by an earlier leader, and is not complete.
     pub changing: bool,
-    /// How far the others are.
+    /// The replication progress of the other members.
     pub peer: &'a dyn Fn(u64) -> Option<PeerView>,
     pub last_index: u64,
     /// A member that lags by more must not vote yet: the majority could come to wait for it.
@@ -34,7 +34,7 @@ pub enum Action {
 
 pub fn next(situation: &Situation<'_>) -> Option<Action> {
     let Situation { table, members, .. } = *situation;
-    // Before the first membership is applied, the table knows nobody.
+    // The table is empty until the first membership is applied.
     if table.is_empty() {
         return None;
     }

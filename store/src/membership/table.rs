@@ -24,7 +24,7 @@ impl MemberTable {
         MemberTable { members, removed, level: 0 }
     }
 
-    /// What a member must understand to take part.
+    /// The level that a member needs to take part.
     pub fn level(&self) -> u32 {
         self.level
     }
@@ -85,7 +85,7 @@ impl MemberTable {
         Ok(())
     }
 
-    /// The last voter stays: without it nobody could ever change anything again.
+    /// The last voter stays, since nothing could be committed without it.
     pub fn remove(&mut self, id: u64) -> Result<(), Error> {
         let member = self.known(id)?;
         if !member.is_learner && self.voters().count() == 1 {
@@ -112,7 +112,7 @@ impl MemberTable {
         Ok(())
     }
 
-    /// What a member says of itself. A removed one is not listened to.
+    /// Records the attributes that a member publishes. A removed one is not listened to.
     pub fn describe(&mut self, attributes: &MemberAttributes) {
         self.members.entry(attributes.member_id).and_modify(|member| {
             member.name.clone_from(&attributes.name);
@@ -121,7 +121,7 @@ impl MemberTable {
         });
     }
 
-    /// Everybody else is removed.
+    /// All other members are removed.
     pub fn keep_only(&mut self, member: MemberRecord) {
         let id = member.member_id;
         let others: Vec<u64> = self.members.keys().copied().filter(|other| *other != id).collect();

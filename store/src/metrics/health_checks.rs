@@ -1,4 +1,4 @@
-//! What came of the checks behind `/livez` and `/readyz`. A check that nobody asked for yet has no samples, as in etcd.
+//! The results of the checks behind `/livez` and `/readyz`. A check that has not run yet has no samples, as in etcd.
 
 use super::{Counter, Gauge, Page};
 
@@ -26,7 +26,7 @@ impl Check {
     }
 }
 
-/// Of one page.
+/// The checks of one page.
 #[derive(Debug)]
 pub struct HealthChecks {
     page: &'static str,

@@ -1,4 +1,4 @@
-//! What is counted as it happens: an atomic or a few, no lock. Cheap to clone; clones count into the same.
+//! Counters, gauges and histograms, made of atomics without a lock. Cheap to clone; clones count into the same.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};

@@ -41,7 +41,7 @@ impl Page {
         self.buckets(name, &[], histogram);
     }
 
-    /// What comes before the samples of a name.
+    /// Writes the `HELP` and `TYPE` lines of a name.
     pub fn family(&mut self, name: &str, kind: &str, help: &str) {
         self.write(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
     }

@@ -1,4 +1,4 @@
-//! What this member has to do with each of the others: `etcd_network_*`, by the other's id.
+//! The traffic with each other member: `etcd_network_*`, by its id.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 use super::instrument::{Counter, Gauge, Histogram};
 use super::page::Page;
 
-/// Of all members that this one has ever had to do with. Cheap to clone.
+/// The counts of every member that this one has talked to. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct PeerMetrics {
     by_id: Arc<RwLock<BTreeMap<u64, Arc<PeerCounts>>>>,
@@ -77,7 +77,7 @@ impl PeerCounts {
 
     /// It answered.
     pub fn heard(&self) {
-        // Read first: what is written all the time is dear to those who share it.
+        // Reading first avoids a write, which is expensive for a cache line that threads share.
         if !self.is_active.load(Ordering::Relaxed) {
             self.is_active.store(true, Ordering::Relaxed);
         }
@@ -103,7 +103,7 @@ impl PeerMetrics {
         self.by_id.write().entry(id).or_insert_with(|| Arc::new(PeerCounts::new())).clone()
     }
 
-    /// `None` for whom nobody has asked about yet: who calls cannot make this grow.
+    /// Returns `None` for an id without counts, so that a caller on the network cannot make the map grow.
     pub fn known(&self, id: u64) -> Option<Arc<PeerCounts>> {
         self.by_id.read().get(&id).cloned()
     }

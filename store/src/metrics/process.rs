@@ -1,4 +1,4 @@
-//! What the kernel knows of this process, under Prometheus' usual names. Read from `/proc` when somebody asks.
+//! The kernel's figures for this process, under Prometheus' usual names. They are read from `/proc` when the page is requested.
 
 use std::fs;
 
@@ -80,7 +80,7 @@ fn boot_seconds() -> Option<f64> {
     stat.lines().find_map(|line| line.strip_prefix("btime ")?.trim().parse().ok())
 }
 
-/// The soft one. What is unlimited is bounded by the width of a number.
+/// The soft one. An unlimited resource gets the largest number.
 fn limit(limits: &str, name: &str) -> Option<f64> {
     let line = limits.lines().find_map(|line| line.strip_prefix(name))?;
     match line.split_whitespace().next()? {
@@ -89,7 +89,7 @@ fn limit(limits: &str, name: &str) -> Option<f64> {
     }
 }
 
-/// Of the network that the process is in. Two lines belong together: names, and values below them.
+/// Counts the bytes of the process's network namespace. Two lines belong together: names, and values below them.
 fn network_bytes(netstat: &str, field: &str) -> Option<u64> {
     let mut lines = netstat.lines().filter_map(|line| line.strip_prefix("IpExt:"));
     let (names, values) = (lines.next()?, lines.next()?);

@@ -1,4 +1,4 @@
-//! What each RPC needs before its service even sees it: one table, asked in one place.
+//! The permission that each RPC needs before its service sees it: one table, checked in one place.
 //!
 //! An RPC that is not in the table needs root, so that a new one is never open by oversight.
 
@@ -16,7 +16,7 @@ use crate::auth::authorizer::Authorizer;
 use crate::error::Error;
 use crate::net::credentials::Credentials;
 
-/// While access control is on.
+/// The permission that an RPC needs while access control is on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
     Nothing,
@@ -122,7 +122,7 @@ pub fn need_of(path: &str) -> Need {
     methods.iter().find(|(name, _)| *name == method).map_or(Need::Root, |(_, need)| *need)
 }
 
-/// Refuses what its sender may not do at all.
+/// Refuses an RPC that its sender may never call.
 #[derive(Clone)]
 pub struct AuthzLayer {
     pub authorizer: Authorizer,

@@ -1,4 +1,4 @@
-//! What may refuse a request before its service sees it, by its path and its metadata alone.
+//! A filter may refuse a request by its path and metadata alone, before its service sees it.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
@@ -16,7 +16,7 @@ pub trait Filter: Clone {
     fn refusal(&self, path: &str, metadata: &HeaderMap) -> Option<Error>;
 }
 
-/// Puts a guard before services.
+/// Puts a filter before services.
 pub struct FilterLayer<G>(pub G);
 
 impl<G: Filter, S> Layer<S> for FilterLayer<G> {

@@ -1,6 +1,6 @@
-//! What a learner serves: its status, a snapshot, and serializable reads. Everything else is refused.
+//! A learner serves its status, a snapshot, and serializable reads. Everything else is refused.
 //!
-//! That a read is serializable is seen in its message: [`crate::services::kv`] asks for it.
+//! Only the message shows whether a read is serializable, so [`crate::services::kv`] checks that.
 
 use http::HeaderMap;
 

@@ -1,5 +1,5 @@
-//! Feeds [`RpcStats`]: stands before the services and looks at what goes in and out. What the library refused by itself
-//! goes out in [other words](wording).
+//! Feeds [`RpcStats`]: stands before the services and looks at what goes in and out. It also [rewords](wording) the library's
+//! own refusals.
 //!
 //! A call is finished when its trailers went out; one whose body is dropped before was cancelled by its client.
 

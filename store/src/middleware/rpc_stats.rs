@@ -1,4 +1,4 @@
-//! What the gRPC services do, counted by method: `grpc_server_*`, under the names that etcd's dashboards read.
+//! Counts gRPC calls by method: `grpc_server_*`, under the names that etcd's dashboards read.
 //!
 //! A request costs some atomic increments, and a look at the version that its client names. How long calls take is kept only with `--metrics=extensive`; a slow one is
 //! logged always.
@@ -165,7 +165,7 @@ impl ClientVersions {
     }
 }
 
-/// Of all messages, with the five bytes before each.
+/// The bytes of all messages, with the five before each.
 #[derive(Debug, Default)]
 pub struct Bytes {
     pub received: AtomicU64,

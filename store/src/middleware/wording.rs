@@ -1,4 +1,4 @@
-//! What the gRPC library itself refuses, in the codes and words of Go's library, which clients of etcd know.
+//! Rewrites the gRPC library's own refusals into the codes and texts of Go's library, which clients of etcd know.
 
 use http::Response;
 use tonic::body::Body;
@@ -15,8 +15,7 @@ pub fn reworded(response: Response<Body>) -> Response<Body> {
     }
 }
 
-/// What nobody serves, with a word about what that is: the library says nothing. `path` is as it was called, `serves` tells
-/// of services.
+/// Names the unknown service or method, where the library gives no text. `path` is as it was called, `serves` tells of services.
 pub fn unknown(response: Response<Body>, path: &str, serves: impl FnOnce(&str) -> bool) -> Response<Body> {
     match Status::from_header_map(response.headers()) {
         Some(status) if status.code() == Code::Unimplemented && status.message().is_empty() => {
@@ -36,7 +35,7 @@ fn unknown_text(path: &str, serves: impl FnOnce(&str) -> bool) -> String {
     }
 }
 
-/// The same of what ends the requests of a stream.
+/// Rewords the error that ends a stream's requests.
 pub fn reworded_status(status: Status) -> Status {
     gos(&status).unwrap_or(status)
 }

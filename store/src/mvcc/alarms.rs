@@ -31,7 +31,7 @@ impl Alarms {
         Ok(alarms)
     }
 
-    /// Of that kind, or of any for `None` (the kind, not its absence).
+    /// Returns the alarms of one kind, or all for `AlarmType::None`.
     pub fn of(&self, kind: AlarmType) -> Vec<AlarmMember> {
         let wanted = |raised: i32| kind == AlarmType::None || raised == kind as i32;
         let rows = self.raised.iter().filter(|(raised, _)| wanted(*raised));

@@ -40,7 +40,7 @@ use crate::revision::Revision;
 pub struct Compaction {
     /// The last compaction that was complete: what it left of a key supersedes nothing any more.
     finished: i64,
-    /// What may go: everything no read at or after this can see.
+    /// Versions that no read at or after this revision can see are removed.
     target: i64,
     place: Place,
     /// Records that a step looks at.
@@ -59,7 +59,7 @@ enum Place {
     End,
 }
 
-/// What one step removes.
+/// The deletes of one step.
 #[derive(Debug, Default)]
 struct Piece {
     batch: WriteBatch,
@@ -109,7 +109,7 @@ impl Compaction {
         Ok(place == Place::End)
     }
 
-    /// What the next piece removes, and where the one after it begins.
+    /// Returns the deletes of the next step, and where the one after it begins.
     fn gather(&self, view: &dyn View) -> Result<(Piece, Place), BackendError> {
         let (mut piece, mut place) = (Piece::default(), self.place);
         if let Place::Log(from) = place {
@@ -129,7 +129,7 @@ impl Compaction {
         let upper = codec::log_key(Revision::new(self.target + 1, 0));
         let mut cursor = view.cursor(Column::Log, &lower, &upper);
         cursor.seek(&lower)?;
-        // Of the keys of this step, the version that is left of each, if one is.
+        // For each key of this step, the version that is left, if any.
         let mut newest: BTreeMap<Vec<u8>, Option<Revision>> = BTreeMap::new();
         while let Some((at, bytes)) = cursor.item() {
             let revision = codec::parse_log_key(at).ok_or_else(|| corrupt(Column::Log, at))?;
@@ -183,7 +183,7 @@ impl Compaction {
     }
 }
 
-/// What the removal thread works on.
+/// One compaction for the removal thread.
 #[derive(Debug, Clone)]
 pub struct Job {
     pub backend: Arc<dyn Backend>,
@@ -204,11 +204,11 @@ impl Job {
     }
 }
 
-/// The removal thread. Dropping this stops it after the step at hand and waits for that, so that whoever opens the same
-/// state next finds it closed.
+/// The removal thread. Dropping this stops it after the current step and waits for that, so the state is closed before it is
+/// opened again.
 #[derive(Debug)]
 pub struct Remover {
-    /// `None` only while this is dropped: the thread ends when nobody can send.
+    /// `None` only while this is dropped: the thread ends when the channel closes.
     jobs: Option<mpsc::UnboundedSender<Job>>,
     stop: Arc<AtomicBool>,
     thread: Option<Thread>,

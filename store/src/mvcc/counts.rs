@@ -1,4 +1,4 @@
-//! What happened to keys and leases since the start of the process, for the metrics.
+//! Counts changes of keys and leases since the start of the process, for the metrics.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -8,7 +8,7 @@ use crate::metrics::{Counter, Gauge, Histogram, disk_seconds};
 #[derive(Debug)]
 pub struct Counts {
     pub puts: Counter,
-    /// Of keys and values.
+    /// The bytes of keys and values.
     pub put_bytes: Counter,
     pub deletes: Counter,
     pub ranges: Counter,

@@ -1,10 +1,10 @@
 //! `HashKV`: one number for the history up to a revision, the same on every member, and on a stock etcd with the same
 //! history.
 //!
-//! CRC-32C over the word `key` and then key and value of each change as etcd's bucket `key` has them, in order. How far
-//! the removal after a compaction is must not matter, so that changes at or before the compact revision count only if
-//! they are the newest put of their key at the *hashed* revision (if any key lives then); a delete at exactly the compact
-//! revision never counts.
+//! CRC-32C over the word `key` and then key and value of each change as etcd's bucket `key` has them, in order. The progress of
+//! the removal after a compaction must not matter. So changes at or before the compact revision count only if they are the
+//! newest put of their key at the *hashed* revision (if any key lives then); a delete at exactly the compact revision never
+//! counts.
 //! ```text
 //! put a 2, put a 3, put b 4, compact 3, put a 5      hash at 5: b 4, a 5      hash at 4: a 3, b 4
 //! ```
@@ -92,7 +92,8 @@ pub fn hash_view(
     Ok(hasher.hash())
 }
 
-/// What a compaction at `revision` leaves, before it removes anything: comparable between members at any later time.
+/// Hashes the history that a compaction at `revision` leaves, before it removes anything. Members can compare it at any later
+/// time.
 pub fn hash_for_compaction(view: &dyn View, revision: i64, previous: i64) -> Result<u32, BackendError> {
     hash_view(view, revision, previous, &|change| kept_at(view, change, revision))
 }
@@ -196,7 +197,7 @@ fn hash_columns(view: &dyn View) -> Result<u32, BackendError> {
     Ok(hash)
 }
 
-/// Keeps the hashes of the last compactions for those who compare members; none before somebody asks for them.
+/// Keeps the hashes of the last compactions for the corruption check, once that is turned on.
 #[derive(Debug, Default)]
 pub struct CompactionHashes {
     wanted: AtomicBool,

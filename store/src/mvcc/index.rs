@@ -22,7 +22,7 @@ const BUILT: usize = 24;
 /// Neighbours that together hold no more than this are merged: room is left for what comes next.
 const MERGE_MAX: usize = 24;
 
-/// What the index knows of a live key.
+/// The metadata of a live key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Live {
     pub modified: Revision,

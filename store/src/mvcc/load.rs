@@ -28,7 +28,7 @@ pub const COMPACT_FINISHED: &[u8] = b"compact_finished";
 pub const COMPACT_REACHED: &[u8] = b"compact_reached";
 pub const MEMBER_PREFIX: &[u8] = b"member/";
 pub const REMOVED_MEMBER_PREFIX: &[u8] = b"member_removed/";
-/// What a member must understand to take part: see [`crate::membership::level`].
+/// The level that a member needs to take part: see [`crate::membership::level`].
 pub const LEVEL_IN_FORCE: &[u8] = b"level";
 
 pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
@@ -106,7 +106,7 @@ fn load_index(view: &dyn View) -> Result<Index, BackendError> {
     Ok(merge(&index, changes))
 }
 
-/// Of several changes of a key the last one counts.
+/// The last change of each key counts.
 fn merge(index: &Index, mut changes: Vec<(Arc<[u8]>, Option<Live>)>) -> Index {
     changes.sort_by(|(a, _), (b, _)| a.cmp(b));
     let mut changes = changes.into_iter().peekable();

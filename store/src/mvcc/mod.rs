@@ -1,7 +1,7 @@
 //! The multi-version store: every retained version of every key, readable at any retained revision.
 //!
 //! One writer ([`write::Writer`], driven by `apply`) and any number of readers ([`Mvcc`]). The writer publishes a new
-//! [`Version`] after each batch is in the backend; a reader works on the version that it took and blocks nobody.
+//! [`Version`] after each batch is in the backend. A reader works on the version that it took and blocks no other thread.
 //!
 //! Invariants: a version's index holds exactly the live keys at its revision; every live key of it has its record in
 //! `kv` until a *later* version supersedes the record and a compaction removes it; records are removed only after the
@@ -78,13 +78,13 @@ struct Shared {
     current: ArcSwap<Version>,
     removal: watch::Sender<Removal>,
     counts: Counts,
-    /// As in the current version, for those who wait for a change.
+    /// The table of the current version, for tasks that wait for a change.
     members: watch::Sender<Arc<MemberTable>>,
     compaction_hashes: CompactionHashes,
     values: ValueCache,
 }
 
-/// How far the removal of superseded versions is.
+/// The progress of the removal of superseded versions.
 #[derive(Debug, Clone, Copy)]
 struct Removal {
     /// The highest compaction whose removal is complete.
@@ -144,8 +144,8 @@ impl Mvcc {
         self.consistent(|reader| reader.range(request))
     }
 
-    /// Like [`Mvcc::range`], as the bytes of the reply, behind `room_bytes` for whoever frames them; `header` makes a whole
-    /// header for a revision.
+    /// Like [`Mvcc::range`], but returns the encoded reply behind `room_bytes` for the gRPC frame. `header` makes a whole header
+    /// for a revision.
     pub fn range_wire(
         &self,
         request: &RangeRequest,
@@ -222,8 +222,8 @@ impl Mvcc {
         self.shared.current.load().auth.clone()
     }
 
-    /// Returns once what `Compact(revision)` allows to remove is removed: the wait of a `physical` compaction. `Corrupt` if the
-    /// state cannot be read or written; the removal is tried again without anybody waiting.
+    /// Returns once what `Compact(revision)` allows to remove is removed: the wait of a `physical` compaction. It returns
+    /// `Corrupt` if the state cannot be read or written; the removal is then tried again in the background.
     pub async fn compaction_removed(&self, revision: i64) -> Result<(), Error> {
         let mut removal = self.shared.removal.subscribe();
         let has_failed = |removal: &Removal| removal.failed.is_some_and(|failed| failed >= revision);

@@ -152,7 +152,7 @@ impl Small {
         }
     }
 
-    /// Of bytes that follow, unless there are none.
+    /// Writes the tag and length of `bytes`, unless they are empty.
     fn begin_bytes(&mut self, field: u32, bytes: &[u8]) {
         if !bytes.is_empty() {
             self.varint(tag(field, WireType::LengthDelimited));

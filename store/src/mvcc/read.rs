@@ -37,8 +37,8 @@ pub struct Reader<'a> {
     pub revision: i64,
     pub compact_revision: i64,
     pub pending: Option<&'a Pending>,
-    /// Where to see compactions that were published after this reader was made. The writer needs none: it is the one
-    /// who publishes them.
+    /// Where to see compactions that were published after this reader was made. The writer needs none, since it publishes them
+    /// itself.
     pub live: Option<&'a Mvcc>,
 }
 
@@ -191,7 +191,7 @@ fn bare(key: &[u8], live: &Live) -> KeyValue {
 pub(super) struct Bound {
     /// 0: none.
     pub rows: usize,
-    /// Of keys and values; the row that reaches it is the last.
+    /// The bytes of keys and values. The row that reaches it is the last.
     pub bytes: usize,
 }
 

@@ -14,7 +14,7 @@ use crate::error::Error;
 #[derive(Debug)]
 pub struct Scan {
     mvcc: Mvcc,
-    /// What is left of the range.
+    /// The part of the range that is not read yet.
     rest: KeyRange,
     range_end: Bytes,
     revision: i64,

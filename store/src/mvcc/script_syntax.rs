@@ -193,7 +193,7 @@ fn operation(text: &str, show: Show) -> pb::RequestOp {
 }
 
 impl Show {
-    /// As the server counts. What is not positive has a meaning of its own.
+    /// As the server counts. Zero and negative revisions have meanings of their own.
     pub fn wire(self, revision: i64) -> i64 {
         if revision > 0 { revision + self.base - 1 } else { revision }
     }

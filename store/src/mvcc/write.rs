@@ -24,7 +24,7 @@ use crate::revision::Revision;
 pub struct Changed {
     pub revision: Revision,
     pub kind: Kind,
-    /// Of a delete: key and `mod_revision` only.
+    /// A delete has only key and `mod_revision`.
     pub kv: KeyValue,
     /// The version that was replaced, if there was one.
     pub replaced: Option<Live>,
@@ -156,7 +156,7 @@ impl Writer {
         std::mem::take(&mut self.changes)
     }
 
-    /// Writes everything since the last commit in one batch, `extra` included. What to publish is returned.
+    /// Writes everything since the last commit in one batch, `extra` included. Returns the version to publish.
     pub fn commit(&mut self, extra: impl FnOnce(&mut WriteBatch)) -> Result<Version, BackendError> {
         assert!(self.changes.is_empty(), "a change set is finished before the batch is written");
         extra(&mut self.batch);

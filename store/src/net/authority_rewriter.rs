@@ -1,11 +1,10 @@
-//! Makes a URL in HTTP/2's `:authority` bearable: etcdctl 3.4's `endpoint status` sends `http://127.0.0.1:2379` there, and a
-//! client of a socket the path of it, which our HTTP/2 library refuses as malformed before anyone could look at it. Nobody
-//! reads the authority of a gRPC request.
+//! Rewrites an invalid `:authority` in HTTP/2 requests. etcdctl 3.4's `endpoint status` sends `http://127.0.0.1:2379` there, and
+//! a client of a socket sends its path. Our HTTP/2 library refuses both as malformed. The store never reads the authority.
 //!
-//! In: the bytes of a connection. Out: the same bytes, as many, but for the colon and the slashes of such an authority. They become
-//! letters whose codes are as long as theirs, plain and in HPACK's Huffman code, so that no length changes, neither of a frame
-//! nor of an entry of the peer's table. Frames other than HEADERS pass at once; a HEADERS frame that comes in pieces is held
-//! until it is whole. What is not HTTP/2 passes untouched. Source: RFC 9113 §4.1, §6.2; RFC 7541 §5, §6, appendix B.
+//! In: the bytes of a connection. Out: the same bytes, as many, but for the colon and the slashes of such an authority. They
+//! become letters whose codes are as long as theirs, plain and in HPACK's Huffman code, so that no length changes, neither of a
+//! frame nor of an entry of the peer's table. Frames other than HEADERS pass at once; a HEADERS frame that comes in pieces is
+//! held until it is whole. Other protocols pass untouched. Source: RFC 9113 §4.1, §6.2; RFC 7541 §5, §6, appendix B.
 
 use std::io;
 use std::pin::Pin;
@@ -18,7 +17,7 @@ const FRAME_HEAD_BYTES: usize = 9;
 const HEADERS: u8 = 1;
 const PADDED: u8 = 0x8;
 const PRIORITY: u8 = 0x20;
-/// HTTP/2's default bound on a frame, which our server does not raise. Who exceeds it is refused by the library.
+/// HTTP/2's default bound on a frame, which our server does not raise. The library refuses a larger frame.
 const MAX_HELD_BYTES: usize = 16_384 + FRAME_HEAD_BYTES;
 /// In HPACK's static table.
 const AUTHORITY_INDEX: usize = 1;
@@ -27,7 +26,7 @@ const SCHEMES: [&[u8]; 2] = [b"http://", b"https://"];
 pub struct AuthorityRewriter<S> {
     stream: S,
     state: State,
-    /// What came and cannot go on yet: the beginning of a frame.
+    /// The beginning of a frame, held until the rest arrives.
     held: Vec<u8>,
     /// How much of `held` may go.
     free: usize,
@@ -265,7 +264,7 @@ fn symbol(value: &[u8], at: usize) -> Option<(u32, usize)> {
     None
 }
 
-/// Of each length that has codes, the greatest one: the code is canonical, so that a longer code begins with more.
+/// The greatest code of each length. The code is canonical, so a longer code begins with a greater value.
 const GREATEST_CODES: [(usize, u32); 10] = [
     (5, 0b0_1001),
     (6, 0b10_1101),

@@ -1,4 +1,4 @@
-//! What a request shows of its sender: a token, or the name in a client certificate that TLS has verified.
+//! The credentials of a request: a token, or the name in a client certificate that TLS has verified.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 const BEARER: &str = "Bearer ";
 
-/// That a request came over TLS; an extension of the connection's requests.
+/// Marks a request that came over TLS; an extension of the connection's requests.
 #[derive(Debug, Clone, Copy)]
 pub struct Encrypted;
 
@@ -18,7 +18,7 @@ pub struct Encrypted;
 pub struct CommonName(pub Arc<str>);
 
 impl CommonName {
-    /// Of a certificate in DER; `None` if it has no common name.
+    /// Reads a certificate in DER; `None` if it has no common name.
     pub fn of_certificate(der: &[u8]) -> Option<CommonName> {
         let (_, certificate) = X509Certificate::from_der(der).ok()?;
         let name = certificate.subject().iter_common_name().next()?.as_str().ok()?;
@@ -66,14 +66,14 @@ impl Credentials {
     }
 }
 
-/// What is known of a connection.
+/// The result of a connection's TLS handshake.
 #[derive(Debug, Clone, Default)]
 pub struct Connection {
     pub is_encrypted: bool,
     pub common_name: Option<CommonName>,
 }
 
-/// For [`Credentials::of_http`] beside the metadata, and for whoever asks for [`Encrypted`].
+/// Adds the extensions that [`Credentials::of_http`] and readers of [`Encrypted`] look for.
 pub fn remember(extensions: &mut Extensions, connection: &Connection) {
     if connection.is_encrypted {
         extensions.insert(Encrypted);

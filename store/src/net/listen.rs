@@ -100,7 +100,7 @@ impl Listener {
 pub trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
-/// With what its beginning tells of the client.
+/// Does the TLS handshake, if the port has TLS.
 async fn prepare(
     stream: Box<dyn Duplex>,
     origin: Option<IpAddr>,
@@ -131,17 +131,17 @@ async fn shake_hands(
     Ok((Box::new(stream), Connection { is_encrypted: true, common_name }))
 }
 
-/// What connections come from.
+/// A listening socket.
 enum Socket {
     Tcp(TcpListener),
-    /// The file goes first: its identity is not given to another one while somebody listens on it.
+    /// The file is dropped first: its inode cannot be reused while the listener is open.
     Unix {
         _file: SocketFile,
         listener: UnixListener,
     },
 }
 
-/// Removed when nobody listens any more.
+/// Removes the file when it is dropped.
 struct SocketFile {
     path: PathBuf,
     /// Device and number of the file that was made here.
@@ -156,7 +156,7 @@ impl SocketFile {
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        // Somebody may have removed it already, and another process may listen on its own there.
+        // The file may have been replaced by the socket of another process.
         if self.identity.is_some() && self.identity == identity(&self.path) {
             drop(std::fs::remove_file(&self.path));
         }
@@ -194,12 +194,12 @@ impl Socket {
     }
 }
 
-/// What a process left that was killed. A file that is no socket stays, and cannot be bound; neither can a socket on which
-/// somebody listens.
+/// Removes the socket that a killed process left. A file that is no socket stays, and so does a socket that has a listener.
+/// Binding then fails.
 fn remove_stale(path: &Path) -> io::Result<()> {
     match std::fs::symlink_metadata(path) {
         Ok(metadata) if metadata.file_type().is_socket() => {
-            // Any other error than this one does not say that nobody listens.
+            // Only this error proves that there is no listener.
             let is_stale = std::os::unix::net::UnixStream::connect(path)
                 .is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused);
             if is_stale { std::fs::remove_file(path) } else { Ok(()) }

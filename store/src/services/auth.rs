@@ -70,7 +70,7 @@ impl AuthService {
         header
     }
 
-    /// The users and roles that every earlier change left, for whom `question` lets through.
+    /// Reads users and roles after a read barrier, if `question` permits the caller.
     async fn look<T>(
         &self,
         request: &Request<T>,
@@ -141,7 +141,7 @@ fn permissions_of(state: &AuthState, name: &str) -> Option<Vec<Permission>> {
     Some(vec![everything])
 }
 
-/// Root, or else whoever `may`.
+/// Permits root, and any caller that `may` accepts.
 fn root_or(permit: Permit<'_>, may: impl FnOnce(&str) -> bool) -> Result<(), Error> {
     let refused = match permit.root() {
         Ok(()) => return Ok(()),

@@ -1,4 +1,4 @@
-//! `etcdserverpb.Cluster`: who belongs to the cluster, and its changes.
+//! `etcdserverpb.Cluster`: lists and changes the members.
 //!
 //! The leader judges and makes a change ([`LeaderMembers`]); another member passes it on.
 

@@ -1,4 +1,4 @@
-//! `v3electionpb.Election`: whoever holds the oldest key below `name/` leads, and its value is what he proclaims.
+//! `v3electionpb.Election`: the candidate with the oldest key below `name/` leads, and that key's value is its proclamation.
 
 use balsa_proto::etcd::etcdserverpb::range_request::SortOrder;
 use balsa_proto::etcd::etcdserverpb::{ResponseHeader, TxnRequest, WatchResponse};
@@ -156,7 +156,7 @@ async fn proclaim(
     if written.succeeded { Ok(written.header) } else { Err(Status::unknown(NOT_LEADER)) }
 }
 
-/// Whoever does not lead any more has nothing to resign from, and that is no error.
+/// A candidate that no longer leads has nothing to resign from, which is no error.
 async fn resign(queue: &LockQueue, leader: LeaderKey) -> Result<Option<ResponseHeader>, Status> {
     let resigned = queue
         .txn(TxnRequest {
@@ -168,7 +168,7 @@ async fn resign(queue: &LockQueue, leader: LeaderKey) -> Result<Option<ResponseH
     Ok(resigned.header)
 }
 
-/// Says who leads and what he proclaims, each time anew; what came and went in between may be left out.
+/// Reports the leader and its proclamation at each change. It may skip short-lived ones.
 struct Observer {
     queue: LockQueue,
     prefix: Bytes,

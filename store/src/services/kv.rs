@@ -26,8 +26,8 @@ use crate::maintenance::quota::Quota;
 use crate::mvcc::Mvcc;
 use crate::net::credentials::Credentials;
 
-/// What etcd counts beside a request itself: the header of its log entry with an id of 10 bytes. (An id of its own has a byte
-/// less on every second member, and so that member takes a request that is a byte longer.)
+/// etcd also counts the header of a request's log entry, with an id of 10 bytes. (On every second etcd member the id has a byte
+/// less, so that member takes a request that is a byte longer.)
 const ENTRY_HEADER_BYTES: usize = 14;
 
 /// Cheap to clone.
@@ -73,8 +73,8 @@ impl KvService {
         self.read_range(request, read).await
     }
 
-    /// Every range of the service passes here: checks first, then the barrier, then the permission. What may be read now,
-    /// and by whom.
+    /// Every range of the service passes here: checks first, then the barrier, then the permission. Returns the request and its
+    /// caller.
     async fn admit_range(&self, request: Request<RangeRequest>) -> Result<(RangeRequest, Caller), Error> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();

@@ -52,7 +52,7 @@ impl LeaseService {
         LeaseService { context, authorizer, quota, leases, election_timeout, shutdown }
     }
 
-    /// Renewing somebody's lease keeps keys alive, so that it needs what writing them does.
+    /// A renewal keeps keys alive, so it needs the permission to write them.
     async fn admit_renewal(&self, credentials: &Credentials, id: i64) -> Result<(), Error> {
         let lessor = &self.leases.lessor;
         let caller = self.authorizer.admit(credentials, |permit| {
@@ -77,7 +77,7 @@ impl LeaseService {
             .unwrap_or(Err(Error::Timeout))
     }
 
-    /// Here if this member leads, by the leader otherwise.
+    /// Renews here if this member leads, and asks the leader otherwise.
     async fn try_renew(&self, id: i64) -> Result<LeaseKeepAliveResponse, Error> {
         if self.context.consensus.leadership().is_leader {
             return self.leases.keep_alive(id).await;
@@ -117,7 +117,7 @@ impl LeaseService {
             .map_err(|status| Error::from_status(&status).unwrap_or(Error::NoLeader))
     }
 
-    /// Until leadership changes, or for a moment.
+    /// Waits until the leadership changes, for a tenth of an election timeout at most.
     async fn wait_for_news(&self) -> Result<(), Error> {
         let mut leadership = self.context.consensus.watch_leadership();
         leadership.mark_unchanged();

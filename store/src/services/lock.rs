@@ -1,7 +1,7 @@
-//! `v3lockpb.Lock`: whoever holds the oldest key below `name/` holds the lock, as long as his lease lives.
+//! `v3lockpb.Lock`: the client with the oldest key below `name/` holds the lock, as long as its lease lives.
 //!
-//! Not a mutex by itself: a holder that was slow may act after his lease has ended. Guard what the lock protects with a
-//! compare on the key that `Lock` returned.
+//! It is not a mutex by itself: a slow holder may act after its lease has ended. Guard what the lock protects with a compare on
+//! the key that `Lock` returned.
 
 use balsa_proto::etcd::etcdserverpb::range_request::SortOrder;
 use balsa_proto::etcd::etcdserverpb::{ResponseHeader, TxnRequest};
@@ -26,7 +26,7 @@ impl LockService {
     }
 }
 
-/// A place in the queue whose owner has not got the lock yet: when he goes away, it goes.
+/// The key of a client that waits for the lock. It is deleted if the client goes away.
 struct Waiting {
     queue: LockQueue,
     place: Option<Bytes>,

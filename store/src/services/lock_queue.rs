@@ -1,4 +1,4 @@
-//! Who is first: keys below `name/`, one per lease, in the order of their creation. What locks and elections share.
+//! A queue of keys below `name/`, one per lease, in the order of their creation. Locks and elections share it.
 //!
 //! Everything is done through this member's own services in the client's name, so that access control, limits and
 //! leases count as they do for a client that does the same by itself. Source: etcd's `client/v3/concurrency`.
@@ -29,7 +29,7 @@ use crate::mvcc::prefix_end;
 use crate::net::credentials::Credentials;
 use crate::watch::{StreamOptions, WatchHub, WatchStream};
 
-/// One client's hands. Cheap to clone.
+/// Acts in the name of one client. Cheap to clone.
 #[derive(Clone)]
 pub struct LockQueue {
     kv: KvService,
@@ -64,7 +64,7 @@ impl LockQueue {
         self.credentials.sign(Request::new(message))
     }
 
-    /// The lease that the client gave, or one of a minute that nobody renews.
+    /// Returns the client's lease, or grants one of a minute that is never renewed.
     pub async fn lease(&self, id: i64) -> Result<i64, Status> {
         if id != 0 {
             return Ok(id);
@@ -169,7 +169,7 @@ pub fn first(prefix: Bytes, order: SortOrder) -> RangeRequest {
     }
 }
 
-/// Of a key that is not there the revision is 0.
+/// A missing key has the revision 0.
 pub fn created_at(key: Bytes, revision: i64) -> Compare {
     Compare {
         result: CompareResult::Equal as i32,

@@ -47,7 +47,7 @@ use crate::maintenance::quota::Quota;
 use crate::membership::LeaderMembers;
 use crate::watch::WatchHub;
 
-/// What the services share.
+/// The handles and settings that all services share.
 #[derive(Clone)]
 pub struct Shared {
     pub context: MemberContext,

@@ -1,5 +1,4 @@
-//! `KV.Range` past the generated code: the reply is bytes already, which the generated service cannot say, and which nobody
-//! need copy any more.
+//! Serves `KV.Range` without the generated code. The reply is encoded already, and the generated service would copy it.
 //!
 //! Everything else of the KV service goes on to the generated one.
 
@@ -23,7 +22,7 @@ use tower::Service;
 use super::kv::KvService;
 
 const RANGE_PATH: &str = "/etcdserverpb.KV/Range";
-/// Of a gRPC message: whether it is compressed, and its length.
+/// The head of a gRPC message says whether it is compressed, and its length.
 const MESSAGE_HEAD_BYTES: usize = 5;
 
 #[derive(Clone)]

@@ -100,7 +100,7 @@ async fn send(
     }
 }
 
-/// What was sent, and what may be.
+/// The rows sent so far, and their limit.
 struct Total {
     /// `None`: no limit.
     left: Option<usize>,
@@ -140,7 +140,7 @@ async fn blocking<T: Send + 'static>(
     work.await.unwrap_or(Err(Error::Stopped))
 }
 
-/// False if nobody listens any more.
+/// Returns false if the client is gone.
 async fn give(chunks: &Chunks, response: RangeResponse) -> bool {
     chunks.send(Ok(RangeStreamResponse { range_response: Some(response) })).await.is_ok()
 }

@@ -1,4 +1,4 @@
-//! To one service by its name, and to all others by the router.
+//! Sends requests for one service straight to it, and all others through tonic's router.
 //!
 //! Most requests are for the KV service. The router would look each up in its tree and box what it finds anew.
 

@@ -1,7 +1,7 @@
 //! `etcdserverpb.Watch`: the gRPC shell around [`WatchStream`], which knows the rules.
 //!
-//! The connection drives each client stream: it takes requests and hands out responses; when the client does not read, the
-//! stream is not polled, and its watchers fall behind in the hub without anybody else noticing.
+//! The connection drives each client stream: it takes requests and hands out responses. When the client does not read, the
+//! stream is not polled, and its watchers fall behind without delaying other streams.
 
 use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
 use balsa_proto::etcd::etcdserverpb::watch_server::Watch;
@@ -97,7 +97,7 @@ struct Client {
     ended: bool,
 }
 
-/// What happened next on a stream.
+/// The next event of a stream.
 enum Turn {
     Request(WatchRequest),
     NoMoreRequests,

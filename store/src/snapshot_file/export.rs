@@ -19,7 +19,7 @@ use crate::mvcc::read::corrupt;
 use crate::mvcc::{codec, history, load};
 use crate::revision::Revision;
 
-/// Changes between two looks at whether somebody still waits for the file.
+/// Changes between two checks that the client still waits for the file.
 const CHANGES_PER_LOOK: usize = 1024;
 
 /// Writes the file to the beginning of `out`; how many bytes it has. Gives up once `wanted` says no.

@@ -1,6 +1,6 @@
 //! Reads the records of a snapshot file into an empty state.
 //!
-//! Written in batches of bounded size. What belongs to the old cluster's membership and raft log is left behind.
+//! Written in batches of bounded size. The old cluster's membership and raft log are left behind.
 
 use balsa_proto::etcd::mvccpb::KeyValue;
 use prost::Message;
@@ -89,7 +89,7 @@ impl Target<'_> {
     }
 }
 
-/// What stands in our state as it stands in the file.
+/// Copies the records that have the same form in the file and in our state.
 fn copy(target: &mut Target<'_>, bucket: &[u8], key: &[u8], value: &[u8]) -> Result<(), FileError> {
     match copied::own_key(bucket, key) {
         Some(own) => target.put(Column::Meta, own, value.to_vec()),

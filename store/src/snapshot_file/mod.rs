@@ -1,8 +1,8 @@
 //! etcd's snapshot file: what moves a whole store from here to a stock etcd, and from there to here.
 //!
-//! A snapshot file is a bbolt database (a tree of pages per *bucket*) with etcd's buckets in it, followed by the SHA-256
-//! of all before. [`export`] writes one from a view of the state, in key order and with one open page per level of the
-//! tree, so that memory does not grow with the store. [`restore`] makes a data directory of one, whoever wrote it.
+//! A snapshot file is a bbolt database (a tree of pages per *bucket*) with etcd's buckets in it, followed by the SHA-256 of all
+//! before. [`export`] writes one from a view of the state, in key order and with one open page per level of the tree, so that
+//! memory does not grow with the store. [`restore`] makes a data directory from a file of ours or of etcd's.
 //!
 //! Promised: a stock `etcdctl snapshot status` and `restore` take what [`export`] writes; every revision, lease, alarm,
 //! user and role survives both ways. *Not* promised: the same pages, or the same file, as stock would write.

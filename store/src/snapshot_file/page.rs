@@ -13,7 +13,7 @@
 
 use bytes::{Buf, BufMut};
 
-/// What bbolt uses on every machine with 4 KiB of memory per page, and what we write.
+/// bbolt's page size on machines with 4 KiB pages. We always write it.
 pub const PAGE_BYTES: usize = 4096;
 pub const HEADER_BYTES: usize = 16;
 pub const ELEMENT_BYTES: usize = 16;
@@ -26,7 +26,7 @@ const META: u16 = 0x04;
 pub const BUCKET_ELEMENT: u32 = 0x01;
 pub const BUCKET_HEADER_BYTES: usize = 16;
 
-/// In the place of the free list's page: there is none, whoever opens the file finds the free pages by itself.
+/// Stands in place of the free list's page, and makes bbolt find the free pages when it opens the file.
 const NO_FREELIST: u64 = u64::MAX;
 const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
@@ -64,7 +64,7 @@ impl Header {
     }
 }
 
-/// What a meta page says.
+/// The content of a meta page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Meta {
     pub page_bytes: u32,

@@ -25,7 +25,7 @@ use crate::mvcc::codec::{self, Kind, Meta, Record};
 use crate::mvcc::load;
 use crate::revision::Revision;
 
-/// What to restore, and as whom.
+/// The snapshot to restore, and the member that it becomes.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub snapshot: PathBuf,
@@ -141,7 +141,7 @@ fn members(options: &Options) -> BTreeMap<u64, MemberNode> {
     options.initial_cluster.iter().map(node).collect()
 }
 
-/// What the first entry of a log would have put into the state.
+/// Writes the table of members, as the first entry of a log would.
 fn table(batch: &mut WriteBatch, members: &BTreeMap<u64, MemberNode>) {
     for (id, node) in members {
         let MemberNode { name, peer_urls } = node.clone();

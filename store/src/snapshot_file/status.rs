@@ -1,4 +1,4 @@
-//! What a snapshot file holds, in the numbers that `snapshot status` prints.
+//! The figures of a snapshot file that `snapshot status` prints.
 //!
 //! Source: etcd v3.6 `etcdutl/snapshot/v3_snapshot.go`: the hash covers bucket names, keys and values in order.
 
@@ -20,7 +20,7 @@ pub struct Status {
     /// Keys that are live at that revision.
     pub total_keys: usize,
     pub total_bytes: u64,
-    /// Of the storage schema; empty before 3.6.
+    /// The version of the storage schema; empty before 3.6.
     pub version: String,
 }
 

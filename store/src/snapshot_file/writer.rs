@@ -1,7 +1,7 @@
 //! Writes a bbolt file from records in key order, bucket after bucket.
 //!
-//! Each level of a bucket's tree has one open page; a full page goes out and its first key goes one level up. What is in
-//! memory is one page per level, and the largest record.
+//! Each level of a bucket's tree has one open page; a full page goes out and its first key goes one level up. It holds one page
+//! per level in memory, and the largest record.
 //! ```text
 //! pages  0 meta  1 meta  2…  leaves and branches of the first bucket, root last  …  the bucket of buckets
 //! ```
@@ -171,7 +171,7 @@ struct OpenPage {
 struct Slot {
     flags: u32,
     key_bytes: usize,
-    /// Of a leaf: bytes of the value. Of a branch: the child's page.
+    /// In a leaf it is the length of the value. In a branch it is the child's page.
     tail: u64,
 }
 

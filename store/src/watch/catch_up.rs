@@ -35,7 +35,7 @@ pub struct Caught {
 pub enum Outcome {
     /// All events from where it was up to and including `revision`, read from a state at `newest`.
     Events { revision: i64, newest: i64, events: Vec<Arc<Event>> },
-    /// What it needs is gone.
+    /// The history that the watcher needs is compacted.
     Compacted { compact_revision: i64 },
 }
 

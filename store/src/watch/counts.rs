@@ -1,7 +1,7 @@
 //! How many watch, and how far behind, for the metrics.
 //!
-//! Each stream counts into cells of its own, which nobody else writes: what many streams share would be dear to all of them.
-//! Sums are made when somebody asks.
+//! Each stream counts into cells of its own, since a counter that many streams write would slow all of them. The sums are made
+//! when the metrics are requested.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::inbox::Inbox;
 
-/// Of one stream.
+/// The counts of one stream.
 #[derive(Debug, Default)]
 pub struct StreamCounts {
     pub watchers: AtomicU64,
@@ -20,7 +20,7 @@ pub struct StreamCounts {
     pub sent_events: AtomicU64,
 }
 
-/// Of all streams. Cheap to clone.
+/// The counts of all streams. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct WatchCounts {
     shared: Arc<Mutex<Streams>>,
@@ -30,7 +30,7 @@ pub struct WatchCounts {
 struct Streams {
     open: BTreeMap<u64, (Arc<StreamCounts>, Arc<Inbox>)>,
     next: u64,
-    /// Of streams that are gone.
+    /// The events sent by streams that have ended.
     sent_events: u64,
 }
 

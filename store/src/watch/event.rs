@@ -1,4 +1,4 @@
-//! One change of one key, made once and shared by everyone who watches it.
+//! One change of one key, made once and shared by all its watchers.
 
 use std::sync::OnceLock;
 

@@ -44,7 +44,7 @@ struct State {
     history: History,
 }
 
-/// What happened at one revision.
+/// The events of one revision.
 #[derive(Debug)]
 struct Revisioned {
     revision: i64,
@@ -171,7 +171,7 @@ impl WatchHub {
 }
 
 impl State {
-    /// Whose inboxes are to be woken is added to `filled`.
+    /// Adds the inboxes that must be woken to `filled`.
     fn hand_out(&mut self, change: Revisioned, filled: &mut Vec<Arc<Inbox>>) {
         assert_eq!(change.revision, self.revision + 1, "revisions are handed out in order");
         self.revision = change.revision;

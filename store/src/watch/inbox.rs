@@ -1,4 +1,4 @@
-//! What the hub has for one stream: bounded, filled by the hub, emptied by the stream.
+//! The bounded queue of one stream. The hub fills it and the stream empties it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub enum Item {
     Progress { token: Option<Token>, revision: i64 },
 }
 
-/// What became of events that were offered.
+/// The outcome of [`Inbox::offer`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Offered {
     /// Not taken. An empty inbox takes a revision of any size: it cannot be split.
@@ -47,7 +47,7 @@ struct State {
 }
 
 impl Inbox {
-    /// Nobody is woken: that is [`Inbox::wake`], once for all that is offered together.
+    /// Does not wake the stream. The hub calls [`Inbox::wake`] once for all that it offers together.
     pub fn offer(&self, token: Token, revision: i64, events: Vec<Arc<Event>>) -> Offered {
         let bytes: usize = events.iter().map(|event| event.size_bytes()).sum();
         let mut state = self.state.lock();
@@ -89,7 +89,7 @@ impl Inbox {
         true
     }
 
-    /// Of all items that wait.
+    /// Counts the events of all waiting items.
     pub fn event_count(&self) -> usize {
         self.state.lock().events
     }

@@ -1,4 +1,4 @@
-//! What one watcher wants, as the hub and the catch-up need to know it.
+//! The keys and kinds of events that one watcher wants.
 
 use std::sync::Arc;
 

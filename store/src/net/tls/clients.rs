@@ -18,7 +18,7 @@ pub struct NamedClients {
 }
 
 impl NamedClients {
-    /// Without names, everybody whom `inner` lets in.
+    /// Without names, every client that `inner` accepts is let in.
     pub fn wrap(
         inner: Arc<dyn ClientCertVerifier>,
         common_names: &[String],

@@ -1,4 +1,4 @@
-//! TLS of both ports: what to show, whom to trust, and which versions and suites to speak.
+//! TLS of both ports: certificates, trusted CAs, versions and cipher suites.
 //!
 //! A certificate and its key are read again when their files change, so that a renewal needs no restart; connections that
 //! stand keep what they were made with. So are revocation lists. Authorities are read at the start.
@@ -54,11 +54,11 @@ pub enum TlsError {
     Suite(#[from] Unsupported),
 }
 
-/// What a listener needs.
+/// The TLS settings of a listener.
 #[derive(Clone)]
 pub struct Inbound {
     pub config: Arc<ServerConfig>,
-    /// Whether who comes in must pass [`check_origin`].
+    /// Whether a peer must pass [`check_origin`].
     pub checks_origin: bool,
 }
 
@@ -100,7 +100,7 @@ pub fn connector_config(files: &PemFiles, choice: &TlsChoice) -> Result<Option<A
     let builder =
         ClientConfig::builder_with_provider(provider.clone()).with_protocol_versions(choice.versions())?;
     let builder = match (&files.trusted_ca, files.self_signed_years) {
-        // Nobody can vouch for certificates that members made for themselves; etcd does not ask either.
+        // No CA vouches for self-signed certificates, so they are not verified, as in etcd.
         (None, Some(_)) => {
             builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer::new(&provider)))
         }

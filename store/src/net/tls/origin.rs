@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
-/// Who was not let in, and why.
+/// Names the refused peer and the reason.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "a peer at {origin} shows a certificate for {names}: give it one that names {origin}, or start members with \
@@ -36,7 +36,7 @@ async fn check(
     Err(ForeignOrigin { origin, names })
 }
 
-/// Lookups both ways. What cannot be looked up has no name and no address.
+/// Lookups both ways. A failed lookup yields no names and no addresses.
 trait Dns: Sync {
     fn name(&self, address: IpAddr) -> impl Future<Output = Option<String>> + Send;
     fn addresses(&self, host: &str) -> impl Future<Output = Vec<IpAddr>> + Send;

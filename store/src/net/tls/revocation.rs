@@ -1,7 +1,7 @@
 //! Clients that the CA vouches for, except those on a revocation list, which is read again when its file changes.
 //!
-//! Looked at with every handshake: one `stat` call. While a changed list cannot be read the old one stays: whom it names
-//! is not let in again. Stock etcd reads the list with every connection.
+//! Looked at with every handshake: one `stat` call. While a changed list cannot be read the old one stays, so revoked
+//! certificates stay revoked. Stock etcd reads the list with every connection.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! From what the hub put into the inbox to responses: what belongs together is gathered, and becomes a response only when it
-//! is its turn.
+//! Turns the items of the inbox into responses. Consecutive events of a watcher are gathered, and rendered only when they are sent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use crate::watch::fragment;
 use crate::watch::inbox::Item;
 use crate::watch::watcher::Token;
 
-/// What is to be said, before it becomes bytes.
+/// A response that is not rendered yet.
 #[derive(Debug)]
 pub(super) enum Ready {
     Response(WatchResponse),
