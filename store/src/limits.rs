@@ -170,6 +170,9 @@ pub const STREAM_BUFFER: usize = 128;
 pub const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 pub const CONNECTION_WINDOW_BYTES: u32 = 16 * 1024 * 1024;
 
+/// Bytes that a connection gathers for one write: sixteen full frames of HTTP/2, which still fit into a processor's cache.
+pub const CORK_BYTES: usize = 256 * 1024;
+
 /// Versions of clients that the metrics tell apart.
 pub const MAX_CLIENT_VERSIONS: usize = 64;
 

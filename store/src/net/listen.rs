@@ -23,6 +23,7 @@ use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
 use super::authority_rewriter::AuthorityRewriter;
+use super::cork::corked;
 use super::credentials::{self, CommonName, Connection};
 use super::tls::{Inbound, check_origin};
 use crate::config::{Address, Serving, Url};
@@ -78,13 +79,13 @@ impl Listener {
                     credentials::remember(Request::extensions_mut(&mut request), &known);
                     request
                 }));
+                let (stream, driver) = corked(stream);
                 let connection = http
                     .serve_connection_with_upgrades(TokioIo::new(AuthorityRewriter::new(stream)), service);
-                tokio::select! {
-                    served = watcher.watch(connection.into_owned()) => if let Err(error) = served {
-                        tracing::debug!(%error, "a connection ended with an error");
-                    },
-                    () = cut.cancelled_owned() => {}
+                let served =
+                    cut.run_until_cancelled(driver.run(watcher.watch(connection.into_owned()))).await;
+                if let Some(Err(error)) = served.map(|served| served?) {
+                    tracing::debug!(%error, "a connection ended with an error");
                 }
             });
         }

@@ -2,6 +2,7 @@
 
 pub mod authority_rewriter;
 pub mod connect;
+mod cork;
 pub mod credentials;
 pub mod listen;
 pub mod ports;
