@@ -58,6 +58,7 @@ impl Report {
         self.figures.push(line);
     }
 
+    /// Keeps the page from its first `##` heading on, which is written by hand.
     pub fn write(&self, path: &Path) -> Result<()> {
         let what = self.what;
         let mut text = format!(
@@ -70,6 +71,8 @@ impl Report {
                 format!("| less is better | balsa | {} | ratio | aim |\n|---|---|---|---|---|", self.stock);
             let _ = writeln!(text, "\n{head}\n{}", self.figures.join("\n"));
         }
+        let before = std::fs::read_to_string(path).unwrap_or_default();
+        text.push_str(before.find("\n## ").map_or("", |remarks| &before[remarks..]));
         std::fs::write(path, text).with_context(|| format!("write {}", path.display()))
     }
 }
