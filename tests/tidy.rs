@@ -91,6 +91,15 @@ fn arrows_between_crates_go_one_way() {
     }
 }
 
+/// Cargo only warns when a newer openraft needs another version than the patch has.
+#[test]
+fn openraft_builds_no_histogram_tables() {
+    let lock = read(&Path::new(ROOT).join("Cargo.lock"));
+    let entries: Vec<_> =
+        lock.split("\n\n").filter(|entry| entry.contains("name = \"base2histogram\"")).collect();
+    assert!(entries.iter().all(|entry| !entry.contains("source = ")), "see store/no-histogram: {entries:?}");
+}
+
 #[test]
 fn every_path_in_architecture_exists() {
     let text = read(&Path::new(ROOT).join("ARCHITECTURE.md"));
