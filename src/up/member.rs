@@ -77,7 +77,7 @@ async fn serve(
 ) -> Result<Ending> {
     let (ready, is_ready) = oneshot::channel();
     let token = stop.child_token();
-    let mut member = Box::pin(balsa_store::run(flags::store(settings)?, ready, token.clone()));
+    let mut member = balsa_store::run(flags::store(settings)?, ready, token.clone());
     let work = async {
         is_ready.await.ok()?;
         Some(work.await)

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
@@ -72,7 +73,18 @@ pub enum StartError {
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a member until `shutdown`. `ready` fires once it serves clients.
-pub async fn run(
+///
+/// The box makes this crate compile the whole server, once and optimised. The code of an `async fn` is compiled by each crate that
+/// awaits it, at that crate's level.
+pub fn run(
+    config: Config,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), StartError>> {
+    Box::pin(run_member(config, ready, shutdown))
+}
+
+async fn run_member(
     config: Config,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,

@@ -181,6 +181,11 @@ impl Group {
         self.members[member].pid()
     }
 
+    /// Leaves out the pages of the program's file, which all members share and the kernel maps in large pieces.
+    pub fn anonymous_mib(&self) -> Spread {
+        self.members.iter().map(|member| machine::anonymous_mib(member.pid())).collect()
+    }
+
     pub fn resident_mib(&self) -> Spread {
         self.members.iter().map(|member| machine::resident_mib(member.pid())).collect()
     }

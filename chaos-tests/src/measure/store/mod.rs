@@ -222,12 +222,11 @@ fn small_state(
     for group in [&balsa, &etcd] {
         runtime.block_on(load::fill(&group.leader_endpoint(runtime)?, "list/", load::LIST_KEYS))?;
     }
-    report.figure(
-        "memory per member with 10,000 keys, MiB",
-        "≤ 1",
-        balsa.resident_mib(),
-        etcd.resident_mib(),
-    );
+    let memory = |report: &mut Report, name, aim| {
+        report.figure(name, aim, balsa.resident_mib(), etcd.resident_mib());
+        report.figure("… of it anonymous", "", balsa.anonymous_mib(), etcd.anonymous_mib());
+    };
+    memory(report, "memory per member with 10,000 keys, MiB", "≤ 1");
     for line in lines {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..plan.rounds {
@@ -236,7 +235,7 @@ fn small_state(
         }
         report.row(Row { name: line.name, aim: line.aim, p99_aim: line.p99_aim, ours, theirs });
     }
-    report.figure("… after these rows", "", balsa.resident_mib(), etcd.resident_mib());
+    memory(report, "memory per member after the small rows, MiB", "");
     Ok(())
 }
 
