@@ -54,7 +54,17 @@ fn what_cannot_be_meant_is_refused() {
     ];
     let refusals =
         rows.map(|(method, json)| from(&format!("etcdserverpb.KV/{method}"), json).expect_err(json));
-    expect_test::expect![[""]].assert_eq(&refusals.join("\n"));
+    expect_test::expect![[r#"
+        a message must be a JSON object
+        key: invalid type: integer `1`, expected a base64-encoded string
+        key: invalid base64: Invalid symbol 63, offset 0.
+        limit: expected integer value
+        limit: invalid digit found in string
+        keys_only: invalid type: string "true", expected a boolean
+        sort_order: unrecognized enum value 'NOPE'
+        compare: invalid type: map, expected a list
+        compare: unrecognized enum value 'VALU'"#]]
+    .assert_eq(&refusals.join("\n"));
 }
 
 #[test]
