@@ -171,7 +171,7 @@ fn any_live(view: &dyn View, version: &Version, revision: i64) -> Result<bool, B
     if revision == version.revision {
         return Ok(!version.index.is_empty());
     }
-    match super::read::scan_at(view, &KeyRange::all(), revision, Bound { rows: 1, bytes: usize::MAX }) {
+    match super::far_past::scan_at(view, &KeyRange::all(), revision, Bound { rows: 1, bytes: usize::MAX }) {
         Ok(rows) => Ok(!rows.is_empty()),
         Err(ReadError::Backend(error)) => Err(error),
         Err(ReadError::Client(_) | ReadError::Vanished) => {

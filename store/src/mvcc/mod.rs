@@ -14,6 +14,7 @@ pub mod compaction;
 pub mod compare;
 pub mod counts;
 pub mod etcd_record;
+mod far_past;
 pub mod hash;
 pub mod history;
 pub mod index;
