@@ -109,10 +109,10 @@ pub trait View {
     /// A cursor that sees only keys in `[lower, upper)`; an empty `upper` is the end of the column.
     fn cursor(&self, column: Column, lower: &[u8], upper: &[u8]) -> Box<dyn Cursor + '_>;
 
-    /// A cursor whose moves are cheap: it may stand nowhere after a move that would pass many deleted records. A seek
-    /// to a key that exists always finds it.
-    fn short_cursor(&self, column: Column) -> Box<dyn Cursor + '_> {
-        self.cursor(column, &[], &[])
+    /// A cursor below `upper` whose moves are cheap: it may [give up](Cursor::gave_up) a move that would pass more than `skipped`
+    /// deleted records. A seek to a key that exists always finds it.
+    fn short_cursor(&self, column: Column, upper: &[u8], _skipped: usize) -> Box<dyn Cursor + '_> {
+        self.cursor(column, &[], upper)
     }
 }
 
@@ -127,6 +127,10 @@ pub trait Cursor {
     fn prev(&mut self) -> Result<(), BackendError>;
     /// The record under the cursor; `None` past either end.
     fn item(&self) -> Option<(&[u8], &[u8])>;
+    /// Whether a [short cursor](View::short_cursor) stands nowhere because its last move was too long.
+    fn gave_up(&self) -> bool {
+        false
+    }
 }
 
 impl dyn Backend {

@@ -364,9 +364,12 @@ impl View for RocksView<'_> {
         Box::new(RocksCursor { column, rows, is_short: false })
     }
 
-    fn short_cursor(&self, column: Column) -> Box<dyn Cursor + '_> {
+    fn short_cursor(&self, column: Column, upper: &[u8], skipped: usize) -> Box<dyn Cursor + '_> {
         let mut options = ReadOptions::default();
-        options.set_max_skippable_internal_keys(limits::STEPS_BEFORE_SEEK as u64);
+        options.set_max_skippable_internal_keys(skipped as u64);
+        if !upper.is_empty() {
+            options.set_iterate_upper_bound(upper);
+        }
         let rows = self.snapshot.raw_iterator_cf_opt(self.backend.family(column), options);
         Box::new(RocksCursor { column, rows, is_short: true })
     }
@@ -381,13 +384,10 @@ struct RocksCursor<'a> {
 impl RocksCursor<'_> {
     /// An iterator that is not valid is either at the end or broken.
     fn checked(&self) -> Result<(), BackendError> {
-        if self.rows.valid() {
+        if self.rows.valid() || self.gave_up() {
             return Ok(());
         }
-        match self.rows.status() {
-            Err(error) if self.is_short && error.kind() == rocksdb::ErrorKind::Incomplete => Ok(()),
-            status => status.map_err(|e| read_failed(self.column, e)),
-        }
+        self.rows.status().map_err(|e| read_failed(self.column, e))
     }
 }
 
@@ -423,5 +423,9 @@ impl Cursor for RocksCursor<'_> {
 
     fn item(&self) -> Option<(&[u8], &[u8])> {
         self.rows.item()
+    }
+
+    fn gave_up(&self) -> bool {
+        self.is_short && self.rows.status().is_err_and(|error| error.kind() == rocksdb::ErrorKind::Incomplete)
     }
 }

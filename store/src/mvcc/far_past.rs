@@ -1,4 +1,7 @@
 //! Reads of the far past: one walk over the versions of a range.
+//!
+//! The walk also meets keys that were deleted before the revision, and their tombstones. It gives up when they would cost more than
+//! a replay of the changes since the revision, so no read costs more than its rows and those changes.
 
 use std::collections::BTreeMap;
 
@@ -9,27 +12,52 @@ use super::codec::{self, Kind};
 use super::read::{Bound, Pending, ReadError, corrupt, decode};
 use super::{KeyRange, key_value};
 use crate::backend::{BackendError, Column, Cursor, View};
-use crate::limits::STEPS_BEFORE_SEEK;
+use crate::limits::{REPLAY_REVISIONS_PER_ROW, STEPS_BEFORE_SEEK};
 
-/// One walk over the versions of the range: of each key the newest at or before `revision`, unless it is a delete.
+/// How much a walk may pass that is not part of its answer.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Allowance {
+    /// Keys that were not live at the revision, in the whole walk.
+    keys: usize,
+    /// Tombstones, in one move of the cursor.
+    tombstones: usize,
+}
+
+impl Allowance {
+    pub const UNLIMITED: Self = Self { keys: usize::MAX, tombstones: usize::MAX };
+
+    /// Allows about as much work as a replay of `revisions` would be, for a walk that expects `rows`.
+    pub fn of(revisions: usize, rows: usize) -> Self {
+        let tombstones = (revisions / rows.max(1)).max(STEPS_BEFORE_SEEK);
+        Self { keys: revisions / REPLAY_REVISIONS_PER_ROW, tombstones }
+    }
+}
+
+/// Returns the newest version of each key at or before `revision`, unless it is a delete. Returns `None` if the allowance runs out.
 pub(super) fn scan_at(
     view: &dyn View,
     range: &KeyRange,
     revision: i64,
     bound: Bound,
-) -> Result<Vec<KeyValue>, ReadError> {
+    allowance: Allowance,
+) -> Result<Option<Vec<KeyValue>>, ReadError> {
     let lower = codec::kv_lower_bound(range.start());
     let upper = range.end_bound().map(|end| codec::kv_lower_bound(&end)).unwrap_or_default();
-    let mut cursor = view.cursor(Column::Kv, &lower, &upper);
+    let mut cursor = view.short_cursor(Column::Kv, &upper, allowance.tombstones);
     cursor.seek(&lower)?;
     let (mut rows, mut row_bytes) = (Vec::new(), 0);
+    let (mut current, mut keys) = (Vec::new(), 0);
     while let Some((at, bytes)) = cursor.item() {
         let (prefix, modified) = codec::split_kv_revision(at).ok_or_else(|| corrupt(Column::Kv, at))?;
-        let prefix = prefix.to_vec();
+        if prefix != current {
+            if keys - rows.len() > allowance.keys {
+                return Ok(None);
+            }
+            keys += 1;
+            prefix.clone_into(&mut current);
+        }
         if modified.main > revision {
-            let mut newest_allowed = prefix.clone();
-            newest_allowed.extend_from_slice(&(!revision).to_be_bytes());
-            advance(&mut *cursor, &newest_allowed)?;
+            advance(&mut *cursor, &[&current[..], &(!revision).to_be_bytes()].concat())?;
             continue;
         }
         let record = decode(Column::Kv, at, Bytes::copy_from_slice(bytes))?;
@@ -41,12 +69,11 @@ pub(super) fn scan_at(
                 break;
             }
         }
-        let mut past_key = prefix;
-        past_key.extend_from_slice(&[0xff; 13]);
+        let past_key = [&current[..], &[0xff; 13]].concat();
         // A step behind the oldest version would pass the tombstones of all compacted ones.
         if record.meta.version == 1 { advance(&mut *cursor, &past_key)? } else { cursor.seek(&past_key)? }
     }
-    Ok(rows)
+    Ok((!cursor.gave_up()).then_some(rows))
 }
 
 /// To the first key at or after `target`, by steps while it is near.

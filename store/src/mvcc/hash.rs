@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 
 use super::codec::Kind;
+use super::far_past::{Allowance, scan_at};
 use super::history::{self, Change};
 use super::read::{Bound, ReadError};
 use super::{KeyRange, Mvcc, Version, etcd_record};
@@ -171,8 +172,9 @@ fn any_live(view: &dyn View, version: &Version, revision: i64) -> Result<bool, B
     if revision == version.revision {
         return Ok(!version.index.is_empty());
     }
-    match super::far_past::scan_at(view, &KeyRange::all(), revision, Bound { rows: 1, bytes: usize::MAX }) {
-        Ok(rows) => Ok(!rows.is_empty()),
+    let first = Bound { rows: 1, bytes: usize::MAX };
+    match scan_at(view, &KeyRange::all(), revision, first, Allowance::UNLIMITED) {
+        Ok(rows) => Ok(!rows.expect("an unlimited scan does not give up").is_empty()),
         Err(ReadError::Backend(error)) => Err(error),
         Err(ReadError::Client(_) | ReadError::Vanished) => {
             unreachable!("a scan of a view fails only when the view cannot be read")

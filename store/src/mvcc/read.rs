@@ -9,7 +9,7 @@ use balsa_proto::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::codec::{self, Record};
-use super::far_past::{overlay, scan_at};
+use super::far_past::{Allowance, overlay, scan_at};
 use super::value_cache::ValueCache;
 use super::{Index, KeyRange, Live, Mvcc, Version, key_value};
 use crate::backend::{Backend, BackendError, Column, View};
@@ -152,16 +152,29 @@ impl<'a> Reader<'a> {
             return Ok(self.value_at(range.start(), revision)?.into_iter().collect());
         }
         let is_near = self.is_near(range, revision, bound.rows);
-        self.viewing_at(revision, |view| match self.pending {
-            _ if is_near => self.replay(view, range, revision)?.rows(bound),
-            None => scan_at(view, range, revision, bound),
-            Some(pending) => {
-                // Each pending record may delete one row.
-                let rows = if bound.rows == 0 { 0 } else { bound.rows.saturating_add(pending.len()) };
-                let stored = scan_at(view, range, revision, Bound { rows, ..bound })?;
-                overlay(stored, pending, range, revision, bound.rows)
+        self.viewing_at(revision, |view| {
+            if !is_near && let Some(rows) = self.scanned(view, range, revision, bound)? {
+                return Ok(rows);
             }
+            self.replay(view, range, revision)?.rows(bound)
         })
+    }
+
+    /// Returns `None` if the range holds so many deleted keys that a replay is cheaper.
+    fn scanned(
+        &self,
+        view: &dyn View,
+        range: &KeyRange,
+        revision: i64,
+        bound: Bound,
+    ) -> Result<Option<Vec<KeyValue>>, ReadError> {
+        let allowance =
+            Allowance::of((self.revision - revision) as usize, self.expected_rows(range, bound.rows));
+        let Some(pending) = self.pending else { return scan_at(view, range, revision, bound, allowance) };
+        // Each pending record may delete one row.
+        let rows = if bound.rows == 0 { 0 } else { bound.rows.saturating_add(pending.len()) };
+        let stored = scan_at(view, range, revision, Bound { rows, ..bound }, allowance)?;
+        stored.map(|stored| overlay(stored, pending, range, revision, bound.rows)).transpose()
     }
 
     /// Calls `read` with a view of the backend. For a past revision the view has all records that the revision needs.

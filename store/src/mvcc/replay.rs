@@ -94,12 +94,15 @@ impl Reader<'_> {
 
     /// Whether a replay is cheaper than a scan for `limit` rows of the range; 0 means all.
     pub(super) fn is_near(&self, range: &KeyRange, revision: i64, limit: usize) -> bool {
-        if revision == self.revision {
-            return true;
-        }
+        revision == self.revision
+            || self.revision - revision
+                <= (self.expected_rows(range, limit) * REPLAY_REVISIONS_PER_ROW) as i64
+    }
+
+    /// Estimates the rows of a past read from the keys that live now.
+    pub(super) fn expected_rows(&self, range: &KeyRange, limit: usize) -> usize {
         let live = self.index.count(range);
-        let expected = if limit == 0 { live } else { live.min(limit) };
-        self.revision - revision <= (expected * REPLAY_REVISIONS_PER_ROW) as i64
+        if limit == 0 { live } else { live.min(limit) }
     }
 
     /// Finds the version of `key` that was live at `revision`, with one seek.

@@ -106,7 +106,7 @@ impl<'a> Values<'a> {
             let cursor = match &mut self.cursor {
                 Some(cursor) => cursor,
                 none => {
-                    let cursor = none.insert(self.view.short_cursor(Column::Kv));
+                    let cursor = none.insert(self.view.short_cursor(Column::Kv, &[], STEPS_BEFORE_SEEK));
                     cursor.seek(at)?;
                     cursor
                 }
