@@ -275,6 +275,10 @@ pub const STREAM_INBOX_BYTES: usize = 4 << 20;
 pub const CATCH_UP_REVISIONS: i64 = 1000;
 pub const CATCH_UP_EVENTS: usize = 1000;
 pub const CATCH_UP_BYTES: usize = 1 << 20;
+/// Events times the watchers that get them, in one pass.
+pub const CATCH_UP_DELIVERIES: usize = 64 << 10;
+/// Watchers that one pass hands back to the hub. The others stay in the backlog, so no pass holds an async thread for long.
+pub const CATCH_UP_RELEASES: usize = 1000;
 
 /// Bytes up to which events of several revisions share one response.
 pub const WATCH_RESPONSE_BYTES: usize = 512 << 10;

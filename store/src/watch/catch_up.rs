@@ -1,72 +1,69 @@
 //! Catch-up: reads the changes that watchers have missed from the column family `log`, in revision order.
 //!
-//! One pass serves all watchers of a stream that are behind. It stops between two revisions once a bound is reached.
+//! One pass serves all watchers of a stream that are behind, and costs what it reads and delivers. It stops between two revisions
+//! once a bound is reached.
 //! Never a gap: history is checked *after* the view is taken, and records go only after their compaction is announced.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::backlog::Backlog;
+pub use super::backlog::Follower;
 use super::event::Event;
-use super::routes::Routes;
-use super::watcher::Watcher;
+#[allow(deprecated)]
+pub use super::former::{Caught, Outcome, read};
+use super::watcher::Token;
 use crate::backend::{BackendError, Column, View};
-use crate::limits::{CATCH_UP_BYTES, CATCH_UP_EVENTS, CATCH_UP_REVISIONS};
+use crate::limits::{
+    CATCH_UP_BYTES, CATCH_UP_DELIVERIES, CATCH_UP_EVENTS, CATCH_UP_RELEASES, CATCH_UP_REVISIONS,
+};
 use crate::mvcc::codec::{self, Kind};
 use crate::mvcc::read::{corrupt, decode, log_record};
 use crate::mvcc::{Mvcc, key_value};
 use crate::revision::Revision;
 
-/// A watcher that is behind.
-#[derive(Debug, Clone)]
-pub struct Follower {
-    pub watcher: Arc<Watcher>,
-    pub next_revision: i64,
-}
+type Events = BTreeMap<Token, Vec<Arc<Event>>>;
 
 #[derive(Debug)]
-pub struct Caught {
-    pub watcher: Arc<Watcher>,
-    pub outcome: Outcome,
+pub struct Pass {
+    /// The revision of the state that was read.
+    pub newest: i64,
+    pub events: Events,
+    /// Watchers that have left the backlog, because they reached `newest` or their history is compacted.
+    pub released: Vec<Follower>,
 }
 
-#[derive(Debug)]
-pub enum Outcome {
-    /// All events from where it was up to and including `revision`, read from a state at `newest`.
-    Events { revision: i64, newest: i64, events: Vec<Arc<Event>> },
-    /// The history that the watcher needs is compacted.
-    Compacted { compact_revision: i64 },
-}
-
-/// Blocks on the disk.
-pub fn read(mvcc: &Mvcc, followers: &[Follower]) -> Result<Vec<Caught>, BackendError> {
+/// Blocks on the disk. After an error the backlog may be ahead of what its watchers got.
+pub fn pass(mvcc: &Mvcc, backlog: &mut Backlog) -> Result<Pass, BackendError> {
     let version = mvcc.version();
+    let newest = version.revision;
     version.backend.read(|view| {
         let compact_revision = mvcc.compact_revision();
-        let (gone, readable): (Vec<_>, Vec<_>) =
-            followers.iter().partition(|f| f.next_revision < compact_revision);
-        let mut caught: Vec<Caught> = gone
-            .into_iter()
-            .map(|f| Caught { watcher: f.watcher.clone(), outcome: Outcome::Compacted { compact_revision } })
-            .collect();
-        caught.extend(read_events(view, version.revision, &readable)?);
-        Ok(caught)
+        let (events, release_before) = match backlog.oldest() {
+            Some(oldest) if oldest < compact_revision => (Events::new(), compact_revision),
+            Some(oldest) if oldest <= newest => {
+                let events = read_events(view, oldest, newest, backlog)?;
+                (events, if backlog.oldest() > Some(newest) { i64::MAX } else { i64::MIN })
+            }
+            _ => (Events::new(), i64::MAX),
+        };
+        Ok(Pass { newest, events, released: backlog.release(release_before, CATCH_UP_RELEASES) })
     })
 }
 
-fn read_events(view: &dyn View, newest: i64, followers: &[&Follower]) -> Result<Vec<Caught>, BackendError> {
-    let Some(from) = followers.iter().map(|f| f.next_revision).min() else { return Ok(Vec::new()) };
+fn read_events(
+    view: &dyn View,
+    from: i64,
+    newest: i64,
+    backlog: &mut Backlog,
+) -> Result<Events, BackendError> {
     let lower = codec::log_key(Revision::new(from, 0));
     let upper = codec::log_key(Revision::new(newest + 1, 0));
-    let mut events: Vec<Vec<Arc<Event>>> = vec![Vec::new(); followers.len()];
-    let mut budget = Budget { revision: from - 1, revisions: 0, events: 0, bytes: 0 };
+    let (mut events, mut wanting) = (Events::new(), Vec::new());
+    let mut budget = Budget { revision: from - 1, ..Budget::default() };
     let mut reached = newest;
-    let (mut routes, mut places, mut wanting) = (Routes::default(), HashMap::new(), Vec::new());
-    for (place, follower) in followers.iter().enumerate() {
-        routes.insert(follower.watcher.clone());
-        places.insert(follower.watcher.token, place);
-    }
     let mut cursor = view.cursor(Column::Log, &lower, &upper);
     cursor.seek(&lower)?;
     while let Some((at, bytes)) = cursor.item() {
@@ -76,24 +73,17 @@ fn read_events(view: &dyn View, newest: i64, followers: &[&Follower]) -> Result<
             break;
         }
         let (meta, key) = log_record(at, bytes)?;
-        routes.visit(key, |watcher| {
-            let place = places[&watcher.token];
-            if followers[place].next_revision <= revision.main && watcher.wants_kind(meta.kind) {
-                wanting.push(place);
-            }
-        });
+        let routes = backlog.advance(revision.main).expect("the pass began at the oldest watcher");
+        routes.visit(key, |watcher| wanting.extend(watcher.wants_kind(meta.kind).then_some(watcher.token)));
         if !wanting.is_empty() {
             let event = Arc::new(read_event(view, key, revision, meta.kind)?);
-            budget.spend(&event);
-            wanting.drain(..).for_each(|place| events[place].push(event.clone()));
+            budget.spend(&event, wanting.len());
+            wanting.drain(..).for_each(|token| events.entry(token).or_default().push(event.clone()));
         }
         cursor.next()?;
     }
-    let caught = followers.iter().zip(events).map(|(follower, events)| Caught {
-        watcher: follower.watcher.clone(),
-        outcome: Outcome::Events { revision: reached.max(follower.next_revision - 1), newest, events },
-    });
-    Ok(caught.collect())
+    backlog.advance(reached + 1);
+    Ok(events)
 }
 
 fn read_event(view: &dyn View, key: &[u8], revision: Revision, kind: Kind) -> Result<Event, BackendError> {
@@ -105,11 +95,13 @@ fn read_event(view: &dyn View, key: &[u8], revision: Revision, kind: Kind) -> Re
 }
 
 /// How much of a pass is used up.
+#[derive(Default)]
 struct Budget {
     /// The one being read.
     revision: i64,
     revisions: i64,
     events: usize,
+    deliveries: usize,
     bytes: usize,
 }
 
@@ -121,6 +113,7 @@ impl Budget {
         }
         let over = self.revisions >= CATCH_UP_REVISIONS
             || self.events >= CATCH_UP_EVENTS
+            || self.deliveries >= CATCH_UP_DELIVERIES
             || self.bytes >= CATCH_UP_BYTES;
         if !over {
             self.revision = revision;
@@ -129,8 +122,9 @@ impl Budget {
         over
     }
 
-    fn spend(&mut self, event: &Event) {
+    fn spend(&mut self, event: &Event, watchers: usize) {
         self.events += 1;
+        self.deliveries += watchers;
         self.bytes += event.size_bytes();
     }
 }

@@ -14,9 +14,11 @@
 //! The hub never waits: a stream that does not drain its inbox loses its place in the hub, not its events.
 //! Source: etcd v3.6 `server/storage/mvcc/watchable_store.go`, `server/etcdserver/api/v3rpc/watch.go`.
 
+pub mod backlog;
 pub mod catch_up;
 pub mod counts;
 pub mod event;
+mod former;
 pub mod fragment;
 pub mod hub;
 pub mod inbox;

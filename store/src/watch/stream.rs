@@ -3,9 +3,10 @@
 //! One task drives it: [`WatchStream::handle`] for each request, [`WatchStream::next`] for the next response (safe to
 //! cancel). Back-pressure is simply not calling `next`: the inbox fills, the watchers fall behind, the hub goes on.
 
+mod behind;
 mod outgoing;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -17,13 +18,14 @@ use rand::RngExt;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use self::behind::Behind;
 use self::outgoing::Ready;
-use super::catch_up::{self, Caught, Follower, Outcome};
+use super::backlog::Follower;
+use super::catch_up::Pass;
 use super::counts::Listed;
 use super::hub::{Joined, WatchHub};
 use super::inbox::Inbox;
 use super::watcher::{Token, Watcher};
-use crate::backend::BackendError;
 use crate::host;
 use crate::limits::{PROGRESS_NOTIFY_INTERVAL, PROGRESS_NOTIFY_JITTER_PERCENT};
 use crate::mvcc::KeyRange;
@@ -57,15 +59,13 @@ pub struct WatchStream {
     inbox: Arc<Inbox>,
     counts: Listed,
     watchers: BTreeMap<Token, Entry>,
-    /// The watchers that the hub does not serve, and the revision that each catches up from.
-    behind: BTreeMap<Token, i64>,
+    behind: Behind,
     /// The number of watchers with `progress_notify`.
     notified: usize,
     ids: BTreeMap<i64, Token>,
     next_id: i64,
     ready: VecDeque<Ready>,
     outbox: VecDeque<WatchResponse>,
-    catching_up: Option<JoinHandle<Result<Vec<Caught>, BackendError>>>,
     /// Responses that wait for previous versions from disk.
     rendering: Option<JoinHandle<Vec<WatchResponse>>>,
     next_tick: Instant,
@@ -97,13 +97,12 @@ impl WatchStream {
             options,
             inbox,
             watchers: BTreeMap::new(),
-            behind: BTreeMap::new(),
+            behind: Behind::default(),
             notified: 0,
             ids: BTreeMap::new(),
             next_id: 0,
             ready: VecDeque::new(),
             outbox: VecDeque::new(),
-            catching_up: None,
             rendering: None,
             next_tick: Instant::now() + tick_interval,
             tick_interval,
@@ -129,12 +128,18 @@ impl WatchStream {
             if let Some(response) = self.ready() {
                 return response;
             }
-            self.start_catching_up();
+            // While responses wait, another pass would only pile up more of them.
+            if self.rendering.is_none() {
+                self.behind.start(self.hub.mvcc());
+            }
             tokio::select! {
                 biased;
                 rendered = finished(&mut self.rendering) => self.outbox.extend(rendered),
                 () = self.inbox.filled() => {}
-                caught = finished(&mut self.catching_up) => self.caught_up(caught),
+                pass = self.behind.passed() => match pass {
+                    Ok(pass) => self.caught_up(pass),
+                    Err(tokens) => self.end_unreadable(tokens),
+                },
                 () = tokio::time::sleep_until(self.next_tick), if self.notified > 0 => self.tick(),
             }
         }
@@ -210,7 +215,7 @@ impl WatchStream {
     fn request_progress(&mut self) {
         let start = self.watchers.values().map(|entry| entry.start_revision).max();
         if let Some(start) = start
-            && self.behind.is_empty()
+            && self.behind.count() == 0
         {
             self.hub.progress(&self.inbox, None, start);
         }
@@ -219,7 +224,7 @@ impl WatchStream {
     fn tick(&mut self) {
         self.next_tick = Instant::now() + self.tick_interval;
         for (token, entry) in &mut self.watchers {
-            if entry.progress_notify && entry.quiet && !self.behind.contains_key(token) {
+            if entry.progress_notify && entry.quiet && !self.behind.contains(*token) {
                 self.hub.progress(&self.inbox, Some(*token), entry.start_revision);
             }
             entry.quiet = true;
@@ -230,19 +235,20 @@ impl WatchStream {
     fn join(&mut self, token: Token, next_revision: i64) {
         let Some(entry) = self.watchers.get_mut(&token) else { return };
         match self.hub.join(&entry.watcher, next_revision) {
-            Joined::Synced => self.stands(token, None),
-            Joined::Behind => self.stands(token, Some(next_revision)),
+            Joined::Synced => {}
+            Joined::Behind => self.fell_behind(token, next_revision),
             Joined::Compacted { compact_revision } => self.end_compacted(token, compact_revision),
         }
     }
 
-    /// Notes where the watcher catches up from, or that it need not.
-    fn stands(&mut self, token: Token, behind: Option<i64>) {
-        match behind.filter(|_| self.watchers.contains_key(&token)) {
-            Some(revision) => self.behind.insert(token, revision),
-            None => self.behind.remove(&token),
-        };
-        self.counts.behind.store(self.behind.len() as _, Ordering::Relaxed);
+    fn fell_behind(&mut self, token: Token, next_revision: i64) {
+        let Some(entry) = self.watchers.get(&token) else { return };
+        self.behind.insert(Follower { watcher: entry.watcher.clone(), next_revision });
+        self.count_behind();
+    }
+
+    fn count_behind(&self) {
+        self.counts.behind.store(self.behind.count() as _, Ordering::Relaxed);
     }
 
     fn end_compacted(&mut self, token: Token, compact_revision: i64) {
@@ -253,7 +259,8 @@ impl WatchStream {
     }
 
     fn forget(&mut self, token: Token) -> Option<Entry> {
-        self.stands(token, None);
+        self.behind.remove(token);
+        self.count_behind();
         let entry = self.watchers.remove(&token)?;
         self.counts.watchers.fetch_sub(1, Ordering::Relaxed);
         self.notified -= usize::from(entry.progress_notify);
@@ -262,49 +269,17 @@ impl WatchStream {
         Some(entry)
     }
 
-    /// One pass at a time, for all watchers that are behind.
-    fn start_catching_up(&mut self) {
-        // While responses wait, another pass would only pile up more of them.
-        if self.catching_up.is_some() || self.rendering.is_some() {
-            return;
-        }
-        let follower = |(token, &next_revision)| Follower {
-            watcher: self.watchers[token].watcher.clone(),
-            next_revision,
-        };
-        let followers: Vec<Follower> = self.behind.iter().map(follower).collect();
-        if !followers.is_empty() {
-            let mvcc = self.hub.mvcc().clone();
-            self.catching_up = Some(host::spawn_blocking(move || catch_up::read(&mvcc, &followers)));
-        }
-    }
-
-    fn caught_up(&mut self, caught: Result<Vec<Caught>, BackendError>) {
-        let caught = match caught {
-            Ok(caught) => caught,
-            Err(error) => {
-                tracing::error!(error = &error as &dyn std::error::Error, "watchers cannot catch up");
-                return self.end_all_behind();
-            }
-        };
-        for Caught { watcher, outcome } in caught {
-            let token = watcher.token;
-            match outcome {
-                Outcome::Compacted { compact_revision } => self.end_compacted(token, compact_revision),
-                Outcome::Events { revision, newest, events } => {
-                    if !events.is_empty() {
-                        // Stock says how far the store is, and not how far the events go.
-                        self.ready.push_back(Ready::Events { token, revision: newest, events, bytes: 0 });
-                    }
-                    self.join(token, revision + 1);
-                }
-            }
-        }
+    fn caught_up(&mut self, Pass { newest, events, released }: Pass) {
+        // Stock says how far the store is, and not how far the events go.
+        let ready = |(token, events)| Ready::Events { token, revision: newest, events, bytes: 0 };
+        self.ready.extend(events.into_iter().map(ready));
+        released.into_iter().for_each(|follower| self.join(follower.watcher.token, follower.next_revision));
+        self.count_behind();
     }
 
     /// The disk failed: the watchers end, and the client starts them anew, perhaps elsewhere.
-    fn end_all_behind(&mut self) {
-        for token in std::mem::take(&mut self.behind).into_keys() {
+    fn end_unreadable(&mut self, tokens: BTreeSet<Token>) {
+        for token in tokens {
             let Some(entry) = self.forget(token) else { continue };
             let mut ended = WatchResponse { canceled: true, ..response(self.hub.revision(), entry.id) };
             ended.cancel_reason = crate::error::Error::Corrupt.text().into();

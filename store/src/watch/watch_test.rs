@@ -1,5 +1,6 @@
 //! Watch streams over the memory backend, in one task with a paused clock.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use super::{StreamOptions, WatchHub, WatchStream};
 use crate::apply::{AppliedPosition, Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
-use crate::limits::{HUB_HISTORY_REVISIONS, STREAM_INBOX_EVENTS};
+use crate::limits::{CATCH_UP_RELEASES, HUB_HISTORY_REVISIONS, STREAM_INBOX_EVENTS};
 
 struct Store {
     applier: Applier,
@@ -262,6 +263,48 @@ async fn a_stalled_stream_catches_up_without_a_gap() {
     }
     store.put("a", "last");
     assert_eq!(next(&mut stream).await, format!("0 {0}:+a @{0}", writes + 2));
+}
+
+/// More watchers than one pass releases start all over history, while others are cancelled and writes go on.
+#[tokio::test(start_paused = true)]
+async fn many_watchers_catch_up_from_their_own_revisions() {
+    const KEYS: i64 = 500;
+    let (watchers, writes) = (2 * CATCH_UP_RELEASES as i64 + 500, 4 * HUB_HISTORY_REVISIONS as i64);
+    let key = |number: i64| (number % KEYS).to_string();
+    let mut store = Store::new();
+    (2..writes).for_each(|revision| store.put(&key(revision), "old"));
+    let mut stream = store.stream();
+    // The revision of the next event of each watcher.
+    let mut expected = BTreeMap::new();
+    let mut receive = async |stream: &mut WatchStream, expected: &mut BTreeMap<i64, i64>| {
+        let response = stream.next().await;
+        for event in response.events {
+            let next = expected.get_mut(&response.watch_id).expect("the watcher is not cancelled");
+            assert_eq!(event.kv.expect("a key").mod_revision, *next);
+            *next += KEYS;
+        }
+        if store.hub.revision() < 2 * writes {
+            store.put(&key(store.hub.revision() + 1), "new");
+        }
+    };
+    for watch_id in 1..=watchers {
+        let start_revision = 2 + watch_id * 7919 % writes;
+        let key = key(watch_id).into();
+        create(&mut stream, pb::WatchCreateRequest { watch_id, key, start_revision, ..Default::default() });
+        expected.insert(watch_id, start_revision + (watch_id - start_revision).rem_euclid(KEYS));
+    }
+    for turn in 0.. {
+        if turn % 50 == 0 && expected.remove(&(turn / 50)).is_some() {
+            let cancel = RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id: turn / 50 });
+            stream.handle(pb::WatchRequest { request_union: Some(cancel) });
+        }
+        if expected.values().all(|next| *next > 2 * writes) {
+            break;
+        }
+        let received = tokio::time::timeout(Duration::from_secs(5), receive(&mut stream, &mut expected));
+        received.await.expect("events are missing");
+    }
+    assert!(expected.len() > CATCH_UP_RELEASES);
 }
 
 #[tokio::test(start_paused = true)]

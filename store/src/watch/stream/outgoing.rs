@@ -50,7 +50,7 @@ impl WatchStream {
                 Item::Events { token, revision, events } => self.gather(&mut open, token, revision, events),
                 Item::Behind { token, next_revision } => {
                     open.remove(&token);
-                    self.stands(token, Some(next_revision));
+                    self.fell_behind(token, next_revision);
                 }
                 Item::Progress { token, revision } => {
                     open.clear();

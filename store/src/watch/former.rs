@@ -1,0 +1,45 @@
+//! The form of catch-up that released programs call. Nothing in this workspace uses it.
+#![allow(deprecated)]
+
+use std::sync::Arc;
+
+use super::backlog::{Backlog, Follower};
+use super::catch_up::{Pass, pass};
+use super::event::Event;
+use super::watcher::Watcher;
+use crate::backend::BackendError;
+use crate::mvcc::Mvcc;
+
+#[deprecated(note = "use `catch_up::Pass`")]
+#[derive(Debug)]
+pub struct Caught {
+    pub watcher: Arc<Watcher>,
+    pub outcome: Outcome,
+}
+
+#[deprecated(note = "use `catch_up::Pass`")]
+#[derive(Debug)]
+pub enum Outcome {
+    /// All events from where it was up to and including `revision`, read from a state at `newest`.
+    Events { revision: i64, newest: i64, events: Vec<Arc<Event>> },
+    /// The history that the watcher needs is compacted.
+    Compacted { compact_revision: i64 },
+}
+
+#[deprecated(note = "use `catch_up::pass`, which keeps the routes from pass to pass")]
+pub fn read(mvcc: &Mvcc, followers: &[Follower]) -> Result<Vec<Caught>, BackendError> {
+    let mut backlog = Backlog::default();
+    followers.iter().for_each(|follower| backlog.insert(follower.clone()));
+    let Pass { newest, mut events, released } = pass(mvcc, &mut backlog)?;
+    let compact_revision = mvcc.compact_revision();
+    let caught = |Follower { watcher, next_revision }| {
+        let outcome = match events.remove(&watcher.token).unwrap_or_default() {
+            events if events.is_empty() && next_revision < compact_revision => {
+                Outcome::Compacted { compact_revision }
+            }
+            events => Outcome::Events { revision: next_revision - 1, newest, events },
+        };
+        Caught { watcher, outcome }
+    };
+    Ok(released.into_iter().chain(backlog.release(i64::MAX, usize::MAX)).map(caught).collect())
+}
