@@ -163,8 +163,11 @@ pub const SESSION_TTL_SECONDS: i64 = 60;
 /// Responses of one watch stream between two looks at what the client asks.
 pub const RESPONSES_IN_A_ROW: usize = 32;
 
-/// Responses of one keep-alive stream that wait for the network.
+/// Responses of one stream that observes an election, while they wait for the network.
 pub const STREAM_BUFFER: usize = 128;
+
+/// Renewals of one keep-alive stream that wait for a round together. Each takes a place among [`MAX_PENDING_READS`].
+pub const RENEWALS_AT_ONCE: usize = 16;
 
 /// Flow-control windows of both ports: the default of 64 KiB would stall a 1.5 MiB request three dozen times.
 pub const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;

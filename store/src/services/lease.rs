@@ -2,7 +2,8 @@
 //!
 //! A follower passes renewals and questions on to the leader ([`crate::lease::leader`]).
 
-use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb::lease_server::Lease;
@@ -13,11 +14,10 @@ use balsa_proto::etcd::etcdserverpb::{
 };
 use balsa_proto::store::command::Op;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{StreamExt, TryStreamExt};
+use futures::{FutureExt, StreamExt};
 use rand::RngExt;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -29,7 +29,7 @@ use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
 use crate::lease::leader::LeaderLeases;
-use crate::limits::{MAX_LEASE_TTL_SECONDS, STREAM_BUFFER};
+use crate::limits::{MAX_LEASE_TTL_SECONDS, RENEWALS_AT_ONCE};
 use crate::maintenance::quota::Quota;
 use crate::middleware::need_leader;
 use crate::middleware::wording;
@@ -124,42 +124,16 @@ impl LeaseService {
         Ok(leadership.changed_within(self.election_timeout / 10).await?)
     }
 
-    /// Renews what the client asks for, in order, until it goes away or `lost` resolves.
-    async fn serve_keep_alive(
-        self,
-        credentials: Credentials,
-        mut requests: Streaming<LeaseKeepAliveRequest>,
-        responses: mpsc::Sender<Result<LeaseKeepAliveResponse, Status>>,
-        lost: impl Future<Output = ()>,
-    ) {
-        let serve = async {
-            loop {
-                let id = match requests.try_next().await {
-                    Ok(Some(LeaseKeepAliveRequest { id })) => id,
-                    Ok(None) => return,
-                    Err(status) => {
-                        return drop(responses.send(Err(wording::reworded_status(status))).await);
-                    }
-                };
-                let response = match self.admit_renewal(&credentials, id).await {
-                    Ok(()) => self.renew(id).await.map(|mut response| {
-                        self.context.fill(&mut response.header);
-                        response
-                    }),
-                    Err(refused) => Err(refused),
-                };
-                let broken = response.is_err();
-                if responses.send(response.map_err(Status::from)).await.is_err() || broken {
-                    return;
-                }
-            }
-        };
-        tokio::select! {
-            biased;
-            () = serve => {}
-            () = lost => drop(responses.send(Err(Error::NoLeader.into())).await),
-            () = self.shutdown.cancelled() => drop(responses.send(Err(Error::Stopped.into())).await),
-        }
+    async fn answer_renewal(
+        &self,
+        credentials: &Credentials,
+        request: Result<LeaseKeepAliveRequest, Status>,
+    ) -> Result<LeaseKeepAliveResponse, Status> {
+        let LeaseKeepAliveRequest { id } = request.map_err(wording::reworded_status)?;
+        self.admit_renewal(credentials, id).await?;
+        let mut response = self.renew(id).await?;
+        self.context.fill(&mut response.header);
+        Ok(response)
     }
 }
 
@@ -204,19 +178,24 @@ impl Lease for LeaseService {
         }
     }
 
+    /// Answers in the order of the requests. A client has all its leases on one stream, so the renewals that wait there share a
+    /// round of the leader. The connection polls the stream itself.
     async fn lease_keep_alive(
         &self,
         request: Request<Streaming<LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let wanted = need_leader::wants_leader(request.metadata().as_ref());
         let lost = need_leader::lost(wanted, self.context.consensus.clone(), self.election_timeout);
-        let (responses, stream) = mpsc::channel(STREAM_BUFFER);
-        let (service, credentials) = (self.clone(), Credentials::of(&request));
-        tokio::spawn(async move {
-            let lost = pin!(lost);
-            service.serve_keep_alive(credentials, request.into_inner(), responses, lost).await;
+        let shutdown = self.shutdown.clone();
+        let cut_off = async move {
+            shutdown.run_until_cancelled(lost).await.map_or(Error::Stopped, |()| Error::NoLeader)
+        };
+        let caller = Arc::new((self.clone(), Credentials::of(&request)));
+        let renewals = request.into_inner().map(move |request| {
+            let caller = caller.clone();
+            async move { caller.0.answer_renewal(&caller.1, request).await }
         });
-        Ok(Response::new(ReceiverStream::new(stream).boxed()))
+        Ok(Response::new(until_error(renewals.buffered(RENEWALS_AT_ONCE).boxed(), cut_off.boxed())))
     }
 
     async fn lease_time_to_live(
@@ -252,4 +231,24 @@ impl Lease for LeaseService {
         let leases = ids.into_iter().map(|id| LeaseStatus { id }).collect();
         Ok(Response::new(LeaseLeasesResponse { header: Some(self.context.header()), leases }))
     }
+}
+
+/// Ends the stream with its own first error, or with that of `cut_off` once it has nothing ready.
+fn until_error<T: 'static>(
+    mut answers: BoxStream<'static, Result<T, Status>>,
+    mut cut_off: BoxFuture<'static, Error>,
+) -> BoxStream<'static, Result<T, Status>> {
+    let mut has_ended = false;
+    let next = move |cx: &mut Context<'_>| {
+        if has_ended {
+            return Poll::Ready(None);
+        }
+        let answer = match answers.poll_next_unpin(cx) {
+            Poll::Ready(answer) => answer,
+            Poll::Pending => Some(Err(ready!(cut_off.poll_unpin(cx)).into())),
+        };
+        has_ended = !matches!(answer, Some(Ok(_)));
+        Poll::Ready(answer)
+    };
+    futures::stream::poll_fn(next).boxed()
 }

@@ -216,6 +216,24 @@ fn leases_are_renewed_through_followers_and_end_by_themselves() {
 }
 
 #[test]
+fn renewals_of_one_stream_are_answered_in_their_order() {
+    let cluster = Cluster::start(3, |_| {});
+    cluster.block_on(async |cluster| {
+        let ttl = |id: i64| if id % 10 == 0 { 600 + id } else { 0 };
+        for id in (10..=100).step_by(10) {
+            cluster.leases(0).lease_grant(LeaseGrantRequest { ttl: ttl(id), id }).await.unwrap();
+        }
+        for member in 0..3 {
+            let renewals = futures::stream::iter((1..=100).map(|id| LeaseKeepAliveRequest { id }));
+            let answers = cluster.leases(member).lease_keep_alive(renewals).await.unwrap().into_inner();
+            let answers: Vec<_> =
+                answers.map(Result::unwrap).map(|answer| (answer.id, answer.ttl)).collect().await;
+            assert_eq!(answers, (1..=100).map(|id| (id, ttl(id))).collect::<Vec<_>>());
+        }
+    });
+}
+
+#[test]
 fn a_watch_on_a_follower_hears_every_write_in_order() {
     let cluster = Cluster::start(3, |_| {});
     let follower = (cluster.leader() + 1) % 3;
