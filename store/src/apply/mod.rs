@@ -24,5 +24,9 @@ pub mod txn;
 pub use applier::{AppliedPosition, Applier, ApplyOptions, FatalError, OpenError, Syncer};
 pub use command::Reply;
 
+// Released programs import these paths.
+#[doc(hidden)]
+pub use crate::mvcc::compare;
+
 #[cfg(test)]
 mod entry_memory_test;

@@ -25,6 +25,14 @@ use crate::metrics::{self, Metrics};
 use crate::middleware::rpc_stats::RpcStats;
 use crate::watch::WatchHub;
 
+// Released programs import these paths.
+#[doc(hidden)]
+pub use self::{CorsPolicy as Visitors, PortRouter as Doors};
+#[doc(hidden)]
+pub mod visitors {
+    pub use super::cors::CorsPolicy as Visitors;
+}
+
 const JSON: &str = "application/json";
 const TEXT: &str = "text/plain; charset=utf-8";
 const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";

@@ -26,3 +26,7 @@ pub use leader::{Change, LeaderMembers, Rules};
 pub use publisher::Publisher;
 pub use steward::Steward;
 pub use table::MemberTable;
+
+// Released programs import these paths.
+#[doc(hidden)]
+pub use crate::{config::ids as identity, consensus::heir};

@@ -54,6 +54,10 @@ use hash::CompactionHashes;
 use read::{ReadError, Reader};
 use value_cache::ValueCache;
 
+// Released programs import these paths.
+#[doc(hidden)]
+pub use crate::limits;
+
 /// The state at one revision. Never changes.
 #[derive(Debug, Clone)]
 pub struct Version {
