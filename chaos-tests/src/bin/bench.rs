@@ -14,10 +14,11 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 const USAGE: &str = "\
 bench                              store --quick, then cluster
 bench store                        three members beside three of stock etcd; rewrites docs/benchmarks.md
-bench store [--quick] [--only PART] [--stock PATH] [--tls]
+bench store [--quick] [--only PART] [--stock PATH] [--tls] [--profile]
                                    the same, but short rounds and no large state (under three minutes), only the rows
                                    whose name holds PART, beside another etcd than the one on the path, or with members
-                                   and clients that talk over TLS; writes nothing
+                                   and clients that talk over TLS, which all write nothing; --profile adds where the members' time goes,
+                                   and needs perf
 bench layouts                      ways to read current values from RocksDB as they age, without a server
 bench node [--quick]               an idle node, the start of pods and 110 probes a second, with the runtime's share
 bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
@@ -82,6 +83,7 @@ fn store_options(words: &[String]) -> Result<store::Options> {
     while let Some(word) = words.next() {
         match (word.as_str(), words.clone().next()) {
             ("--quick", _) => options.quick = true,
+            ("--profile", _) => options.profile = true,
             ("--tls", _) => options.tls = true,
             ("--only", Some(part)) => {
                 options.only = Some(part.clone());

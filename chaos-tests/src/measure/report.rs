@@ -24,12 +24,14 @@ pub struct Report {
     head: String,
     rows: Vec<String>,
     figures: Vec<String>,
+    /// The head of the table and its lines.
+    profile: Vec<String>,
 }
 
 impl Report {
     /// `head` says on what, beside what and how it was measured.
     pub fn new(what: &'static str, stock: &'static str, head: String) -> Self {
-        Self { what, stock, head, rows: Vec::new(), figures: Vec::new() }
+        Self { what, stock, head, rows: Vec::new(), figures: Vec::new(), profile: Vec::new() }
     }
 
     pub fn begin(&self) {
@@ -58,6 +60,18 @@ impl Report {
         self.figures.push(line);
     }
 
+    pub fn profile(&mut self, head: String, line: String) {
+        self.profile.extend(self.profile.is_empty().then_some(head));
+        self.profile.push(line);
+    }
+
+    /// Prints the profile, whose lines would have broken the growing table.
+    pub fn end(&self) {
+        if !self.profile.is_empty() {
+            println!("\n{}", self.profile.join("\n"));
+        }
+    }
+
     /// Keeps the page from its first `##` heading on, which is written by hand.
     pub fn write(&self, path: &Path) -> Result<()> {
         let what = self.what;
@@ -70,6 +84,9 @@ impl Report {
             let head =
                 format!("| less is better | balsa | {} | ratio | aim |\n|---|---|---|---|---|", self.stock);
             let _ = writeln!(text, "\n{head}\n{}", self.figures.join("\n"));
+        }
+        if !self.profile.is_empty() {
+            let _ = writeln!(text, "\n{}", self.profile.join("\n"));
         }
         let before = std::fs::read_to_string(path).unwrap_or_default();
         text.push_str(before.find("\n## ").map_or("", |remarks| &before[remarks..]));

@@ -89,7 +89,8 @@ pub fn run(options: &Options, plan: &Plan, dir: &Path, runtime: &Runtime, report
             ours.push(measure(&groups[0], read, plan.round, runtime)?);
             theirs.push(measure(&groups[1], read, plan.round, runtime)?);
         }
-        report.row(Row { name, aim: "≥ 4", p99_aim: "", ours, theirs });
+        let row = Row { name, aim: "≥ 4", p99_aim: "", ours, theirs };
+        options.report(report, row, &groups[0], || measure(&groups[0], read, plan.round, runtime))?;
     }
     Ok(())
 }

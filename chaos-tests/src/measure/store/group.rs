@@ -181,6 +181,10 @@ impl Group {
         self.members[member].pid()
     }
 
+    pub fn pids(&self) -> impl Iterator<Item = u32> {
+        self.members.iter().map(Process::pid)
+    }
+
     /// Leaves out the pages of the program's file, which all members share and the kernel maps in large pieces.
     pub fn anonymous_mib(&self) -> Spread {
         self.members.iter().map(|member| machine::anonymous_mib(member.pid())).collect()

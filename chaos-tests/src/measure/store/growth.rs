@@ -56,16 +56,17 @@ enum LeaseStep {
 
 async fn leases(endpoint: &str) -> Result<Figures> {
     let steps = [
-        ("100,000 leases: grant all, s", LeaseStep::Grant),
-        ("… renew all, s", LeaseStep::Renew),
-        ("… revoke all, s", LeaseStep::Revoke),
+        ("100,000 leases: grant all, s", LeaseStep::Grant, LEASE_CLIENTS),
+        ("… renew all, s", LeaseStep::Renew, LEASE_CLIENTS),
+        ("… renew all on one stream, s", LeaseStep::Renew, 1),
+        ("… revoke all, s", LeaseStep::Revoke, LEASE_CLIENTS),
     ];
     let mut figures = Vec::new();
-    for (name, step) in steps {
-        let channels = wire::channels(endpoint, LEASE_CLIENTS).await?;
+    for (name, step, count) in steps {
+        let channels = wire::channels(endpoint, count).await?;
         let began = Instant::now();
         let clients = (1..).zip(channels).map(|(first, channel)| async move {
-            let (mut client, ids) = (LeaseClient::new(channel), (first..=LEASES).step_by(LEASE_CLIENTS));
+            let (mut client, ids) = (LeaseClient::new(channel), (first..=LEASES).step_by(count));
             if let LeaseStep::Renew = step {
                 let requests = futures::stream::iter(ids.clone().map(|id| LeaseKeepAliveRequest { id }));
                 let mut answers = client.lease_keep_alive(requests).await?.into_inner();
@@ -113,17 +114,30 @@ async fn one_prefix(endpoint: &str) -> Result<Figures> {
 
 async fn one_key(endpoint: &str) -> Result<Figures> {
     load::fill(endpoint, "one/", 1_000).await?;
-    let began = Instant::now();
+    let client = &mut Client::connect(endpoint, 1).await?[0];
+    let (revision, began) = (client.revision().await?, Instant::now());
     load::rewrite(endpoint, "one/", 1, MILLION as usize).await?;
     let written = Spread::from_iter([began.elapsed().as_secs_f64()]);
-    let client = &mut Client::connect(endpoint, 1).await?[0];
+    let first = RangeRequest { key: load::key("one/", 0), revision, ..Default::default() };
+    let first = time(client, wire::RANGE, &first).await?;
     let list = RangeRequest { key: "one/".into(), range_end: "one0".into(), ..Default::default() };
     let aged = time(client, wire::RANGE, &list).await?;
-    client.compact().await?;
+    let mut compactor = client.clone();
+    let compaction = tokio::spawn(async move { compactor.compact().await });
+    let (put, mut puts) = (PutRequest { key: "other".into(), ..Default::default() }, Vec::new());
+    while puts.is_empty() || !compaction.is_finished() {
+        let began = Instant::now();
+        client.call(wire::PUT, put.encode_to_vec().into()).await?;
+        puts.push(began.elapsed());
+    }
+    compaction.await??;
+    let longest = puts.iter().max().map(|put| put.as_secs_f64() * 1e3);
     Ok(vec![
         ("a million updates of one key: write them, s", written),
+        ("… get its first version, ms", first),
         ("… list it with 999 neighbours, ms", aged),
-        ("… the same after their compaction, ms", time(client, wire::RANGE, &list).await?),
+        ("… the longest put of another key while they are compacted, ms", longest.into_iter().collect()),
+        ("… the list after their compaction, ms", time(client, wire::RANGE, &list).await?),
     ])
 }
 

@@ -8,6 +8,7 @@
 
 mod aged;
 pub mod fan_out;
+mod gateway;
 pub mod group;
 mod growth;
 pub mod huge;
@@ -18,6 +19,7 @@ pub mod line;
 pub mod load;
 mod many_watchers;
 mod ordinary;
+mod profile;
 pub mod socket;
 pub mod wire;
 
@@ -48,9 +50,26 @@ pub struct Options {
     pub stock: Option<PathBuf>,
     /// Members and clients talk over TLS, with certificates that the members make.
     pub tls: bool,
+    /// Each row of the small and the aged state gets one more round of ours under `perf`.
+    pub profile: bool,
 }
 
 impl Options {
+    /// Reports the row, with a profile of `round` if that is asked for.
+    fn report(
+        &self,
+        report: &mut Report,
+        row: Row,
+        ours: &Group,
+        round: impl FnOnce() -> Result<Sample>,
+    ) -> Result<()> {
+        if self.profile && row.ours.iter().all(|sample| sample.cpu_us > 0.0) {
+            report.profile(profile::head(), profile::line(&row, ours, round)?);
+        }
+        report.row(row);
+        Ok(())
+    }
+
     fn wants(&self, name: &str) -> bool {
         self.only.as_ref().is_none_or(|part| name.contains(part.as_str()))
     }
@@ -89,6 +108,12 @@ enum Work {
     OrdinaryKeepAlive {
         streams: usize,
     },
+    CompressedPuts {
+        clients: usize,
+    },
+    Gateway {
+        limit: usize,
+    },
 }
 
 struct Line {
@@ -106,7 +131,11 @@ const fn tonic(name: &'static str, operation: Operation, clients: usize, aim: &'
     Line { name, work: Work::OrdinaryRequests { operation, clients }, aim, p99_aim: "" }
 }
 
-const LINES: [Line; 24] = [
+const fn aimless(name: &'static str, work: Work) -> Line {
+    Line { name, work, aim: "", p99_aim: "" }
+}
+
+const LINES: [Line; 27] = [
     tonic("tonic: put, 1 client", Operation::Put, 1, "≥ 1.2"),
     tonic("tonic: put, 64 clients", Operation::Put, 64, "≥ 3"),
     tonic("tonic: put, 512 clients", Operation::Put, 512, "≥ 3"),
@@ -122,18 +151,16 @@ const LINES: [Line; 24] = [
         aim: "≥ 3",
         p99_aim: "",
     },
-    Line {
-        name: "tonic: deliveries with prev_kv",
-        work: Work::OrdinaryFanOut { prev_kv: true },
-        aim: "",
-        p99_aim: "",
-    },
+    aimless("tonic: deliveries with prev_kv", Work::OrdinaryFanOut { prev_kv: true }),
     Line {
         name: "tonic: lease keep-alive, 64 streams",
         work: Work::OrdinaryKeepAlive { streams: 64 },
         aim: "≥ 1",
         p99_aim: "",
     },
+    aimless("encoded: put with gzip, 64 clients", Work::CompressedPuts { clients: 64 }),
+    aimless("encoded: one key as JSON, 8 clients", Work::Gateway { limit: 1 }),
+    aimless("encoded: page of 500 as JSON, 8 clients", Work::Gateway { limit: 500 }),
     requests("frames: put, 1 client", Operation::Put, 1, ["≥ 1", ""]),
     requests("frames: put, 64 clients", Operation::Put, 64, ["≥ 4", "≤ 0.5"]),
     requests("frames: put, 512 clients", Operation::Put, 512, ["≥ 4", "≤ 0.5"]),
@@ -155,12 +182,7 @@ const LINES: [Line; 24] = [
         aim: "≥ 4",
         p99_aim: "≤ 0.3",
     },
-    Line {
-        name: "frames: lease keep-alive, 64 streams",
-        work: Work::KeepAlive { streams: 64 },
-        aim: "",
-        p99_aim: "",
-    },
+    aimless("frames: lease keep-alive, 64 streams", Work::KeepAlive { streams: 64 }),
 ];
 
 struct Plan {
@@ -200,6 +222,7 @@ pub fn run(options: &Options) -> Result<()> {
         large::run(options, dir.path(), &runtime, &mut report)?;
         huge::run(options, dir.path(), &runtime, &mut report)?;
     }
+    report.end();
     match &options.write_to {
         Some(path) => report.write(path),
         None => Ok(()),
@@ -233,7 +256,8 @@ fn small_state(
             ours.push(measure(&balsa, line.work, plan.round, runtime)?);
             theirs.push(measure(&etcd, line.work, plan.round, runtime)?);
         }
-        report.row(Row { name: line.name, aim: line.aim, p99_aim: line.p99_aim, ours, theirs });
+        let row = Row { name: line.name, aim: line.aim, p99_aim: line.p99_aim, ours, theirs };
+        options.report(report, row, &balsa, || measure(&balsa, line.work, plan.round, runtime))?;
     }
     memory(report, "memory per member after the small rows, MiB", "");
     Ok(())
@@ -253,6 +277,8 @@ fn measure(group: &Group, work: Work, round: Duration, runtime: &Runtime) -> Res
             }
             Work::OrdinaryFanOut { prev_kv } => ordinary::fan_out(&endpoint, prev_kv).await,
             Work::OrdinaryKeepAlive { streams } => ordinary::keep_alive(&endpoint, streams, round).await,
+            Work::CompressedPuts { clients } => ordinary::compressed_puts(&endpoint, clients, round).await,
+            Work::Gateway { limit } => gateway::pages(&endpoint, limit, round).await,
         }
     })
 }

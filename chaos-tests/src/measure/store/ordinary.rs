@@ -40,7 +40,15 @@ pub async fn requests(
     clients: usize,
     round: Duration,
 ) -> Result<Sample> {
-    let clients = Client::connect(endpoint, clients).await?;
+    requests_of(Client::connect(endpoint, clients).await?, operation, round).await
+}
+
+pub async fn compressed_puts(endpoint: &str, clients: usize, round: Duration) -> Result<Sample> {
+    let clients = Client::connect(endpoint, clients).await?.into_iter().map(Client::with_gzip).collect();
+    requests_of(clients, Operation::Put, round).await
+}
+
+async fn requests_of(clients: Vec<Client>, operation: Operation, round: Duration) -> Result<Sample> {
     let (next, deadline) = (Arc::default(), Instant::now() + round);
     together(
         clients.into_iter().map(|client| ask(client, Caller::new(operation, &next, deadline), operation)),

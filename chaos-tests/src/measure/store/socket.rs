@@ -34,6 +34,11 @@ pub fn authority(endpoint: &str) -> Result<(&str, bool)> {
 
 impl Socket {
     pub async fn connect(endpoint: &str) -> Result<Socket> {
+        Self::speaking(endpoint, b"h2").await
+    }
+
+    /// `protocol` is what a TLS handshake offers.
+    pub async fn speaking(endpoint: &str, protocol: &[u8]) -> Result<Socket> {
         let (authority, secured) = authority(endpoint)?;
         let stream = TcpStream::connect(authority).await.context("connect")?;
         stream.set_nodelay(true).context("set an option of the connection")?;
@@ -41,7 +46,7 @@ impl Socket {
             return Ok(Socket::Plain(stream));
         }
         let mut config = unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-        config.alpn_protocols = vec![b"h2".to_vec()];
+        config.alpn_protocols = vec![protocol.to_vec()];
         let name = ServerName::IpAddress(stream.peer_addr().context("look at the connection")?.ip().into());
         let secured = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
         Ok(Socket::Secured(Box::new(secured.context("secure the connection")?)))

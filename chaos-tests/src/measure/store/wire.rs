@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes};
 use http::uri::PathAndQuery;
 use prost::Message;
 use tonic::client::Grpc;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codec::{Codec, CompressionEncoding, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
@@ -84,6 +84,11 @@ impl Client {
     pub async fn connect(endpoint: &str, count: usize) -> Result<Vec<Client>> {
         let client = |channel| Client { grpc: Grpc::new(channel).max_decoding_message_size(usize::MAX) };
         Ok(channels(endpoint, count).await?.into_iter().map(client).collect())
+    }
+
+    /// Compresses its requests.
+    pub fn with_gzip(self) -> Client {
+        Client { grpc: self.grpc.send_compressed(CompressionEncoding::Gzip) }
     }
 
     pub async fn call(&mut self, path: &'static str, message: Bytes) -> Result<Bytes> {
