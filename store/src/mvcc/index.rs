@@ -340,13 +340,14 @@ fn visit_node<B>(
 ) -> ControlFlow<Option<B>> {
     match node {
         Node::Leaf(entries) => {
-            for (key, live) in &entries[entries.partition_point(|(k, _)| **k < *start)..] {
-                if end.is_some_and(|end| **key >= *end) {
-                    return ControlFlow::Break(None);
-                }
-                if let ControlFlow::Break(stop) = visit(key, live) {
-                    return ControlFlow::Break(Some(stop));
-                }
+            // Each key is an allocation of its own. In a loop that only compares, their cache misses overlap.
+            let entries = &entries[entries.iter().take_while(|(key, _)| **key < *start).count()..];
+            let inside = entries.iter().take_while(|(key, _)| end.is_none_or(|end| **key < *end)).count();
+            for (key, live) in &entries[..inside] {
+                visit(key, live).map_break(Some)?;
+            }
+            if inside < entries.len() {
+                return ControlFlow::Break(None);
             }
         }
         Node::Branch(children) => {
