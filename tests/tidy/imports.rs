@@ -10,13 +10,8 @@ pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> 
     let path = Regex::new(r"\b(?:crate|super)::(?:\w+::)*(?:\w+|\{[^;]*\})").expect("a pattern");
     let export = Regex::new(r"(?m)^pub use ([^;]*);").expect("a pattern");
     let (mut named, mut exports) = (BTreeSet::new(), BTreeMap::new());
-    for (file, module) in
-        sources.iter().filter_map(|file| Some((file, module_of(file.strip_prefix(root).ok()?)?)))
-    {
-        let text = super::read(file);
-        let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        let code: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-        let code = code.join("\n");
+    let files = sources.iter().filter_map(|file| Some((file, module_of(file.strip_prefix(root).ok()?)?)));
+    for (module, code) in files.flat_map(|(file, module)| modules_in(module, &super::read(file))) {
         for tree in export.captures_iter(&code) {
             for origin in leaves(&tree[1]) {
                 let name = origin.rsplit("::").next().unwrap_or_default();
@@ -33,6 +28,24 @@ pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> 
         origins.next().map_or(path.clone(), |(_, origin)| origin.clone())
     };
     named.into_iter().filter(|(from, _)| !from.is_empty()).map(|(from, to)| (from, defined(to))).collect()
+}
+
+/// Returns the code of a file's own module, and that of each module written inside it.
+fn modules_in(module: String, text: &str) -> Vec<(String, String)> {
+    let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let (mut own, mut inner) = (String::new(), Vec::new());
+    let mut lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+    while let Some(line) = lines.next() {
+        match line.trim_start_matches("pub ").strip_prefix("mod ").and_then(|rest| rest.strip_suffix(" {")) {
+            Some(name) => {
+                let code: Vec<_> = lines.by_ref().take_while(|line| *line != "}").collect();
+                inner.push((absolute(&module, name), code.join("\n")));
+            }
+            None => own.extend([line, "\n"]),
+        }
+    }
+    inner.push((module, own));
+    inner
 }
 
 fn module_of(file: &Path) -> Option<String> {
