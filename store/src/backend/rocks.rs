@@ -342,6 +342,9 @@ fn family_options(column: Column, cache: &Cache) -> Options {
     options
 }
 
+/// Of a pass over a whole column.
+const READ_AHEAD_BYTES: usize = 256 << 10;
+
 struct RocksView<'a> {
     backend: &'a RocksBackend,
     snapshot: Snapshot<'a>,
@@ -357,6 +360,11 @@ impl View for RocksView<'_> {
     fn cursor(&self, column: Column, lower: &[u8], upper: &[u8]) -> Box<dyn Cursor + '_> {
         let mut options = ReadOptions::default();
         options.set_iterate_lower_bound(lower);
+        // All of `log` is read in one pass, as at a start. Caching its blocks would only evict others.
+        if column == Column::Log && lower.is_empty() && upper.is_empty() {
+            options.fill_cache(false);
+            options.set_readahead_size(READ_AHEAD_BYTES);
+        }
         if !upper.is_empty() {
             options.set_iterate_upper_bound(upper);
         }
