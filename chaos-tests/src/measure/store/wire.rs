@@ -86,9 +86,14 @@ impl Client {
         Ok(channels(endpoint, count).await?.into_iter().map(client).collect())
     }
 
-    /// Compresses its requests.
+    /// Compresses its requests. Stock etcd then compresses its answers.
     pub fn with_gzip(self) -> Client {
-        Client { grpc: self.grpc.send_compressed(CompressionEncoding::Gzip) }
+        Client {
+            grpc: self
+                .grpc
+                .send_compressed(CompressionEncoding::Gzip)
+                .accept_compressed(CompressionEncoding::Gzip),
+        }
     }
 
     pub async fn call(&mut self, path: &'static str, message: Bytes) -> Result<Bytes> {
