@@ -142,8 +142,11 @@ impl Spare {
 
     fn filled(disk: &dyn Disk, dir: &Path, name: &str, bytes: u64) -> io::Result<Spare> {
         let spare = Self::hollow(disk, dir, name, bytes)?;
-        write_zeros(&*spare.file, 0, bytes)?;
-        spare.file.sync_data()?;
+        // The log's own syncs queue behind these on the disk. A whole segment at once would hold them up for tens of milliseconds.
+        for from in (0..bytes).step_by(ZEROS_PER_WRITE) {
+            write_zeros(&*spare.file, from, bytes.min(from + ZEROS_PER_WRITE as u64))?;
+            spare.file.sync_data()?;
+        }
         Ok(spare)
     }
 }
