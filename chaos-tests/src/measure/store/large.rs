@@ -4,7 +4,7 @@ use std::convert::identity;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_proto::etcd::etcdserverpb::{DefragmentRequest, SnapshotRequest};
 use tokio::runtime::Runtime;
@@ -14,6 +14,7 @@ use super::load::{self, Operation};
 use super::socket::channel;
 use super::wire::Client;
 use super::{MEMBERS, Options};
+use crate::lab::eventually;
 use crate::measure::report::{Report, Row};
 use crate::measure::sample::Sample;
 use crate::measure::spread::Spread;
@@ -33,7 +34,13 @@ pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report
     let ours = one(&options.ours(), dir, runtime)?;
     let theirs = one(&options.stock(), dir, runtime)?;
     report.figure("memory per member at 1,000,000 keys × 256 B, MiB", "≤ 0.5", ours.memory, theirs.memory);
-    report.figure("restart to serving at 1,000,000 keys, s", "< 1 s", ours.restart, theirs.restart);
+    report.figure(
+        "restart to serving right after loading 1,000,000 keys, s",
+        "< 1 s",
+        ours.restart,
+        theirs.restart,
+    );
+    report.figure("… once all members are idle, s", "< 1 s", ours.idle_restart, theirs.idle_restart);
     let rows = ours.puts.into_iter().zip(theirs.puts);
     for ((name, ours), (_, theirs)) in rows {
         report.row(Row { name, aim: "", p99_aim: "", ours: vec![ours], theirs: vec![theirs] });
@@ -44,6 +51,7 @@ pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report
 struct Figures {
     memory: Spread,
     restart: Spread,
+    idle_restart: Spread,
     puts: Vec<(&'static str, Sample)>,
 }
 
@@ -54,11 +62,9 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
     let memory = group.resident_mib();
     let leader = group.leader(runtime)?;
     let follower = (leader + 1) % MEMBERS;
-    let mut restart = Spread::default();
-    for _ in 0..RESTARTS {
-        group.stop(follower)?;
-        restart.add(group.resume(follower, runtime)?);
-    }
+    let restart = restarts(&mut group, follower, runtime)?;
+    wait_until_idle(&group)?;
+    let idle_restart = restarts(&mut group, follower, runtime)?;
     let endpoint = group.leader_endpoint(runtime)?;
     let mut puts = vec![("put, 8 clients, 1,000,000 keys: quiet", runtime.block_on(put(&endpoint, QUIET))?)];
     let snapshot = put_during(&endpoint, stream_snapshots(&endpoint));
@@ -77,7 +83,21 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
     puts.push(("… while a member catches up", resumed));
     drop(group);
     std::fs::remove_dir_all(&dir).context("remove the large state")?;
-    Ok(Figures { memory, restart, puts })
+    Ok(Figures { memory, restart, idle_restart, puts })
+}
+
+fn restarts(group: &mut Group, member: usize, runtime: &Runtime) -> Result<Spread> {
+    (0..RESTARTS).map(|_| group.stop(member).and_then(|()| group.resume(member, runtime))).collect()
+}
+
+/// After a bulk load all three members rewrite their files for a while, on the processors that a restart needs.
+fn wait_until_idle(group: &Group) -> Result<()> {
+    eventually("idle members", Duration::from_secs(120), || {
+        let before = group.cpu_seconds();
+        std::thread::sleep(Duration::from_secs(1));
+        ensure!(group.cpu_seconds() - before < 0.2, "they are busy");
+        Ok(())
+    })
 }
 
 async fn put(endpoint: &str, round: Duration) -> Result<Sample> {
