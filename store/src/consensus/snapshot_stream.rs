@@ -20,7 +20,7 @@ use super::snapshot::SnapshotDir;
 use super::types::{SnapshotMeta, Vote};
 use super::{codec, wire};
 use crate::host;
-use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
+use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT, SNAPSHOT_SYNC_BYTES};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReceiveError {
@@ -121,7 +121,7 @@ pub async fn receive_files(
 ) -> Result<Duration, ReceiveError> {
     let mut syncing = Duration::ZERO;
     let mut current: Option<(String, File)> = None;
-    let mut have = (0, 0);
+    let (mut have, mut unsynced) = ((0, 0), 0);
     loop {
         match next(parts).await? {
             Some(Part::Chunk(chunk)) => {
@@ -136,6 +136,11 @@ pub async fn receive_files(
                 }
                 let (_, file) = current.as_mut().expect("set above");
                 file.write_all(&chunk.data)?;
+                unsynced += chunk.data.len();
+                if unsynced >= SNAPSHOT_SYNC_BYTES {
+                    syncing += sync(file.try_clone()?).await?;
+                    unsynced = 0;
+                }
             }
             Some(Part::Trailer(SnapshotTrailer { file_count, total_bytes })) => {
                 syncing += finish(current.take()).await?;
@@ -165,9 +170,13 @@ fn check(chunk: &SnapshotChunk) -> Result<(), ReceiveError> {
     Ok(())
 }
 
-/// Syncs the file, and returns how long that took.
 async fn finish(file: Option<(String, File)>) -> io::Result<Duration> {
     let Some((_, file)) = file else { return Ok(Duration::ZERO) };
+    sync(file).await
+}
+
+/// Returns how long the sync took.
+async fn sync(file: File) -> io::Result<Duration> {
     let began = Instant::now();
     host::spawn_blocking(move || file.sync_all()).await.map_err(io::Error::other)??;
     Ok(began.elapsed())
