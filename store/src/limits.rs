@@ -231,6 +231,8 @@ pub const STATE_SMALL_WRITE_BUFFER_BYTES: usize = 8 << 20;
 
 /// Changes that a start sorts at a time on their way into the index: bounds what it takes of memory beside the index.
 pub const LOAD_CHANGES: usize = 1 << 20;
+/// A start reads a history of more revisions than this on two threads.
+pub const LOAD_ALONE_REVISIONS: i64 = 4096;
 
 /// Log records that one compaction step looks at before its deletes are written and others get a turn. etcd's value.
 pub const COMPACTION_STEP_RECORDS: usize = 1000;

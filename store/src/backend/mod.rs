@@ -114,6 +114,11 @@ pub trait View {
     fn short_cursor(&self, column: Column, upper: &[u8], _skipped: usize) -> Box<dyn Cursor + '_> {
         self.cursor(column, &[], upper)
     }
+
+    /// A cursor for one long pass. It reads ahead, and keeps what it reads out of the caches.
+    fn bulk_cursor(&self, column: Column, lower: &[u8], upper: &[u8]) -> Box<dyn Cursor + '_> {
+        self.cursor(column, lower, upper)
+    }
 }
 
 /// A position in a column. A fresh cursor stands nowhere: seek first.

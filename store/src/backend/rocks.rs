@@ -342,7 +342,7 @@ fn family_options(column: Column, cache: &Cache) -> Options {
     options
 }
 
-/// Of a pass over a whole column.
+/// Of a [bulk cursor](View::bulk_cursor).
 const READ_AHEAD_BYTES: usize = 256 << 10;
 
 struct RocksView<'a> {
@@ -358,29 +358,39 @@ impl View for RocksView<'_> {
     }
 
     fn cursor(&self, column: Column, lower: &[u8], upper: &[u8]) -> Box<dyn Cursor + '_> {
-        let mut options = ReadOptions::default();
-        options.set_iterate_lower_bound(lower);
-        // All of `log` is read in one pass, as at a start. Caching its blocks would only evict others.
-        if column == Column::Log && lower.is_empty() && upper.is_empty() {
-            options.fill_cache(false);
-            options.set_readahead_size(READ_AHEAD_BYTES);
-        }
-        if !upper.is_empty() {
-            options.set_iterate_upper_bound(upper);
-        }
-        let rows = self.snapshot.raw_iterator_cf_opt(self.backend.family(column), options);
-        Box::new(RocksCursor { column, rows, is_short: false })
+        self.cursor_with(column, bounded(lower, upper), false)
     }
 
     fn short_cursor(&self, column: Column, upper: &[u8], skipped: usize) -> Box<dyn Cursor + '_> {
-        let mut options = ReadOptions::default();
+        let mut options = bounded(&[], upper);
         options.set_max_skippable_internal_keys(skipped as u64);
-        if !upper.is_empty() {
-            options.set_iterate_upper_bound(upper);
-        }
-        let rows = self.snapshot.raw_iterator_cf_opt(self.backend.family(column), options);
-        Box::new(RocksCursor { column, rows, is_short: true })
+        self.cursor_with(column, options, true)
     }
+
+    fn bulk_cursor(&self, column: Column, lower: &[u8], upper: &[u8]) -> Box<dyn Cursor + '_> {
+        let mut options = bounded(lower, upper);
+        options.fill_cache(false);
+        options.set_readahead_size(READ_AHEAD_BYTES);
+        self.cursor_with(column, options, false)
+    }
+}
+
+impl RocksView<'_> {
+    fn cursor_with(&self, column: Column, options: ReadOptions, is_short: bool) -> Box<dyn Cursor + '_> {
+        let rows = self.snapshot.raw_iterator_cf_opt(self.backend.family(column), options);
+        Box::new(RocksCursor { column, rows, is_short })
+    }
+}
+
+fn bounded(lower: &[u8], upper: &[u8]) -> ReadOptions {
+    let mut options = ReadOptions::default();
+    if !lower.is_empty() {
+        options.set_iterate_lower_bound(lower);
+    }
+    if !upper.is_empty() {
+        options.set_iterate_upper_bound(upper);
+    }
+    options
 }
 
 struct RocksCursor<'a> {

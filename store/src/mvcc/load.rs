@@ -1,7 +1,4 @@
 //! Start-up: the last revision, the index and the compaction state from the column families, without reading a value.
-//!
-//! The index is rebuilt from `log`, which holds key and metadata of every retained change in order: the last change of a
-//! key tells whether and how it lives.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,12 +6,10 @@ use std::sync::Arc;
 use balsa_proto::store::MemberRecord;
 use prost::Message;
 
-use super::codec::{self, Kind};
-use super::read::{corrupt, log_record};
-use super::{Alarms, Index, Live, Version};
+use super::read::corrupt;
+use super::{Alarms, Version, codec, load_index};
 use crate::auth::record;
 use crate::backend::{Backend, BackendError, Column, View};
-use crate::limits::LOAD_CHANGES;
 use crate::membership::MemberTable;
 use crate::revision::Revision;
 
@@ -54,13 +49,15 @@ pub struct Loaded {
     pub made_unix_ms: Option<i64>,
 }
 
+/// Nothing may write to the backend meanwhile.
 pub fn load(backend: &Arc<dyn Backend>) -> Result<Loaded, BackendError> {
     backend.read(|view| {
         check_format(number(view, FORMAT_VERSION)?)?;
+        let revision = number(view, REVISION)?.unwrap_or(Revision::FRESH_STORE);
         let version = Version {
             backend: backend.clone(),
-            index: load_index(view)?,
-            revision: number(view, REVISION)?.unwrap_or(Revision::FRESH_STORE),
+            index: load_index::load(&**backend, revision)?,
+            revision,
             compact_revision: number(view, COMPACT_SCHEDULED)?.unwrap_or(NEVER_COMPACTED),
             members: Arc::new(load_members(view)?),
             alarms: Arc::new(Alarms::load(view)?),
@@ -81,43 +78,6 @@ fn check_format(found: Option<i64>) -> Result<(), BackendError> {
 pub(crate) fn number(view: &dyn View, key: &[u8]) -> Result<Option<i64>, BackendError> {
     let Some(bytes) = view.get(Column::Meta, key)? else { return Ok(None) };
     codec::parse_i64(&bytes).map(Some).ok_or_else(|| corrupt(Column::Meta, key))
-}
-
-/// A batch of changes is sorted by key before it goes into the index: that is several times faster than one after the other.
-fn load_index(view: &dyn View) -> Result<Index, BackendError> {
-    let mut index = Index::default();
-    let mut changes: Vec<(Arc<[u8]>, Option<Live>)> = Vec::new();
-    let mut cursor = view.cursor(Column::Log, &[], &[]);
-    cursor.seek(&[])?;
-    while let Some((at, bytes)) = cursor.item() {
-        let modified = codec::parse_log_key(at).ok_or_else(|| corrupt(Column::Log, at))?;
-        let (meta, key) = log_record(at, bytes)?;
-        let (create_revision, version, lease) = (meta.create_revision, meta.version, meta.lease);
-        let live = match meta.kind {
-            Kind::Put => Some(Live { modified, create_revision, version, lease }),
-            Kind::Delete => None,
-        };
-        changes.push((Arc::from(key), live));
-        if changes.len() == LOAD_CHANGES {
-            index = merge(&index, std::mem::take(&mut changes));
-        }
-        cursor.next()?;
-    }
-    Ok(merge(&index, changes))
-}
-
-/// The last change of each key counts.
-fn merge(index: &Index, mut changes: Vec<(Arc<[u8]>, Option<Live>)>) -> Index {
-    changes.sort_by(|(a, _), (b, _)| a.cmp(b));
-    let mut changes = changes.into_iter().peekable();
-    let last_of_each = std::iter::from_fn(|| {
-        let mut last = changes.next()?;
-        while let Some(later) = changes.next_if(|(key, _)| *key == last.0) {
-            last = later;
-        }
-        Some(last)
-    });
-    index.merged(last_of_each)
 }
 
 pub(crate) fn load_members(view: &dyn View) -> Result<MemberTable, BackendError> {
