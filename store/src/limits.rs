@@ -81,6 +81,9 @@ pub const MAX_LOG_WRITE_BYTES: usize = 8 * 1024 * 1024;
 /// purge soon gives the disk back.
 pub const LOG_SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
+/// Purges whose segments wait to be removed. Beyond this the log's writes wait too, so that the disk does not fill.
+pub const LOG_PURGES_WAITING: usize = 4;
+
 /// Appended bytes after which the state is synced, so that the log before it may go. Entries are batches, so that their number
 /// says little: with `LOG_KEEP_BYTES` this bounds what the log takes on disk and what a start has to read of it, unless a member
 /// is sent the state (`LOG_TRANSFER_BYTES`).

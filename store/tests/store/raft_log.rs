@@ -151,8 +151,8 @@ fn segments_follow_one_another_and_go_when_purged() {
     let mut records = Records::default();
     records.purge(&log_id(40));
     opened.wal.write(records).expect("writes");
-    assert_eq!(segments(dir.path()).len(), 2);
     drop(opened);
+    assert_eq!(segments(dir.path()).len(), 2);
     let opened = reopen(dir.path()).expect("opens");
     assert_eq!((indexes(&opened), opened.meta.purged), ((41..50).collect(), Some(log_id(40))));
 }

@@ -39,7 +39,7 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// How large a segment of the log is.
     fn segment_bytes(&self) -> u64;
 
-    /// Whether filling a segment with zeros is slow enough to be done in advance.
+    /// Whether filling a segment with zeros, and removing one, are slow enough for threads of their own.
     fn wants_spares(&self) -> bool;
 
     /// Completes when all earlier syncs have. `None` means that a sync is complete when its call returns.

@@ -23,6 +23,7 @@ pub mod index;
 pub mod look;
 pub mod open;
 pub mod record;
+mod remover;
 pub mod segment;
 
 use std::fmt::Debug;
@@ -37,6 +38,7 @@ pub use self::disk::{Disk, HostDisk, LogFile};
 pub use self::index::{Index, Place};
 pub use self::open::{OpenError, Opened, is_own, open};
 use self::record::{Effect, Head, Meta, Records};
+use self::remover::Remover;
 use self::segment::{Segment, Spares};
 use crate::failpoint::{self, Point};
 use crate::metrics::LogMetrics;
@@ -53,6 +55,8 @@ pub struct Wal {
     meta: Meta,
     index: Arc<RwLock<Index>>,
     spares: Spares,
+    /// Dropped before the lock, so that the next to open the log finds no removal under way.
+    remover: Remover,
     metrics: LogMetrics,
     /// Set by a failed write. The file's content is then unknown, so all later writes fail.
     broken: bool,
@@ -103,7 +107,8 @@ impl Wal {
             self.spares.order();
         }
         if purges {
-            self.remove_purged()?;
+            let unused = self.index.write().take_unused(self.segment.number());
+            self.remover.remove(unused)?;
         }
         Ok(())
     }
@@ -118,14 +123,5 @@ impl Wal {
         self.index.write().add_file(number, fresh.file());
         let mut old = std::mem::replace(&mut self.segment, fresh);
         old.append(&record::seal_frame(old.number(), self.next_frame)).map(drop)
-    }
-
-    /// Removes the oldest segments first, so that a power cut leaves no gap in the chain.
-    fn remove_purged(&mut self) -> io::Result<()> {
-        let unused = self.index.write().take_unused(self.segment.number());
-        for number in &unused {
-            self.disk.remove(&self.dir.join(segment::file_name(*number)))?;
-        }
-        if unused.is_empty() { Ok(()) } else { self.disk.sync_dir(&self.dir) }
     }
 }

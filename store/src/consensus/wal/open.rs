@@ -12,6 +12,7 @@ use parking_lot::RwLock;
 use super::disk::{Disk, LogFile};
 use super::frame::{self, Found};
 use super::record::{self, Effect, Head, Meta, RecordError};
+use super::remover::Remover;
 use super::segment::{self, Segment, Spare, Spares};
 use super::{Index, Wal};
 use crate::metrics::LogMetrics;
@@ -70,6 +71,7 @@ pub fn open(
     let Replay { meta, index, next_frame, .. } = replay;
     let index = Arc::new(RwLock::new(index));
     let spares = Spares::start(disk.clone(), dir).map_err(failed)?;
+    let remover = Remover::start(disk.clone(), dir).map_err(failed)?;
     let wal = Wal {
         disk,
         dir: dir.to_owned(),
@@ -79,6 +81,7 @@ pub fn open(
         meta: meta.clone(),
         index: index.clone(),
         spares,
+        remover,
         metrics,
         broken: false,
         _lock: lock,

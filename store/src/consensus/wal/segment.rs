@@ -17,7 +17,9 @@ pub const SPARE_SUFFIX: &str = ".tmp";
 /// The upper bound of a head's size: an identity, a vote and two log ids.
 pub const HEAD_ROOM_BYTES: usize = 512;
 pub const SEAL_ROOM_BYTES: usize = 64;
-const ZEROS_PER_WRITE: usize = 1 << 20;
+/// Linux may cache a write as one piece of its length, and each later sync then walks over the whole piece.
+const ZEROS_PER_WRITE: usize = 16 << 10;
+const ZEROS_PER_SYNC: usize = 1 << 20;
 
 /// The names of spare files before they become segments. A number follows `spare-`.
 const FIRST: &str = "first";
@@ -143,8 +145,8 @@ impl Spare {
     fn filled(disk: &dyn Disk, dir: &Path, name: &str, bytes: u64) -> io::Result<Spare> {
         let spare = Self::hollow(disk, dir, name, bytes)?;
         // The log's own syncs queue behind these on the disk. A whole segment at once would hold them up for tens of milliseconds.
-        for from in (0..bytes).step_by(ZEROS_PER_WRITE) {
-            write_zeros(&*spare.file, from, bytes.min(from + ZEROS_PER_WRITE as u64))?;
+        for from in (0..bytes).step_by(ZEROS_PER_SYNC) {
+            write_zeros(&*spare.file, from, bytes.min(from + ZEROS_PER_SYNC as u64))?;
             spare.file.sync_data()?;
         }
         Ok(spare)
