@@ -121,7 +121,7 @@ pub const MAX_RECORD_BYTES: usize = 48 * 1024 * 1024;
 
 /// Bytes of one snapshot chunk. Large enough that the frame costs nothing, small enough for several in flight.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
-/// Bytes of a received snapshot between two syncs. Every other sync on the disk queues behind them.
+/// Bytes of a snapshot that are synced, or freed, at a time. Every other sync on the disk queues behind them.
 pub const SNAPSHOT_SYNC_BYTES: usize = 4 << 20;
 
 /// Chunks read ahead of the network while a snapshot is sent.

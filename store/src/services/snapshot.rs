@@ -5,8 +5,7 @@
 //! chunk per place in the channel. A client that goes away ends the work at its next step. Half of the time it rests, since
 //! writers wait while readers of the whole state have the processor.
 
-use std::fs::File;
-use std::io::{BufWriter, Read, Seek, SeekFrom};
+use std::io::BufWriter;
 use std::time::Instant;
 
 use balsa_proto::etcd::etcdserverpb::SnapshotResponse;
@@ -23,6 +22,7 @@ use crate::context::{CLUSTER_VERSION, MemberContext};
 use crate::error::Error;
 use crate::host::{self, Pace};
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
+use crate::snapshot_file::spool::Spool;
 use crate::snapshot_file::{FileError, export};
 
 type Chunks = mpsc::Sender<Result<SnapshotResponse, Status>>;
@@ -66,8 +66,8 @@ fn build(
     context: &MemberContext,
     files: &SnapshotRoot,
     wanted: impl Fn() -> bool,
-) -> Result<(File, u64), FileError> {
-    let mut file = files.temporary_file().map_err(FileError::Write)?;
+) -> Result<(Spool, u64), FileError> {
+    let mut file = Spool::new(files.temporary_file().map_err(FileError::Write)?);
     let mut outcome: Result<u64, FileError> = Err(FileError::Unwanted);
     let pace = Pace::begin();
     let step = || {
@@ -81,18 +81,17 @@ fn build(
 }
 
 async fn send(
-    file: &mut File,
+    file: &mut Spool,
     total_bytes: u64,
     shutdown: &CancellationToken,
     chunks: &Chunks,
 ) -> Result<(), FileError> {
-    file.seek(SeekFrom::Start(0)).map_err(FileError::Read)?;
     let pace = Pace::begin();
     let mut hash = Sha256::new();
     let mut remaining_bytes = total_bytes;
     while remaining_bytes > 0 {
         let mut blob = vec![0; remaining_bytes.min(SNAPSHOT_CHUNK_BYTES as u64) as usize];
-        file.read_exact(&mut blob).map_err(FileError::Read)?;
+        file.drain(&mut blob).map_err(FileError::Read)?;
         hash.update(&blob);
         remaining_bytes -= blob.len() as u64;
         if shutdown.is_cancelled() {

@@ -17,6 +17,7 @@ pub mod reader;
 pub mod records;
 pub mod restore;
 pub mod seal;
+pub(crate) mod spool;
 pub mod status;
 pub mod writer;
 
