@@ -28,8 +28,12 @@ pub enum Outcome {
 
 #[deprecated(note = "use `catch_up::pass`, which keeps the routes from pass to pass")]
 pub fn read(mvcc: &Mvcc, followers: &[Follower]) -> Result<Vec<Caught>, BackendError> {
+    // A pass that meets a compacted watcher reads nothing for the others, so those stay out of it.
+    let compacted = mvcc.compact_revision();
+    let (gone, readable): (Vec<_>, Vec<_>) =
+        followers.iter().cloned().partition(|follower| follower.next_revision < compacted);
     let mut backlog = Backlog::default();
-    followers.iter().for_each(|follower| backlog.insert(follower.clone()));
+    readable.into_iter().for_each(|follower| backlog.insert(follower));
     let Pass { newest, mut events, released } = pass(mvcc, &mut backlog)?;
     let compact_revision = mvcc.compact_revision();
     let caught = |Follower { watcher, next_revision }| {
@@ -41,5 +45,5 @@ pub fn read(mvcc: &Mvcc, followers: &[Follower]) -> Result<Vec<Caught>, BackendE
         };
         Caught { watcher, outcome }
     };
-    Ok(released.into_iter().chain(backlog.release(i64::MAX, usize::MAX)).map(caught).collect())
+    Ok(gone.into_iter().chain(released).chain(backlog.release(i64::MAX, usize::MAX)).map(caught).collect())
 }

@@ -13,9 +13,11 @@ use super::{StreamOptions, WatchHub, WatchStream};
 use crate::apply::{AppliedPosition, Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
 use crate::limits::{CATCH_UP_RELEASES, HUB_HISTORY_REVISIONS, STREAM_INBOX_EVENTS};
+use crate::mvcc::{KeyRange, Mvcc};
 
 struct Store {
     applier: Applier,
+    mvcc: Mvcc,
     hub: WatchHub,
     log_index: u64,
 }
@@ -23,8 +25,8 @@ struct Store {
 impl Store {
     fn new() -> Self {
         let backend: Arc<dyn Backend> = Arc::new(MemoryBackend::new());
-        let (applier, _, hub, _) = Applier::open(backend, ApplyOptions::default()).expect("opens");
-        Self { applier, hub, log_index: 0 }
+        let (applier, mvcc, hub, _) = Applier::open(backend, ApplyOptions::default()).expect("opens");
+        Self { applier, mvcc, hub, log_index: 0 }
     }
 
     fn apply(&mut self, op: Op) {
@@ -417,4 +419,33 @@ async fn a_replaced_state_repeats_nothing() {
     let mut last = vec![next(&mut stream).await, next(&mut stream).await, next(&mut stream).await];
     last.sort();
     assert_eq!(last, ["0 6:+c @6", "1 6:+c @6", "2 6:+c @6"]);
+}
+
+#[test]
+#[allow(deprecated)]
+fn the_released_catch_up_answers_each_follower() {
+    use super::catch_up::{Follower, Outcome, read};
+    use super::watcher::{Token, Watcher};
+
+    let mut store = Store::new();
+    ["a", "b", "c"].iter().for_each(|key| store.put(key, "v"));
+    store.compact(3);
+    let follower = |next_revision: i64| {
+        let (token, range) = (Token(next_revision.cast_unsigned()), KeyRange::all());
+        let watcher = Watcher { token, range, no_put: false, no_delete: false, inbox: Arc::default() };
+        Follower { watcher: Arc::new(watcher), next_revision }
+    };
+    let outcomes = |from: &[i64]| {
+        let followers: Vec<_> = from.iter().copied().map(follower).collect();
+        let mut caught = read(&store.mvcc, &followers).expect("reads");
+        caught.sort_by_key(|caught| caught.watcher.token);
+        let told = caught.into_iter().map(|caught| match caught.outcome {
+            Outcome::Compacted { compact_revision } => Err(compact_revision),
+            Outcome::Events { revision, events, .. } => {
+                Ok((events.iter().map(|event| event.revision()).collect::<Vec<_>>(), revision))
+            }
+        });
+        told.collect::<Vec<_>>()
+    };
+    assert_eq!(outcomes(&[2, 3, 4, 9]), [Err(3), Ok((vec![3, 4], 4)), Ok((vec![4], 4)), Ok((vec![], 8))]);
 }
