@@ -1,7 +1,7 @@
 //! Reads of the far past: one walk over the versions of a range.
 //!
-//! The walk also meets keys that were deleted before the revision, and their tombstones. It gives up when they would cost more than
-//! a replay of the changes since the revision, so no read costs more than its rows and those changes.
+//! The walk also meets keys that were deleted before the revision, and their tombstones. It gives up when those keys, or the
+//! tombstones before one key, would cost more than a replay of the changes since the revision.
 
 use std::collections::BTreeMap;
 
