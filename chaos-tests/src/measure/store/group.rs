@@ -153,7 +153,9 @@ impl Group {
         self.members[member] = self.launch(member)?;
         let endpoint = self.endpoint(member);
         loop {
-            if runtime.block_on(reads(&endpoint)).is_ok() {
+            // A member may take the question and never answer.
+            let read = async { tokio::time::timeout(PATIENCE, reads(&endpoint)).await };
+            if let Ok(Ok(())) = runtime.block_on(read) {
                 return Ok(started.elapsed().as_secs_f64());
             }
             anyhow::ensure!(started.elapsed() < PATIENCE, "{}", self.members[member].log_tail(10));

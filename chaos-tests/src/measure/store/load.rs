@@ -47,6 +47,17 @@ pub enum Operation {
 
 /// One round: `clients` go on for `round`.
 pub async fn run(endpoint: &str, operation: Operation, clients: usize, round: Duration) -> Result<Sample> {
+    let (latencies, took) = latencies(endpoint, operation, clients, round).await?;
+    Ok(Sample::of(latencies, took))
+}
+
+/// The latency of each operation of one round, and how long the round took.
+pub async fn latencies(
+    endpoint: &str,
+    operation: Operation,
+    clients: usize,
+    round: Duration,
+) -> Result<(Vec<Duration>, Duration)> {
     let next = Arc::new(AtomicU64::new(0));
     let mut lines = Vec::new();
     while lines.len() * CLIENTS_PER_LINE < clients {
@@ -67,7 +78,7 @@ pub async fn run(endpoint: &str, operation: Operation, clients: usize, round: Du
     for worker in workers {
         latencies.append(&mut worker.await.context("a client panicked")??);
     }
-    Ok(Sample::of(latencies, started.elapsed()))
+    Ok((latencies, started.elapsed()))
 }
 
 /// Drives the clients of one connection until each has had enough.
