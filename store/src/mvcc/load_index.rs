@@ -139,7 +139,8 @@ fn overlaid(runs: Batch) -> impl Iterator<Item = Change> {
     })
 }
 
-/// What a merge has left of a run; never empty. The greatest has the least key and, among equal keys, the newest change.
+/// Holds the changes of one run that are not merged yet, and is never empty.
+/// The heap yields the run with the least next key first. Among equal keys it yields the newest run.
 struct Rest {
     number: usize,
     changes: std::vec::IntoIter<Change>,
