@@ -90,14 +90,14 @@ impl Herald {
     /// Tolerates silence for 1.25 election timeouts, since a heartbeat may be in flight.
     async fn is_cut_off(&mut self, is_leader: bool) -> bool {
         let longest = self.election_timeout * 5 / 4;
-        let silence = if is_leader {
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            metrics.last_quorum_acked.as_ref().map(|acked| acked.elapsed())
+        let acked = self.raft.metrics().borrow_watched().last_quorum_acked.filter(|_| is_leader);
+        let silence = if let Some(acked) = acked {
+            Some(acked.elapsed())
         } else if self.silence.not_before.is_some_and(|moment| Instant::now() < moment) {
             None
         } else {
-            // Every message of a leader renews the vote for it.
+            // Every message of a leader renews the vote for it. A leader that no majority has answered yet counts from its
+            // election.
             let renewed = self.raft.with_raft_state(|state| state.vote_last_modified()).await.ok().flatten();
             let silence = renewed.map(|renewed| renewed.elapsed());
             self.silence.not_before = silence.map(|silence| Instant::now() + longest.saturating_sub(silence));

@@ -13,6 +13,7 @@
 pub mod addresses;
 pub mod apply_thread;
 pub mod codec;
+mod confirmations;
 pub mod hand_over;
 pub mod heir;
 pub mod leader_stamp;

@@ -155,7 +155,7 @@ impl Peer for PeerService {
         _: Request<pb::ReadIndexRequest>,
     ) -> Result<Response<pb::ReadIndexResponse>, Status> {
         self.must_lead()?;
-        let index = read_index::confirm(&self.raft).await?;
+        let index = read_index::confirmed_index(&self.raft, &self.consensus.inner.routes).await?;
         Ok(Response::new(pb::ReadIndexResponse { index }))
     }
 

@@ -22,6 +22,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::addresses::Addresses;
+use super::confirmations::Confirmations;
 use super::peer_traffic::Outbound;
 use super::{ConsensusHandle, MemberNode};
 use crate::config::parse_urls;
@@ -75,6 +76,7 @@ struct Inner {
     ping_interval: Duration,
     channels: Mutex<BTreeMap<(Lane, String), PeerChannel>>,
     metrics: PeerMetrics,
+    confirmations: Confirmations,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -94,7 +96,18 @@ impl Peers {
     ) -> Self {
         let channels = Mutex::default();
         let addresses = Addresses::new(table.clone());
-        let inner = Inner { cluster_id, own_id, table, addresses, dialer, ping_interval, channels, metrics };
+        let confirmations = Confirmations::default();
+        let inner = Inner {
+            cluster_id,
+            own_id,
+            table,
+            addresses,
+            dialer,
+            ping_interval,
+            channels,
+            metrics,
+            confirmations,
+        };
         Peers { inner: Arc::new(inner), own_url: None }
     }
 
@@ -134,6 +147,10 @@ impl Peers {
 
     pub fn addresses(&self) -> Addresses {
         self.inner.addresses.clone()
+    }
+
+    pub(super) fn confirmations(&self) -> &Confirmations {
+        &self.inner.confirmations
     }
 
     fn channel(&self, lane: Lane, url: String) -> Result<PeerChannel, BadUrl> {

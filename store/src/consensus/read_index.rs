@@ -6,12 +6,16 @@
 use std::time::Duration;
 
 use balsa_proto::store::ReadIndexRequest;
-use openraft::ReadPolicy;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::errors::RaftError;
+use openraft::{ReadPolicy, ServerState};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use super::confirmations::{Confirmations, Sent};
 use super::peers::Lane;
 use super::raft::Raft;
+use super::types::LogId;
 use super::{Leadership, Routes, until_another_leads};
 use crate::error::Error;
 use crate::host::watch;
@@ -69,7 +73,7 @@ impl ReadRounds {
 
     async fn attempt(&self, leadership: &Leadership) -> Result<u64, Error> {
         match leadership {
-            Leadership { is_leader: true, .. } => confirm(&self.raft).await,
+            Leadership { is_leader: true, .. } => confirmed_index(&self.raft, &self.routes).await,
             Leadership { leader: Some(leader), .. } => self.ask(*leader).await,
             Leadership { leader: None, .. } => Err(Error::NoLeader),
         }
@@ -88,10 +92,49 @@ impl ReadRounds {
 }
 
 /// Confirms with a majority that this member still leads, and returns the read index.
+pub async fn confirmed_index(raft: &Raft, routes: &Routes) -> Result<u64, Error> {
+    let confirmations = routes.peers.confirmations();
+    let round = confirmations.begin_round();
+    let read_at = read_log_id(raft).await?;
+    let confirmed = until_confirmed(raft, confirmations, Sent { term: read_at.leader_id.term, round });
+    // Raft waits as long for its own confirmation.
+    let patience = Duration::from_millis(raft.config().election_timeout_max);
+    tokio::time::timeout(patience, confirmed).await.unwrap_or(Err(Error::NotLeader))?;
+    Ok(read_at.index)
+}
+
+#[deprecated(note = "late answers can make this confirm a replaced leader: use `Consensus::submit_read`")]
 pub async fn confirm(raft: &Raft) -> Result<u64, Error> {
+    Ok(read_log_id(raft).await?.index)
+}
+
+/// Makes raft send heartbeats, and returns an entry of this leader's term that is no older than any committed one.
+async fn read_log_id(raft: &Raft) -> Result<LogId, Error> {
     match raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
-        Ok(linearizer) => Ok(linearizer.read_log_id().log_id().index),
-        Err(openraft::errors::RaftError::APIError(_)) => Err(Error::NotLeader),
-        Err(openraft::errors::RaftError::Fatal(_)) => Err(Error::Stopped),
+        Ok(linearizer) => Ok(*linearizer.read_log_id().log_id()),
+        Err(RaftError::APIError(_)) => Err(Error::NotLeader),
+        Err(RaftError::Fatal(_)) => Err(Error::Stopped),
+    }
+}
+
+/// Usually returns at once, because the answers that satisfied raft were noted before it got them.
+async fn until_confirmed(raft: &Raft, confirmations: &Confirmations, since: Sent) -> Result<(), Error> {
+    let (mut server, mut answered) = (raft.server_metrics(), confirmations.watch());
+    loop {
+        {
+            let now = server.borrow_watched();
+            if now.state != ServerState::Leader || now.vote.leader_id.term != since.term {
+                return Err(Error::NotLeader);
+            }
+            let voter_sets = now.membership_config.membership().get_joint_config();
+            if answered.borrow_and_update().confirms(since, now.id, voter_sets) {
+                return Ok(());
+            }
+        }
+        tokio::select! {
+            biased;
+            changed = answered.changed() => changed?,
+            changed = server.changed() => changed.map_err(|_| Error::Stopped)?,
+        }
     }
 }

@@ -15,8 +15,8 @@ use futures::{FutureExt, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
+    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkV2, Snapshot};
 use tokio::sync::mpsc;
@@ -24,6 +24,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status, Streaming};
 
+use super::confirmations::Sent;
 use super::overdue::{Movement, Unanswered, end_overdue, while_moving};
 use super::peers::{Client, Lane, Peers, says_removed};
 use super::snapshot::SnapshotFiles;
@@ -116,6 +117,7 @@ impl Link {
         request: AppendEntriesRequest<TypeConfig>,
         ttl: Duration,
     ) -> AppendResult {
+        let sent = self.peers.confirmations().sending(request.vote.leader_id.term);
         let request = wire::append_to(&request);
         let kept = self.lone.take();
         let exchange = async {
@@ -130,9 +132,17 @@ impl Link {
         };
         let (answer, open) = self.bounded(RPCTypes::AppendEntries, ttl, exchange).await?;
         let answer = append_answer(Ok(answer));
+        self.note_answer(&answer, sent);
         // The other side ends a stream with its first refusal.
         self.lone = matches!(answer, Ok(Ok(_))).then_some(open);
         answer
+    }
+
+    /// A conflict confirms the leader too: the member checks the vote before the log.
+    fn note_answer(&self, answer: &AppendResult, sent: Sent) {
+        if matches!(answer, Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) {
+            self.peers.confirmations().note_answer(self.target, sent);
+        }
     }
 
     async fn bounded<T>(
@@ -198,15 +208,24 @@ impl RaftNetworkV2<TypeConfig> for Link {
                 return Ok(futures::stream::iter([answer]).boxed());
             }
             let mut client = self.client(Lane::Raft)?;
-            let first = wire::append_to(&first);
-            let second = second.flatten().map(|request| wire::append_to(&request));
-            let rest = input.map(|request| wire::append_to(&request));
-            let requests = futures::stream::iter(std::iter::once(first).chain(second)).chain(rest);
             let unanswered = Unanswered::default();
-            let sent = unanswered.clone();
-            let call = client.stream_append(requests.inspect(move |_| sent.sent()));
+            let (stamps, mut stamped) = mpsc::unbounded_channel();
+            let (due, confirmations) = (unanswered.clone(), self.peers.confirmations().clone());
+            let requests = futures::stream::iter(std::iter::once(first).chain(second.flatten())).chain(input);
+            let call = client.stream_append(requests.map(move |request| {
+                due.sent();
+                // One stamp for each unanswered request, so the stream's window bounds them. The receiver ends with the stream.
+                let _ = stamps.send(confirmations.sending(request.vote.leader_id.term));
+                wire::append_to(&request)
+            }));
             let answers = self.bounded(RPCTypes::AppendEntries, option.hard_ttl(), call).await?.into_inner();
-            Ok(end_overdue(answers, unanswered, APPEND_ANSWER_TIMEOUT).map(append_answer).boxed())
+            let answers = end_overdue(answers, unanswered, APPEND_ANSWER_TIMEOUT).map(append_answer);
+            let noted = answers.inspect(move |answer| {
+                if let Ok(sent) = stamped.try_recv() {
+                    self.note_answer(answer, sent);
+                }
+            });
+            Ok(noted.boxed())
         }
         .boxed()
     }
