@@ -130,6 +130,17 @@ fn leaders(trace: &str) -> impl Iterator<Item = (u64, String)> {
 /// One election timeout, 300 ms here, until it is plain that the disk hangs, and two for an election.
 const TAKE_OVER_MAX_MS: u64 = 900;
 
+/// The operator stops each member as soon as its removal is answered. The seeds vary which member leads, and which stays.
+#[test]
+fn the_last_voter_goes_on_after_two_removals_at_once() {
+    for seed in 0..6 {
+        let first = seed as usize % 3;
+        let places = [first, (first + 1 + seed as usize / 3) % 3];
+        let removals = places.map(|place| Timed { at_ms: 3_000, for_ms: 0, fault: Fault::Replace(place) });
+        check(&Options { faults: Faults::Given(removals.into()), members: 3, ..options(seed) });
+    }
+}
+
 #[test]
 fn a_violation_leaves_a_folder_and_the_command_that_plays_it_again() {
     let runs = tempfile::tempdir().expect("a temporary folder");

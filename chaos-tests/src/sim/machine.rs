@@ -62,6 +62,11 @@ impl Machine {
         self.local_us += step_us + step_us * clock.drift_ppm / MILLION;
     }
 
+    /// The time that has passed and that it has not lived through yet.
+    pub fn lag(&self) -> Duration {
+        Duration::from_millis((self.local_us / 1000 - self.lived_ms).max(0).unsigned_abs())
+    }
+
     /// Lives through what has passed until `now_ms`.
     pub fn live(&mut self, now_ms: u64, clock: Clock) {
         self.turn_ms = now_ms;

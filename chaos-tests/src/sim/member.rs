@@ -99,11 +99,24 @@ impl SimMember {
         match (&self.machine, service) {
             (Some(machine), Some(service)) => {
                 let call = arrival.call;
-                let serving = machine.handle().spawn(serve(network.clone(), arrival, service));
+                // A paused machine lives through its pause in one turn. A sole voter would grant a lease at the start of that
+                // turn and end it early. Any other member waits for a majority, which answers after the turn.
+                let lag = seat.consensus.as_ref().is_some_and(has_one_voter).then(|| machine.lag());
+                let serving = serve(network.clone(), arrival, service);
+                let serving = machine.handle().spawn(async move {
+                    if let Some(lag) = lag {
+                        tokio::time::sleep(lag).await;
+                    }
+                    serving.await;
+                });
                 network.ends_with(call, serving.abort_handle());
             }
             _ => network.send(arrival.call, false, Packet::Refused),
         }
+    }
+
+    pub fn runs_as(&self, id: u64) -> bool {
+        !self.is_replaced && self.identity.ids.1 == id
     }
 
     pub fn serves_clients(&self) -> bool {
@@ -116,6 +129,10 @@ impl SimMember {
         let leadership = seat.consensus.as_ref()?.leadership();
         leadership.is_leader.then_some(leadership.term)
     }
+}
+
+fn has_one_voter(consensus: &ConsensusHandle) -> bool {
+    consensus.members().iter().filter(|member| !member.is_learner).count() == 1
 }
 
 /// Stopped when the caller is gone.

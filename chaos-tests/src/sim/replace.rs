@@ -21,7 +21,8 @@ const REMOVE_TRIES: usize = 4;
 
 /// What the world has to do about a member.
 pub enum Order {
-    Removed(Place),
+    /// With the id that it had.
+    Removed(Place, u64),
     /// With its new id.
     Added(Place, u64),
 }
@@ -50,11 +51,16 @@ pub async fn remove(desk: Desk, place: Place, id: u64, orders: Orders) {
     for at in others(&desk, place).cycle().take(REMOVE_TRIES) {
         let mut client = ClusterClient::new(desk.channel(at));
         let removed = tokio::time::timeout(TIMEOUT, client.member_remove(MemberRemoveRequest { id })).await;
-        let is_removed = matches!(removed, Ok(Ok(_)));
+        let is_removed = match &removed {
+            Ok(Ok(_)) => true,
+            // An earlier try succeeded without an answer.
+            Ok(Err(status)) => status.code() == tonic::Code::NotFound,
+            Err(_) => false,
+        };
         desk.trace
             .event(CLIENTS, || format!("remove {}: {}", name(place), said(removed.map(|r| r.map(drop)))));
         if is_removed {
-            return orders.give(Order::Removed(place));
+            return orders.give(Order::Removed(place, id));
         }
         tokio::time::sleep(RETRY_AFTER).await;
     }

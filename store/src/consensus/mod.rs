@@ -95,6 +95,12 @@ pub trait Consensus: Send + Sync + 'static {
     fn members(&self) -> Members;
     fn watch_members(&self) -> watch::Receiver<Members>;
 
+    /// Whether a majority may still need member `id`, as far as this member knows. That holds until a membership without it
+    /// is committed: a power cut can undo one that is not.
+    fn may_need(&self, id: u64) -> bool {
+        self.members().iter().any(|member| member.id == id)
+    }
+
     /// A change of the membership was begun and is not complete.
     fn is_changing(&self) -> bool;
 
@@ -202,6 +208,10 @@ impl dyn Consensus {
     pub async fn transfer_leader(&self, target: u64) -> Result<(), Error> {
         if !self.leadership().is_leader {
             return Err(Error::NotLeader);
+        }
+        // Raft would stop taking writes and wait for an election, which a sole voter never holds.
+        if target == self.member_id() {
+            return Ok(());
         }
         if !self.members().iter().any(|member| member.id == target && !member.is_learner) {
             return Err(Error::BadLeaderTransferee);

@@ -226,8 +226,7 @@ pub struct StampCheck {
 impl StampCheck {
     /// Raft may still need the vote of a member that the table has removed already.
     fn is_removed(&self, from: u64) -> bool {
-        self.table.borrow().is_removed(from)
-            && !self.consensus.members().iter().any(|member| member.id == from)
+        self.table.borrow().is_removed(from) && !self.consensus.may_need(from)
     }
 }
 

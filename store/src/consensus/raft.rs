@@ -54,6 +54,8 @@ pub(super) struct Inner {
     pub metrics: Arc<Metrics>,
     pub stamp: LeaderStamp,
     pub stopped: CancellationToken,
+    /// Cancelled once this member knows that it was removed.
+    pub removed: CancellationToken,
     /// The reason for a stop that raft did not cause. It is set before `stopped` is cancelled.
     pub refusal: OnceLock<TooNew>,
 }
@@ -163,6 +165,17 @@ impl Consensus for RaftConsensus {
 
     fn watch_members(&self) -> watch::Receiver<Members> {
         self.inner.routes.members.clone()
+    }
+
+    fn may_need(&self, id: u64) -> bool {
+        // The leader stops sending to a removed member before the change commits. That member learns of it from a refusal.
+        if id == self.member_id() && self.inner.removed.is_cancelled() {
+            return false;
+        }
+        let metrics = self.inner.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let configs = [&metrics.membership_config, &metrics.committed_membership_config];
+        configs.iter().any(|config| config.membership().get_node(&id).is_some())
     }
 
     fn is_changing(&self) -> bool {

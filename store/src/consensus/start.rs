@@ -229,6 +229,7 @@ pub async fn start(
         metrics: metrics.clone(),
         stamp,
         stopped,
+        removed: settings.removed,
         refusal: OnceLock::new(),
     };
     Ok(Started { raft: RaftConsensus { inner: Arc::new(inner) }, snapshots })

@@ -116,7 +116,7 @@ impl LeaderMembers {
     /// The change stands already: that raft follows late, or under another leader, is not an error.
     async fn wait_for_raft(&self, arrived: Arrived) {
         let consensus = &self.context.consensus;
-        // A leader that removes itself hears nothing of the end: its heir does the rest.
+        // The heir of a leader that removes itself does the rest. The member that the client asked waits for that.
         if arrived == Arrived::Gone(consensus.member_id()) {
             return;
         }

@@ -3,12 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_proto::store::ReadIndexRequest;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::plan::{self, Action, Situation};
 use super::table::MemberTable;
 use crate::consensus::ConsensusHandle;
+use crate::consensus::peers::{Lane, says_removed};
 use crate::host::watch;
 use crate::limits::MAX_VOTER_LAG_ENTRIES;
 
@@ -29,7 +33,7 @@ impl Steward {
         let mut looks = tokio::time::interval(self.election_timeout / 4);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            if self.is_out() {
+            if self.is_out().await {
                 return self.removed.cancel();
             }
             while self.consensus.leadership().is_leader && self.step().await {
@@ -52,11 +56,30 @@ impl Steward {
         }
     }
 
-    /// Raft still counts a member for some moments after its removal; until then it must go on.
-    fn is_out(&self) -> bool {
-        let own = self.consensus.member_id();
-        let in_raft = self.consensus.members().iter().any(|member| member.id == own);
-        !in_raft && self.table.borrow().is_removed(own)
+    /// Raft may need a member for some moments after its removal from the table; until then it must go on.
+    async fn is_out(&self) -> bool {
+        let (own, table) = (self.consensus.member_id(), self.table.borrow().clone());
+        if table.is_removed(own) && !self.consensus.may_need(own) {
+            return true;
+        }
+        // The leader sends a removed member nothing more. A voter that missed the news is refused when it stands for election,
+        // but a learner never stands.
+        let leadership = self.consensus.leadership();
+        let is_learner = self.consensus.members().iter().any(|member| member.id == own && member.is_learner);
+        let is_in_doubt = table.is_removed(own) || (is_learner && leadership.leader.is_none());
+        is_in_doubt && !leadership.is_leader && self.is_refused(&table).await
+    }
+
+    /// Asks the voters whether this member still belongs to the cluster.
+    async fn is_refused(&self, table: &MemberTable) -> bool {
+        let voters =
+            table.voters().filter_map(|voter| self.consensus.member_client(Lane::Forward, voter.member_id));
+        // Any call would do. This one changes nothing.
+        let calls = voters.map(|mut voter| async move { voter.read_index(ReadIndexRequest {}).await });
+        let answers: FuturesUnordered<_> = calls.collect();
+        let refused =
+            answers.any(|answer| std::future::ready(answer.is_err_and(|status| says_removed(&status))));
+        tokio::time::timeout(self.election_timeout / 4, refused).await.unwrap_or(false)
     }
 
     /// True if it may be worth looking for the next one at once.

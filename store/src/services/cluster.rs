@@ -49,6 +49,37 @@ impl ClusterService {
         tokio::time::timeout(patience, attempts).await.unwrap_or(Err(Error::Timeout))
     }
 
+    /// Answers only once the member can be stopped without costing the majority. So does a retry, which finds no such member.
+    async fn remove(&self, id: u64) -> Result<Vec<MemberRecord>, Error> {
+        let outcome = self.change(Change::Remove(id)).await;
+        let is_removed = match outcome {
+            Ok(_) => true,
+            Err(Error::MemberNotFound) => {
+                self.context.consensus.read_barrier().await?;
+                self.context.mvcc.members().is_removed(id)
+            }
+            Err(_) => false,
+        };
+        if is_removed {
+            let patience = self.context.consensus.request_timeout();
+            tokio::time::timeout(patience, self.until_not_needed(id)).await.unwrap_or(Err(Error::Timeout))?;
+        }
+        outcome
+    }
+
+    async fn until_not_needed(&self, id: u64) -> Result<(), Error> {
+        let MemberContext { consensus, mvcc, member_id, .. } = &self.context;
+        // A member that lags may not have heard of `id` at all. The removed one itself may never apply its removal.
+        if id != *member_id {
+            mvcc.watch_members().wait_for(|table| table.is_removed(id)).await?;
+        }
+        let mut applied = consensus.watch_applied();
+        while consensus.may_need(id) {
+            applied.changed_within(self.election_timeout / 10).await?;
+        }
+        Ok(())
+    }
+
     async fn try_change(&self, change: &Change) -> Result<Vec<MemberRecord>, Error> {
         if self.context.consensus.leadership().is_leader {
             return self.members.change(change.clone()).await;
@@ -119,7 +150,7 @@ impl Cluster for ClusterService {
         &self,
         request: Request<MemberRemoveRequest>,
     ) -> Result<Response<MemberRemoveResponse>, Status> {
-        let members = members(self.change(Change::Remove(request.into_inner().id)).await?);
+        let members = members(self.remove(request.into_inner().id).await?);
         Ok(Response::new(MemberRemoveResponse { header: self.header(), members }))
     }
 

@@ -93,8 +93,13 @@ impl Maintenance for MaintenanceService {
         request: Request<MoveLeaderRequest>,
     ) -> Result<Response<MoveLeaderResponse>, Status> {
         let target = request.into_inner().target_id;
-        if self.context.mvcc.members().is_witness(target) {
+        let table = self.context.mvcc.members();
+        if table.is_witness(target) {
             return Err(Error::WitnessTransferee.into());
+        }
+        // Raft may count it for a moment longer.
+        if table.is_removed(target) {
+            return Err(Error::BadLeaderTransferee.into());
         }
         self.context.consensus.transfer_leader(target).await?;
         Ok(Response::new(MoveLeaderResponse { header: Some(self.context.header()) }))

@@ -253,7 +253,7 @@ impl World {
             member.disk.killed();
             if reason == "removed" {
                 self.trace.event(place, || "ends: it was removed".to_owned());
-                self.orders.give(Order::Removed(place));
+                self.orders.give(Order::Removed(place, self.members[place].identity.ids.1));
                 continue;
             }
             let dir = self.dir.path().display().to_string();
@@ -273,7 +273,8 @@ impl World {
     fn obey_orders(&mut self) {
         while let Some(order) = self.orders.take() {
             match order {
-                Order::Removed(place) if !self.members[place].is_replaced => {
+                // The answer to a removal may come after the member has ended and its successor has joined.
+                Order::Removed(place, id) if self.members[place].runs_as(id) => {
                     self.trace.event(place, || "is removed, and its disk is wiped".to_owned());
                     let Identity { config, ids } = self.members[place].identity.clone();
                     self.members[place].stop(&self.network);
@@ -284,7 +285,7 @@ impl World {
                     self.sightings.see(Sighting::Forgotten { place });
                     self.spawn(replace::add(self.desk.clone(), place, self.orders.clone()));
                 }
-                Order::Removed(_) => {}
+                Order::Removed(..) => {}
                 Order::Added(place, id) => {
                     self.trace.event(place, || format!("joins as {id:x}"));
                     let member = &mut self.members[place];

@@ -246,6 +246,40 @@ fn a_leader_can_be_removed_and_stops() {
 }
 
 #[test]
+fn one_of_two_voters_may_be_killed_once_its_removal_is_answered() {
+    for (removes_leader, asks_leader) in [(true, true), (true, false), (false, true), (false, false)] {
+        let mut cluster = Cluster::start(2, |_| {});
+        let leader = cluster.leader();
+        let member = |is_leader| if is_leader { leader } else { 1 - leader };
+        let removed = member(removes_leader);
+        cluster.block_on(async |cluster| {
+            remove(cluster, member(asks_leader), id_of(cluster, removed).await).await.unwrap();
+        });
+        cluster.kill(removed);
+        cluster.block_on(async |cluster| cluster.put_patiently(1 - removed, "a").await);
+    }
+}
+
+#[test]
+fn a_removed_learner_stops_even_if_it_missed_the_news() {
+    for misses_it in [false, true] {
+        let mut cluster = Cluster::start(1, |_| {});
+        let url = local_url();
+        let id = cluster.block_on(async |cluster| add(cluster, 0, &url, true).await.unwrap().id);
+        let learner = cluster.join("m1", &url, |_| {});
+        cluster.ready(learner).unwrap();
+        if misses_it {
+            cluster.kill(learner);
+        }
+        cluster.block_on(async |cluster| remove(cluster, 0, id).await.unwrap());
+        if misses_it {
+            cluster.start_with(learner, |_| {});
+        }
+        cluster.ended(learner).unwrap();
+    }
+}
+
+#[test]
 fn a_dead_member_is_replaced() {
     let mut cluster = Cluster::start(3, |_| {});
     let dead = (cluster.leader() + 1) % 3;
@@ -348,4 +382,18 @@ fn leadership_moves_where_it_is_sent() {
         cluster.kv(leader).range(key).await.unwrap();
     });
     assert_eq!(cluster.leader(), heir);
+}
+
+#[test]
+fn moving_leadership_to_the_leader_changes_nothing() {
+    for count in [1, 3] {
+        let cluster = Cluster::start(count, |_| {});
+        let leader = cluster.leader();
+        cluster.block_on(async |cluster| {
+            let target_id = id_of(cluster, leader).await;
+            cluster.maintenance(leader).move_leader(MoveLeaderRequest { target_id }).await.unwrap();
+            cluster.put(leader, "a", "1").await.unwrap();
+            assert!(cluster.leads(leader).await, "{count} members");
+        });
+    }
 }
