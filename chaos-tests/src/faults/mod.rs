@@ -106,6 +106,11 @@ impl Fault {
         self.act().may_end_parts() && self.act().parts().contains(&part)
     }
 
+    /// Whether there is something to undo.
+    pub fn lasts(&self) -> bool {
+        self.act().lasts()
+    }
+
     fn act(&self) -> &dyn Act {
         match self {
             Self::CertificateExpiry(fault) => fault,

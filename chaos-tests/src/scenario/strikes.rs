@@ -97,8 +97,14 @@ impl Strikes {
             Ok(fault) => {
                 record.what = fault.what(arena);
                 record.members = fault.victims(arena);
-                let struck = faults::strike(arena, fault.clone()).with_context(|| record.what.clone())?;
-                self.active.push(Active { fault, struck, number: step.fault, record });
+                match faults::strike(arena, fault.clone()).with_context(|| record.what.clone()) {
+                    Ok(struck) => self.active.push(Active { fault, struck, number: step.fault, record }),
+                    // Other faults may have cost the majority that it needs, and it leaves nothing to undo.
+                    Err(error) if !fault.lasts() && self.active.iter().any(|other| other.fault.lasts()) => {
+                        self.leave_out(record, &format!("{error:#}"));
+                    }
+                    Err(error) => return Err(error),
+                }
             }
             // Faults overlap, so that there may be nobody left to strike; the report says so.
             Err(error) => self.leave_out(record, &format!("{error:#}")),
@@ -203,5 +209,29 @@ faults: [{at: 19ms, for: 1ms, verb: kill}]
             faults_struck::check(&history).undecided,
             ["fault 1 of the scenario struck nothing: kill left out: the run ended before its turn"]
         );
+    }
+
+    #[test]
+    fn a_failed_move_of_leadership_ends_the_run_unless_another_fault_explains_it() {
+        let text = "
+name: s
+about: s
+duration: 9s
+workloads: [{kind: register}]
+faults: [{at: 1s, for: 3s, verb: kill, target: m1}, {at: 2s, for: 1s, verb: move_leader, target: m2}]
+";
+        let plans = Scenario::parse(text).unwrap().faults;
+        let begin = |plan| Step { at: Duration::ZERO, begins: true, plan, fault: plan };
+        let folder = tempfile::tempdir().unwrap();
+        let (recorder, collected) = Recorder::start(folder.path().join("history.jsonl")).unwrap();
+        // No member of this arena answers a call.
+        let (mut strikes, mut arena) = (Strikes::new(recorder, 1), Told::new());
+        assert!(strikes.step(&mut arena, &plans, begin(1)).is_err());
+        strikes.step(&mut arena, &plans, begin(0)).unwrap();
+        strikes.step(&mut arena, &plans, begin(1)).unwrap();
+        drop(strikes);
+        let recorded = collected.finish().unwrap().faults;
+        let recorded: Vec<_> = recorded.iter().map(|fault| (fault.plan, fault.left_out)).collect();
+        assert_eq!(recorded, [(Some(1), true)]);
     }
 }
