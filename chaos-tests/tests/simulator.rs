@@ -9,7 +9,7 @@ use balsa_chaos_tests::sim::folder::{self, Session};
 use balsa_chaos_tests::sim::report;
 use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
 use balsa_chaos_tests::sim::sabotage::Sabotage;
-use balsa_chaos_tests::sim::schedule::{Fault, Target, Timed};
+use balsa_chaos_tests::sim::schedule::{self, Fault, Target, Timed};
 use balsa_chaos_tests::sim::sightings;
 use clap::ValueEnum;
 
@@ -129,6 +129,16 @@ fn leaders(trace: &str) -> impl Iterator<Item = (u64, String)> {
 
 /// One election timeout, 300 ms here, until it is plain that the disk hangs, and two for an election.
 const TAKE_OVER_MAX_MS: u64 = 900;
+
+#[test]
+fn removals_often_overlap() {
+    let overlaps = |seed: &u64| {
+        let mut removals = schedule::generate(*seed, 3);
+        removals.retain(|timed| matches!(timed.fault, Fault::Replace(_)));
+        removals.windows(2).any(|two| two[1].at_ms - two[0].at_ms < 100 && two[0].fault != two[1].fault)
+    };
+    assert!((0..1_000).filter(overlaps).count() >= 50);
+}
 
 /// The operator stops each member as soon as its removal is answered. The seeds vary which member leads, and which stays.
 #[test]

@@ -16,6 +16,8 @@ const LENGTH_MS: std::ops::Range<u64> = 200..3_000;
 const SLOWER_PPM: i64 = -50_000;
 const FASTER_PPM: i64 = 200;
 const FAULTS: std::ops::RangeInclusive<usize> = 2..=9;
+/// A second change of the members begins within this time after the first, while that is often still under way.
+const OVERLAP_MS: std::ops::Range<u64> = 0..100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timed {
@@ -90,8 +92,22 @@ pub fn generate(seed: u64, members: usize) -> Vec<Timed> {
             fault: fault(&mut random, members),
         })
         .collect();
+    let overlaps: Vec<_> = schedule.iter().filter_map(|first| overlap(&mut random, first, members)).collect();
+    schedule.extend(overlaps);
     schedule.sort_by_key(|timed| timed.at_ms);
     schedule
+}
+
+/// Follows half of the removals with another removal or a move of leadership. Chance alone would rarely put them so close.
+fn overlap(random: &mut SmallRng, first: &Timed, members: usize) -> Option<Timed> {
+    let Fault::Replace(place) = first.fault else { return None };
+    let fault = match random.random_range(0..6) {
+        0 | 1 => Fault::Replace((place + random.random_range(1..members)) % members),
+        2 => Fault::MoveLeader(random.random_range(0..members)),
+        _ => return None,
+    };
+    let at_ms = (first.at_ms + random.random_range(OVERLAP_MS)).min(LAST_MS - 1);
+    Some(Timed { at_ms, for_ms: first.for_ms, fault })
 }
 
 fn fault(random: &mut SmallRng, members: usize) -> Fault {
