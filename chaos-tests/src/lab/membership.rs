@@ -1,5 +1,6 @@
 //! Members are asked, removed and added, and leadership is handed on, by the store's own RPCs.
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -46,18 +47,24 @@ impl Membership<'_> {
         })
     }
 
-    /// Removes a member from the store; its process is not touched.
+    /// Removes a member from the store; its process is not touched, and may be stopped afterwards.
     pub fn remove(&self, part: usize) -> Result<()> {
         let name = self.member(part)?.endpoint.name.clone();
+        let known_id = Arc::new(OnceLock::new());
         self.change(part, &format!("{name} is removed"), move |mut client| {
-            let name = name.clone();
+            let (name, known_id) = (name.clone(), known_id.clone());
             async move {
                 let members = client.member_list(MemberListRequest::default()).await?.into_inner().members;
-                // An earlier try may have done it, and its answer was lost.
-                let Some(member) = members.into_iter().find(|member| member.name == name) else {
-                    return Ok(());
+                // After a try without an answer, the list may lack a member that the majority still needs.
+                let id = match members.into_iter().find(|member| member.name == name) {
+                    Some(member) => Some(known_id.get_or_init(|| member.id)),
+                    None => known_id.get(),
                 };
-                client.member_remove(MemberRemoveRequest { id: member.id }).await.map(drop)
+                let Some(&id) = id else { return Ok(()) };
+                match client.member_remove(MemberRemoveRequest { id }).await {
+                    Err(status) if status.code() != tonic::Code::NotFound => Err(status),
+                    _ => Ok(()),
+                }
             }
         })
     }
