@@ -1,8 +1,10 @@
 //! A member whose peer address has changed gets back with `--advertise-peer-urls`, also where the majority depends on it.
 
-use balsa_proto::etcd::etcdserverpb::MemberListRequest;
+use std::time::Duration;
 
-use crate::harness::{Cluster, local_url};
+use balsa_proto::etcd::etcdserverpb::{MemberAddRequest, MemberListRequest};
+
+use crate::harness::{Cluster, eventually, local_url};
 
 /// Starts the dead member 0 on another port.
 fn come_back_elsewhere(cluster: &mut Cluster, asked: usize) {
@@ -47,4 +49,25 @@ fn as_leader_or_follower_of_two() {
         cluster.kill(0);
         come_back_elsewhere(&mut cluster, 1);
     }
+}
+
+/// A learner never stands for election, so it has to call the voters for another reason.
+#[test]
+fn as_a_learner() {
+    let mut cluster = Cluster::start(1, |_| {});
+    let (before, after) = (local_url(), local_url());
+    let add = MemberAddRequest { peer_ur_ls: vec![before.to_string()], is_learner: true };
+    cluster.block_on(async |cluster| cluster.members(0).member_add(add).await.unwrap());
+    let learner = cluster.join("m1", &before, |_| {});
+    cluster.ready(learner).unwrap();
+    cluster.kill(learner);
+    cluster.start_with(learner, |config| {
+        config.listen_peer_urls = vec![after.clone()];
+        config.advertise_peer_urls = vec![after.clone()];
+    });
+    cluster.block_on(async |cluster| {
+        cluster.put_patiently(0, "after").await;
+        let has_it = async || cluster.get(learner, "after", true).await.is_ok_and(|value| value.is_some());
+        eventually("the learner gets a new write", Duration::from_secs(10), has_it).await;
+    });
 }
