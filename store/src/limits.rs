@@ -234,7 +234,9 @@ pub const STATE_SMALL_WRITE_BUFFER_BYTES: usize = 8 << 20;
 
 /// Changes that a start gathers before it merges them into the index. It holds at most four such batches beside the index.
 pub const LOAD_CHANGES: usize = 1 << 20;
-/// Changes that a start sorts at a time. They fit into a processor's cache.
+/// The same in bytes, since a key may be as long as a request.
+pub const LOAD_BYTES: usize = 128 << 20;
+/// Changes that a start gathers before it first drops the superseded ones. They fit into a processor's cache.
 pub const LOAD_RUN_CHANGES: usize = 1 << 13;
 /// A start reads a history of more revisions than this on two threads.
 pub const LOAD_ALONE_REVISIONS: i64 = 4096;

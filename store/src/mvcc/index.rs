@@ -133,6 +133,13 @@ impl Index {
         built.finish()
     }
 
+    /// Joins two indexes and shares their leaves. Every key of `upper` must be greater than every key of this one.
+    pub(super) fn followed_by(&self, upper: &Index) -> Index {
+        let mut leaves = Vec::new();
+        [self, upper].into_iter().for_each(|index| share_leaves(&index.root, &mut leaves));
+        above(leaves)
+    }
+
     /// How many live keys are in the range.
     pub fn count(&self, range: &KeyRange) -> usize {
         let below_end = range.end_bound().map_or(self.count, |end| self.rank(&end));
@@ -194,18 +201,32 @@ impl Builder {
         self.leaf.push((key, live));
     }
 
-    fn finish(self) -> Index {
-        let mut level = self.leaves;
-        level.push(as_child(Node::Leaf(self.leaf)));
-        while level.len() > 1 {
-            let mut children = level.into_iter().peekable();
-            level = Vec::new();
-            while children.peek().is_some() {
-                level.push(as_child(Node::Branch(children.by_ref().take(BUILT).collect())));
-            }
+    fn finish(mut self) -> Index {
+        self.leaves.push(as_child(Node::Leaf(self.leaf)));
+        above(self.leaves)
+    }
+}
+
+/// Builds the branches above leaves that ascend.
+fn above(mut level: Vec<Child>) -> Index {
+    while level.len() > 1 {
+        let mut children = level.into_iter().peekable();
+        level = Vec::new();
+        while children.peek().is_some() {
+            level.push(as_child(Node::Branch(children.by_ref().take(BUILT).collect())));
         }
-        let root = level.pop().expect("a level has a node at least");
-        Index { root: root.node, count: root.count }
+    }
+    level.pop().map_or_else(Index::default, |root| Index { root: root.node, count: root.count })
+}
+
+/// Leaves out empty leaves, which have no lowest key.
+fn share_leaves(node: &Arc<Node>, leaves: &mut Vec<Child>) {
+    match &**node {
+        Node::Leaf(entries) if entries.is_empty() => {}
+        Node::Leaf(entries) => {
+            leaves.push(Child { lowest: lowest_key(node), count: entries.len(), node: node.clone() });
+        }
+        Node::Branch(children) => children.iter().for_each(|child| share_leaves(&child.node, leaves)),
     }
 }
 

@@ -87,6 +87,36 @@ proptest! {
     }
 }
 
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+    #[test]
+    fn joined_halves_find_every_key_and_take_changes(
+        keys in proptest::collection::btree_set(0u16..2_000, 0..1_500),
+        border in prop_oneof![Just(0u16), 0u16..2_000, Just(2_000u16)],
+        toggled in proptest::collection::vec(0u16..2_000, 0..300),
+    ) {
+        let half = |is_upper| {
+            let keys = keys.iter().filter(|key| (**key >= border) == is_upper);
+            Index::default().merged(keys.map(|key| (Arc::from(&key.to_be_bytes()[..]), Some(live(1)))))
+        };
+        let mut index = half(false).followed_by(&half(true));
+        let mut model: BTreeMap<_, _> = keys.iter().map(|key| (key.to_be_bytes().to_vec(), live(1))).collect();
+        for key in toggled.into_iter().map(u16::to_be_bytes) {
+            if index.remove(&key).is_none() {
+                index.insert(&key, live(2));
+            }
+            if model.remove(&key[..]).is_none() {
+                model.insert(key.to_vec(), live(2));
+            }
+        }
+        check(&index, &model);
+        for (rank, (key, live)) in model.iter().enumerate() {
+            prop_assert_eq!(index.get(key), Some(live));
+            prop_assert_eq!(index.count(&KeyRange::new(key, &[0xff])), model.len() - rank);
+        }
+    }
+}
+
 #[test]
 fn ascending_inserts_fill_their_leaves() {
     let mut index = Index::default();

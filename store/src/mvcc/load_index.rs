@@ -1,27 +1,25 @@
 //! Rebuilds the index from `log`, which holds the key and metadata of every retained change in order. The last change of a key
 //! tells whether and how it lives.
 //!
-//! Changes are sorted by key in short runs, which are then merged. That is several times faster than inserting them one by one, and
-//! needs no second copy of them as one long sort would. Two threads read and sort the halves of a long history.
+//! Changes are sorted by key in large batches, which are merged into the index. That is several times faster than inserting them one
+//! by one. For a long history, two threads read and sort a half of the revisions each, and two merge a half of the keys each.
 
-use std::cmp::{Ordering, Reverse};
-use std::collections::BinaryHeap;
-use std::collections::binary_heap::PeekMut;
+use std::cmp::Ordering;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 
 use super::codec::{self, Kind};
+use super::load_batch::{Batch, Part, Sorted};
 use super::read::{corrupt, log_record};
 use super::{Index, Live};
 use crate::backend::{Backend, BackendError, Column};
-use crate::limits::{LOAD_ALONE_REVISIONS, LOAD_CHANGES, LOAD_RUN_CHANGES};
+use crate::limits::{LOAD_ALONE_REVISIONS, LOAD_BYTES, LOAD_CHANGES, LOAD_RUN_CHANGES};
 use crate::revision::Revision;
 
-type Change = (Arc<[u8]>, Option<Live>);
-/// Sorted by key, with the last change of each.
-type Run = Vec<Change>;
-/// The oldest run comes first.
-type Batch = Vec<Run>;
+/// A batch drops its superseded changes when it has grown by this factor, so a history of few keys takes little memory.
+const GROWTH: usize = 8;
+/// One key in so many is looked at to find the middle one.
+const SAMPLE_STEP: usize = 256;
 
 /// In changes.
 #[derive(Debug, Clone, Copy)]
@@ -43,7 +41,7 @@ pub fn load(backend: &dyn Backend, newest: i64) -> Result<Index, BackendError> {
         return in_halves(backend, oldest.midpoint(newest), SIZES);
     }
     let mut index = Index::default();
-    read(backend, &[], &[], SIZES, |batch| index = index.merged(overlaid(batch)))?;
+    read(backend, &[], &[], SIZES, |batch| index = index.merged(overlaid(Part::default(), batch.all())))?;
     Ok(index)
 }
 
@@ -60,15 +58,29 @@ fn in_halves(backend: &dyn Backend, middle: i64, sizes: Sizes) -> Result<Index, 
             });
             batches
         });
-        let (mut index, mut batches) = (Index::default(), halves.into_iter().flatten());
+        let mut batches = halves.into_iter().flatten();
+        let (mut indexes, mut border) = ([Index::default(), Index::default()], None);
         // Each merge makes the whole index anew, so it takes two batches at a time.
         while let Some(older) = batches.next() {
-            let mut runs = older?;
-            runs.extend(batches.next().transpose()?.unwrap_or_default());
-            index = index.merged(overlaid(runs));
+            let (older, newer) = (older?, batches.next().transpose()?.unwrap_or_default());
+            let border = border.get_or_insert_with(|| middle_key(&older, &newer));
+            let (older, newer) = (older.split(border), newer.split(border));
+            std::thread::scope(|merging| {
+                for (half, index) in indexes.iter_mut().enumerate() {
+                    merging.spawn(move || *index = index.merged(overlaid(older[half], newer[half])));
+                }
+            });
         }
-        Ok(index)
+        let [lower, upper] = indexes;
+        Ok(lower.followed_by(&upper))
     })
+}
+
+/// Returns a key that about half of the others precede. Any key gives the right index, and this one gives it soonest.
+fn middle_key(one: &Sorted, other: &Sorted) -> Vec<u8> {
+    let mut keys: Vec<_> = one.sample(SAMPLE_STEP).chain(other.sample(SAMPLE_STEP)).collect();
+    keys.sort_unstable();
+    keys.get(keys.len() / 2).map_or_else(Vec::new, |key| key.to_vec())
 }
 
 /// Hands out the changes in `[lower, upper)` in batches, the oldest first.
@@ -77,10 +89,10 @@ fn read(
     lower: &[u8],
     upper: &[u8],
     sizes: Sizes,
-    mut take: impl FnMut(Batch),
+    mut take: impl FnMut(Sorted),
 ) -> Result<(), BackendError> {
     backend.read(|view| {
-        let (mut changes, mut batch, mut held) = (Vec::new(), Batch::new(), 0);
+        let (mut batch, mut tidy_at) = (Batch::default(), sizes.run);
         let mut cursor = view.bulk_cursor(Column::Log, lower, upper);
         cursor.seek(lower)?;
         while let Some((at, bytes)) = cursor.item() {
@@ -88,89 +100,41 @@ fn read(
             let (meta, key) = log_record(at, bytes)?;
             let (create_revision, version, lease) = (meta.create_revision, meta.version, meta.lease);
             let live = (meta.kind == Kind::Put).then_some(Live { modified, create_revision, version, lease });
-            changes.push((Arc::from(key), live));
-            if changes.len() == sizes.run {
-                let run = take_run(&mut changes);
-                held += run.len();
-                batch.push(run);
-            }
-            if held >= sizes.batch {
-                take(std::mem::take(&mut batch));
-                held = 0;
+            batch.push(key, live);
+            if batch.len() >= sizes.batch || batch.size_bytes() >= LOAD_BYTES {
+                take(std::mem::take(&mut batch).sorted());
+                tidy_at = sizes.run;
+            } else if batch.len() == tidy_at {
+                batch.drop_superseded();
+                tidy_at = sizes.run.max(GROWTH * batch.len());
+                if tidy_at > sizes.batch / 4 {
+                    // Sorting so many changes twice would cost more than their memory is worth.
+                    tidy_at = sizes.batch;
+                    batch.reserve(sizes.batch, LOAD_BYTES);
+                }
             }
             cursor.next()?;
         }
-        batch.push(take_run(&mut changes));
-        take(batch);
+        take(batch.sorted());
         Ok(())
     })
 }
 
-/// Empties `changes`, whose memory serves the next run.
-fn take_run(changes: &mut Vec<Change>) -> Run {
-    changes.sort_by(|(a, _), (b, _)| a.cmp(b));
-    changes.dedup_by(|later, kept| {
-        let is_same = later.0 == kept.0;
-        if is_same {
-            kept.1 = later.1;
+/// Merges two batches. A key that both have takes its change from the newer one.
+fn overlaid<'a>(older: Part<'a>, newer: Part<'a>) -> impl Iterator<Item = (Arc<[u8]>, Option<Live>)> {
+    let (mut older, mut newer) = (older.changes().peekable(), newer.changes().peekable());
+    let changes = std::iter::from_fn(move || {
+        let (Some(old), Some(new)) = (older.peek(), newer.peek()) else {
+            return older.next().or_else(|| newer.next());
+        };
+        match old.key.cmp(new.key) {
+            Ordering::Less => older.next(),
+            Ordering::Equal => older.next().and(newer.next()),
+            Ordering::Greater => newer.next(),
         }
-        is_same
     });
-    let mut run = Run::with_capacity(changes.len());
-    run.append(changes);
-    run
+    changes.map(|change| (Arc::from(change.key), change.live()))
 }
-
-/// Merges runs. A key that several have takes its change from the newest.
-fn overlaid(runs: Batch) -> impl Iterator<Item = Change> {
-    let rests = runs.into_iter().enumerate().filter(|(_, run)| !run.is_empty());
-    let mut rests: BinaryHeap<_> =
-        rests.map(|(number, run)| Rest { number, changes: run.into_iter() }).collect();
-    let mut changes = std::iter::from_fn(move || {
-        let mut rest = rests.peek_mut()?;
-        // An empty rest has no key to be ordered by, so it leaves the heap before it is emptied.
-        if rest.changes.len() == 1 { PeekMut::pop(rest).changes.next() } else { rest.changes.next() }
-    })
-    .peekable();
-    std::iter::from_fn(move || {
-        let newest = changes.next()?;
-        while changes.next_if(|(key, _)| *key == newest.0).is_some() {}
-        Some(newest)
-    })
-}
-
-/// Holds the changes of one run that are not merged yet, and is never empty.
-/// The heap yields the run with the least next key first. Among equal keys it yields the newest run.
-struct Rest {
-    number: usize,
-    changes: std::vec::IntoIter<Change>,
-}
-
-impl Rest {
-    fn rank(&self) -> (Reverse<&[u8]>, usize) {
-        (Reverse(&self.changes.as_slice()[0].0), self.number)
-    }
-}
-
-impl Ord for Rest {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.rank().cmp(&other.rank())
-    }
-}
-
-impl PartialOrd for Rest {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Rest {
-    fn eq(&self, other: &Self) -> bool {
-        self.rank() == other.rank()
-    }
-}
-
-impl Eq for Rest {}
 
 #[cfg(test)]
 mod tests {

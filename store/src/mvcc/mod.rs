@@ -20,6 +20,7 @@ pub mod history;
 pub mod index;
 pub mod key_range;
 pub mod load;
+mod load_batch;
 mod load_index;
 pub mod range;
 pub mod range_wire;
