@@ -47,6 +47,7 @@ pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report
         theirs.restart,
     );
     report.figure("… once all members are idle, s", "< 1 s", ours.idle_restart, theirs.idle_restart);
+    report.figure("… with a second version of each key, s", "< 1 s", ours.aged_restart, theirs.aged_restart);
     for ((name, ours), (_, theirs)) in ours.seconds.into_iter().zip(theirs.seconds) {
         report.figure(name, "", Spread::from_iter([ours]), Spread::from_iter([theirs]));
     }
@@ -61,6 +62,7 @@ struct Figures {
     memory: Spread,
     restart: Spread,
     idle_restart: Spread,
+    aged_restart: Spread,
     puts: Vec<(&'static str, Sample)>,
     seconds: [(&'static str, f64); 3],
 }
@@ -68,7 +70,7 @@ struct Figures {
 fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
     let dir = dir.join("large");
     let mut group = Group::start(setup, MEMBERS, &dir, runtime)?;
-    runtime.block_on(load::fill(&group.leader_endpoint(runtime)?, "list/", KEYS))?;
+    runtime.block_on(load::fill_scattered(&group.leader_endpoint(runtime)?, "list/", KEYS))?;
     let memory = group.resident_mib();
     let leader = group.leader(runtime)?;
     let follower = (leader + 1) % MEMBERS;
@@ -101,9 +103,12 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
         busy.join().expect("the load does not panic")
     })?;
     puts.push(("… while a member catches up", resumed.puts));
+    runtime.block_on(load::fill_scattered(&endpoint, "list/", KEYS))?;
+    wait_until_idle(&group)?;
+    let aged_restart = restarts(&mut group, follower, runtime)?;
     drop(group);
     std::fs::remove_dir_all(&dir).context("remove the large state")?;
-    Ok(Figures { memory, restart, idle_restart, puts, seconds })
+    Ok(Figures { memory, restart, idle_restart, aged_restart, puts, seconds })
 }
 
 fn restarts(group: &mut Group, member: usize, runtime: &Runtime) -> Result<Spread> {

@@ -30,6 +30,8 @@ const FILL_TXN_PUTS: u64 = 100;
 /// Stock takes requests of up to 1.5 MiB.
 const FILL_TXN_BYTES: u64 = 1 << 20;
 const FILL_CLIENTS: usize = 16;
+/// Steps of this size reach each of a power of ten of keys once, and spread evenly over a million: it is near the golden section.
+const SCATTER: u64 = 618_033;
 /// Clients that share one connection.
 pub const CLIENTS_PER_LINE: usize = 16;
 
@@ -220,18 +222,29 @@ pub async fn fill(endpoint: &str, prefix: &'static str, count: u64) -> Result<()
     fill_with(endpoint, prefix, count, VALUE).await
 }
 
+/// [`fill`] in an order that has nothing to do with that of the keys, as in a cluster. `count` is a power of ten.
+pub async fn fill_scattered(endpoint: &str, prefix: &'static str, count: u64) -> Result<()> {
+    put_rounds(endpoint, prefix, (count, SCATTER), count, VALUE).await
+}
+
 /// Puts the same keys `times` times.
 pub async fn rewrite(endpoint: &str, prefix: &'static str, keys: u64, times: usize) -> Result<()> {
-    put_rounds(endpoint, prefix, keys, keys * times as u64, VALUE).await
+    put_rounds(endpoint, prefix, (keys, 1), keys * times as u64, VALUE).await
 }
 
 /// [`fill`] with another value; of a large one each transaction puts fewer.
 pub async fn fill_with(endpoint: &str, prefix: &'static str, count: u64, value: Bytes) -> Result<()> {
-    put_rounds(endpoint, prefix, count, count, value).await
+    put_rounds(endpoint, prefix, (count, 1), count, value).await
 }
 
-/// Makes `count` puts that go round `keys` keys.
-async fn put_rounds(endpoint: &str, prefix: &'static str, keys: u64, count: u64, value: Bytes) -> Result<()> {
+/// Makes `count` puts that go round `keys` keys in steps of `stride`.
+async fn put_rounds(
+    endpoint: &str,
+    prefix: &'static str,
+    (keys, stride): (u64, u64),
+    count: u64,
+    value: Bytes,
+) -> Result<()> {
     // A transaction may not put one key twice, so few keys need many clients.
     let txn_puts = (FILL_TXN_BYTES / value.len() as u64).clamp(1, FILL_TXN_PUTS).min(keys);
     let next = Arc::new(AtomicU64::new(0));
@@ -247,7 +260,7 @@ async fn put_rounds(endpoint: &str, prefix: &'static str, keys: u64, count: u64,
                         return anyhow::Ok(());
                     }
                     let puts = (from..count.min(from + txn_puts)).map(|number| PutRequest {
-                        key: key(prefix, number % keys),
+                        key: key(prefix, number * stride % keys),
                         value: value.clone(),
                         ..PutRequest::default()
                     });
