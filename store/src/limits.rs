@@ -81,6 +81,9 @@ pub const MAX_LOG_WRITE_BYTES: usize = 8 * 1024 * 1024;
 /// purge soon gives the disk back.
 pub const LOG_SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
+/// Files of purged segments that are kept for later ones. One purge frees about `LOG_SNAPSHOT_BYTES`, or a segment more.
+pub const LOG_KEPT_SEGMENTS: usize = (LOG_SNAPSHOT_BYTES / LOG_SEGMENT_BYTES) as usize + 2;
+
 /// Purges whose segments wait to be removed. Beyond this the log's writes wait too, so that the disk does not fill.
 pub const LOG_PURGES_WAITING: usize = 4;
 

@@ -282,6 +282,11 @@ impl Disk for SimDisk {
         Ok(Arc::new(SimFile { disk: self.clone(), file }))
     }
 
+    fn reuse(&self, path: &Path) -> io::Result<Option<Arc<dyn LogFile>>> {
+        let file = self.open(path)?;
+        Ok((file.read_all()?.len() as u64 == SEGMENT_BYTES).then_some(file))
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.0.lock().perform(Op::Rename { from: from.to_owned(), to: to.to_owned() });
         Ok(())

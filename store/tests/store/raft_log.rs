@@ -1,6 +1,7 @@
 //! The log against a model, and after everything that a crash or a bad disk can do to its files.
 
 mod page_cache;
+mod reuse;
 
 use std::fs;
 use std::path::{Path, PathBuf};

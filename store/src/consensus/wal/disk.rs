@@ -6,12 +6,13 @@
 use std::fmt::Debug;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 
 use crate::limits::LOG_SEGMENT_BYTES;
 
@@ -28,6 +29,12 @@ pub trait Disk: Debug + Send + Sync + 'static {
 
     /// Creates a synced file of `bytes` zeros. An existing file is truncated first.
     fn create(&self, path: &Path, bytes: u64) -> io::Result<Arc<dyn LogFile>>;
+
+    /// Opens a file in order to overwrite it. `None` means that it is unfit: it lacks the size of a segment, or has a second name.
+    /// A disk without this method gets a new file for every segment.
+    fn reuse(&self, _path: &Path) -> io::Result<Option<Arc<dyn LogFile>>> {
+        Ok(None)
+    }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
@@ -85,6 +92,18 @@ impl Disk for HostDisk {
         file.set_len(bytes)?;
         file.sync_all()?;
         Ok(Arc::new(file))
+    }
+
+    fn reuse(&self, path: &Path) -> io::Result<Option<Arc<dyn LogFile>>> {
+        // A link of either kind may belong to someone's backup.
+        let metadata = std::fs::symlink_metadata(path)?;
+        if !metadata.is_file() || metadata.nlink() != 1 || metadata.len() != LOG_SEGMENT_BYTES {
+            return Ok(None);
+        }
+        let file = OpenOptions::new().read(true).write(true).open(path)?;
+        // Only advice. A start reads segments into large pieces of the page cache, which slow down each later sync.
+        let _ = posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+        Ok(Some(Arc::new(file)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -127,6 +127,11 @@ impl Index {
         Some(self.first + at as u64)
     }
 
+    /// The segments whose files are open elsewhere too: at a [`Located`], or at the writer.
+    pub(super) fn shared(&self) -> Vec<u64> {
+        self.files.iter().filter(|(_, file)| Arc::strong_count(file) > 1).map(|(number, _)| *number).collect()
+    }
+
     /// Forgets and returns the segments before `current` that hold no entries, oldest first.
     pub fn take_unused(&mut self, current: u64) -> Vec<u64> {
         let needed = self.places.iter().map(|place| place.segment).next().unwrap_or(current).min(current);

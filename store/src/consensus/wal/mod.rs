@@ -5,6 +5,7 @@
 //! wal/0000000000000001.wal    head | frame | frame | … | seal | zeros
 //! wal/0000000000000002.wal    head | frame | frame | zeros            the last one: written here
 //! wal/spare-2.tmp             zeros: the next segment, made ahead of need
+//! wal/spare-00…07.tmp         a purged segment, whose file will serve a later one
 //! ```
 //! A *frame* is one synced write: any number of records under one checksum. A frame is written only after the previous one is
 //! on disk, so a power cut can tear only the last. A *head* repeats the vote, purge point and commit index, so that earlier
@@ -24,6 +25,7 @@ pub mod look;
 pub mod open;
 pub mod record;
 mod remover;
+mod reuse;
 pub mod segment;
 
 use std::fmt::Debug;
@@ -39,6 +41,7 @@ pub use self::index::{Index, Place};
 pub use self::open::{OpenError, Opened, is_own, open};
 use self::record::{Effect, Head, Meta, Records};
 use self::remover::Remover;
+use self::reuse::Purged;
 use self::segment::{Segment, Spares};
 use crate::failpoint::{self, Point};
 use crate::metrics::LogMetrics;
@@ -54,8 +57,8 @@ pub struct Wal {
     next_frame: u64,
     meta: Meta,
     index: Arc<RwLock<Index>>,
+    /// This and the remover are dropped before the lock, so that the next to open the log finds none of their work under way.
     spares: Spares,
-    /// Dropped before the lock, so that the next to open the log finds no removal under way.
     remover: Remover,
     metrics: LogMetrics,
     /// Set by a failed write. The file's content is then unknown, so all later writes fail.
@@ -107,10 +110,17 @@ impl Wal {
             self.spares.order();
         }
         if purges {
-            let unused = self.index.write().take_unused(self.segment.number());
-            self.remover.remove(unused)?;
+            self.remover.remove(self.take_purged())?;
         }
         Ok(())
+    }
+
+    fn take_purged(&self) -> Vec<Purged> {
+        // Under one lock, so that no reader comes in between.
+        let mut index = self.index.write();
+        let shared = index.shared();
+        let unused = index.take_unused(self.segment.number());
+        unused.into_iter().map(|number| Purged { number, is_read: shared.contains(&number) }).collect()
     }
 
     /// Starts the next segment. It is synced before the old one is sealed.

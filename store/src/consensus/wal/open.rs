@@ -14,7 +14,7 @@ use super::frame::{self, Found};
 use super::record::{self, Effect, Head, Meta, RecordError};
 use super::remover::Remover;
 use super::segment::{self, Segment, Spare, Spares};
-use super::{Index, Wal};
+use super::{Index, Wal, reuse};
 use crate::metrics::LogMetrics;
 
 const FIRST_SEGMENT: u64 = 1;
@@ -111,12 +111,12 @@ fn lock(disk: &dyn Disk, dir: &Path) -> Result<Box<dyn Debug + Send + Sync>, Ope
     })
 }
 
-/// The numbers of the segments. Files that never became one are removed.
+/// The numbers of the segments. Files that never became one are removed, and those kept for reuse stay.
 fn list_segments(disk: &dyn Disk, dir: &Path) -> io::Result<BTreeMap<u64, PathBuf>> {
     let mut segments = BTreeMap::new();
     for path in disk.list(dir)? {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        if segment::is_spare(name) {
+        if segment::is_spare(name) && !reuse::is_kept(name) {
             disk.remove(&path)?;
         } else if let Some(number) = segment::number_of(name) {
             segments.insert(number, path);

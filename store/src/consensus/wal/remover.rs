@@ -1,4 +1,4 @@
-//! Removes purged segments. A file system takes milliseconds to free one, so a thread does it beside the log's writes.
+//! Takes purged segments out of the chain. A file system takes milliseconds to free one, so a thread does it beside the log's writes.
 //!
 //! Invariant: segments go oldest first, and none goes after a failure. Neither a crash nor an error leaves a gap in the chain.
 
@@ -9,6 +9,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use super::disk::Disk;
+use super::reuse::{Purged, keep_or_remove};
 use super::segment::file_name;
 use crate::host::Pace;
 use crate::limits::LOG_PURGES_WAITING;
@@ -24,7 +25,7 @@ pub struct Remover {
 
 #[derive(Debug)]
 struct Worker {
-    purges: SyncSender<Vec<u64>>,
+    purges: SyncSender<Vec<Purged>>,
     thread: JoinHandle<()>,
 }
 
@@ -35,7 +36,7 @@ impl Remover {
     }
 
     /// `segments` ascend, also from call to call. A failure of the thread fails a later call.
-    pub fn remove(&self, segments: Vec<u64>) -> io::Result<()> {
+    pub fn remove(&self, segments: Vec<Purged>) -> io::Result<()> {
         if segments.is_empty() {
             return Ok(());
         }
@@ -61,12 +62,12 @@ impl Drop for Remover {
 
 impl Worker {
     fn start(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Worker> {
-        let (purges, inbox) = sync_channel::<Vec<u64>>(LOG_PURGES_WAITING);
+        let (purges, inbox) = sync_channel::<Vec<Purged>>(LOG_PURGES_WAITING);
         let work = move || {
             for segment in inbox.iter().flatten() {
                 let pace = Pace::begin();
                 if let Err(error) = remove(&*disk, &dir, &[segment]) {
-                    let path = dir.join(file_name(segment));
+                    let path = dir.join(file_name(segment.number));
                     tracing::error!(path = %path.display(), %error, "a segment of the raft log cannot be removed");
                     return;
                 }
@@ -78,8 +79,8 @@ impl Worker {
     }
 }
 
-fn remove(disk: &dyn Disk, dir: &Path, segments: &[u64]) -> io::Result<()> {
-    segments.iter().try_for_each(|segment| disk.remove(&dir.join(file_name(*segment))))?;
+fn remove(disk: &dyn Disk, dir: &Path, segments: &[Purged]) -> io::Result<()> {
+    segments.iter().try_for_each(|segment| keep_or_remove(disk, dir, *segment))?;
     disk.sync_dir(dir)
 }
 
@@ -95,9 +96,10 @@ mod tests {
         std::fs::create_dir(&paths[1])?;
         [0, 2, 3].into_iter().try_for_each(|at| std::fs::write(&paths[at], ""))?;
         let remover = Remover::start(Arc::new(HostDisk), dir.path())?;
-        remover.remove(vec![1, 2, 3])?;
+        let purged = |number| Purged { number, is_read: false };
+        remover.remove([1, 2, 3].map(purged).into())?;
         // The call that finds the queue full waits for the thread.
-        assert!((0..=LOG_PURGES_WAITING).any(|_| remover.remove(vec![4]).is_err()));
+        assert!((0..=LOG_PURGES_WAITING).any(|_| remover.remove(vec![purged(4)]).is_err()));
         drop(remover);
         assert_eq!(paths.map(|path| path.exists()), [false, true, true, true]);
         Ok(())

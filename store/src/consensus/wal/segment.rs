@@ -7,9 +7,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread::JoinHandle;
 
 use super::disk::{Disk, LogFile};
-use super::record;
+use super::{record, reuse};
 use crate::limits::LOG_SEGMENT_BYTES;
 
 pub const SUFFIX: &str = ".wal";
@@ -25,7 +26,7 @@ const ZEROS_PER_SYNC: usize = 1 << 20;
 const FIRST: &str = "first";
 const NEXT: &str = "next";
 const LARGE: &str = "large";
-const SPARE_PREFIX: &str = "spare-";
+pub(super) const SPARE_PREFIX: &str = "spare-";
 
 pub fn file_name(number: u64) -> String {
     format!("{number:016x}{SUFFIX}")
@@ -142,14 +143,19 @@ impl Spare {
         Ok(Spare { path, file, bytes })
     }
 
-    fn filled(disk: &dyn Disk, dir: &Path, name: &str, bytes: u64) -> io::Result<Spare> {
-        let spare = Self::hollow(disk, dir, name, bytes)?;
+    /// Wipes the file of a purged segment, if one was kept.
+    fn reused(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Spare>> {
+        let kept = reuse::take(disk, dir)?;
+        kept.map(|(path, file)| Spare { path, file, bytes: disk.segment_bytes() }.filled()).transpose()
+    }
+
+    fn filled(self) -> io::Result<Spare> {
         // The log's own syncs queue behind these on the disk. A whole segment at once would hold them up for tens of milliseconds.
-        for from in (0..bytes).step_by(ZEROS_PER_SYNC) {
-            write_zeros(&*spare.file, from, bytes.min(from + ZEROS_PER_SYNC as u64))?;
-            spare.file.sync_data()?;
+        for from in (0..self.bytes).step_by(ZEROS_PER_SYNC) {
+            write_zeros(&*self.file, from, self.bytes.min(from + ZEROS_PER_SYNC as u64))?;
+            self.file.sync_data()?;
         }
-        Ok(spare)
+        Ok(self)
     }
 }
 
@@ -190,7 +196,19 @@ impl Spares {
         self.ordered = false;
         match &self.maker {
             Some(maker) => maker.take(),
-            None => Spare::hollow(&*self.disk, &self.dir, NEXT, segment_bytes),
+            None => Spare::reused(&*self.disk, &self.dir)?
+                .map_or_else(|| Spare::hollow(&*self.disk, &self.dir, NEXT, segment_bytes), Ok),
+        }
+    }
+}
+
+impl Drop for Spares {
+    /// Waits for the thread. The next to open the log may take the file that it is wiping.
+    fn drop(&mut self) {
+        if let Some(Maker { orders, ready, thread }) = self.maker.take() {
+            drop((orders, ready));
+            // A panic has been reported by its hook.
+            drop(thread.join());
         }
     }
 }
@@ -200,6 +218,7 @@ impl Spares {
 struct Maker {
     orders: SyncSender<u64>,
     ready: Receiver<io::Result<Spare>>,
+    thread: JoinHandle<()>,
 }
 
 impl Maker {
@@ -208,15 +227,16 @@ impl Maker {
         let (outbox, ready) = sync_channel(1);
         let make = move || {
             while let Ok(number) = inbox.recv() {
-                let spare =
-                    Spare::filled(&*disk, &dir, &format!("{SPARE_PREFIX}{number}"), disk.segment_bytes());
+                let name = format!("{SPARE_PREFIX}{number}");
+                let fresh = || Spare::hollow(&*disk, &dir, &name, disk.segment_bytes())?.filled();
+                let spare = Spare::reused(&*disk, &dir).and_then(|reused| reused.map_or_else(fresh, Ok));
                 if outbox.send(spare).is_err() {
                     return;
                 }
             }
         };
-        std::thread::Builder::new().name("raft-log-spare".into()).spawn(make)?;
-        Ok(Maker { orders, ready })
+        let thread = std::thread::Builder::new().name("raft-log-spare".into()).spawn(make)?;
+        Ok(Maker { orders, ready, thread })
     }
 
     fn take(&self) -> io::Result<Spare> {

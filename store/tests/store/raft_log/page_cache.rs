@@ -110,6 +110,11 @@ impl Disk for PageCache {
         Ok(Arc::new(Open { disk: self.clone(), content }))
     }
 
+    fn reuse(&self, path: &Path) -> io::Result<Option<Arc<dyn LogFile>>> {
+        let file = self.open(path)?;
+        Ok((file.read_all()?.len() as u64 == SEGMENT_BYTES).then_some(file))
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut inner = self.0.lock();
         let content = inner.seen.remove(from).ok_or(io::ErrorKind::NotFound)?;
