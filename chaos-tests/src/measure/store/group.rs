@@ -20,6 +20,8 @@ use crate::lab::{Process, binary, eventually};
 /// Stock's own limit of a state is far below what is measured here.
 const QUOTA_BYTES: u64 = 32 << 30;
 const PATIENCE: Duration = Duration::from_secs(30);
+/// Under load, etcd can take over half a minute to catch up before it serves.
+const RESUME_PATIENCE: Duration = Duration::from_secs(180);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What is measured: this build, or a stock etcd wherever it lies.
@@ -158,7 +160,7 @@ impl Group {
             if let Ok(Ok(())) = runtime.block_on(read) {
                 return Ok(started.elapsed().as_secs_f64());
             }
-            anyhow::ensure!(started.elapsed() < PATIENCE, "{}", self.members[member].log_tail(10));
+            anyhow::ensure!(started.elapsed() < RESUME_PATIENCE, "{}", self.members[member].log_tail(10));
             std::thread::sleep(Duration::from_millis(5));
         }
     }
