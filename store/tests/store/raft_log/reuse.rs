@@ -71,10 +71,11 @@ fn only_a_few_files_are_kept() {
 fn a_kept_file_of_an_earlier_log_is_not_replaced() {
     let (disk, dir) = (PageCache::default(), Path::new("/wal"));
     let mut opened = open(Arc::new(disk.clone()), dir, IDENTITY, LogMetrics::default()).expect("opens");
-    append(&mut opened.wal, 0..10, 300);
+    // The second segment has room for the purge, so no new one takes the file.
+    append(&mut opened.wal, 0..7, 300);
     let left = dir.join("spare-00000000000000000001.tmp");
     let zeros = disk.create(&left, disk.segment_bytes()).and_then(|file| file.read_all()).expect("is made");
-    purge(&mut opened.wal, 9).expect("writes");
+    purge(&mut opened.wal, 6).expect("writes");
     assert!(!disk.list(dir).expect("lists").contains(&dir.join("0000000000000001.wal")));
     assert_eq!(disk.open(&left).and_then(|file| file.read_all()).expect("reads"), zeros);
 }
