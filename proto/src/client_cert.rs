@@ -1,10 +1,6 @@
-//! Client certificates as stock servers take them: those of X.509 version 1 as well.
+//! Verifies a client's certificate as Go servers do: by webpki, except for the certificates that `lenient_cert` checks.
 //!
-//! `openssl x509 -req -CA … -CAkey …` makes such certificates. They have no extensions, and webpki, by which rustls
-//! verifies, cannot read them. [`ClientVerifier`] leaves every other certificate to webpki. One of version 1 is good if
-//! an authority has signed it itself, it is within its dates, and no revocation list of the authority names it. As it
-//! states no purpose it serves for all. Not supported: intermediate certificates between the authority and it.
-//! Source: Go `crypto/x509`, which etcd and Kubernetes verify with (behaviour).
+//! Revocation lists apply to both.
 
 use std::io;
 use std::sync::Arc;
@@ -20,8 +16,9 @@ use rustls::{
     CertRevocationListError, CertificateError, DigitallySignedStruct, DistinguishedName, Error,
     RootCertStore, SignatureScheme,
 };
-use x509_parser::asn1_rs::Any;
-use x509_parser::prelude::{CertificateRevocationList, FromDer, X509Certificate, X509Version};
+use x509_parser::prelude::{CertificateRevocationList, FromDer, X509Certificate};
+
+use crate::lenient_cert::{Key, Leaf, Purpose, Signed};
 
 /// Who vouches for clients, and whether a client must show a certificate at all.
 #[derive(Debug)]
@@ -52,7 +49,7 @@ impl Authority {
     }
 }
 
-/// What webpki says of a certificate, unless it is of version 1.
+/// Made by [`Authority::verifier`].
 #[derive(Debug)]
 pub struct ClientVerifier {
     webpki: Arc<dyn ClientCertVerifier>,
@@ -62,28 +59,6 @@ pub struct ClientVerifier {
 }
 
 impl ClientVerifier {
-    fn verify_version_1(&self, leaf: &X509Certificate<'_>, der: &[u8], now: UnixTime) -> Result<(), Error> {
-        let signed = Signed::read(der).ok_or(CertificateError::BadEncoding)?;
-        if leaf.tbs_certificate.signature != leaf.signature_algorithm {
-            return Err(CertificateError::BadEncoding.into());
-        }
-        let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        if now < leaf.validity().not_before.timestamp() {
-            return Err(CertificateError::NotValidYet.into());
-        }
-        if now > leaf.validity().not_after.timestamp() {
-            return Err(CertificateError::Expired.into());
-        }
-        let issuer = Element::read(leaf.issuer().as_raw()).ok_or(CertificateError::BadEncoding)?.content;
-        let mut authorities =
-            self.roots.roots.iter().filter(|root| root.subject.as_ref() == issuer).peekable();
-        if authorities.peek().is_none() {
-            return Err(CertificateError::UnknownIssuer.into());
-        }
-        let authority = authorities.find(|root| signed.is_signed_by(root, &self.algorithms));
-        self.refuse_revoked(leaf, authority.ok_or(CertificateError::BadSignature)?)
-    }
-
     /// Lists of other authorities say nothing. One that only claims to be of this authority is an error, as with webpki.
     fn refuse_revoked(&self, leaf: &X509Certificate<'_>, authority: &TrustAnchor<'_>) -> Result<(), Error> {
         for der in &self.revocations {
@@ -125,12 +100,11 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        match version_1(end_entity) {
-            None => self.webpki.verify_client_cert(end_entity, intermediates, now),
-            Some(leaf) => {
-                self.verify_version_1(&leaf, end_entity, now).map(|()| ClientCertVerified::assertion())
-            }
-        }
+        let Some(leaf) = Leaf::read(end_entity).filter(|leaf| leaf.is_beyond_webpki(&self.roots)) else {
+            return self.webpki.verify_client_cert(end_entity, intermediates, now);
+        };
+        let root = leaf.verify(&self.roots, &self.algorithms, Purpose::Client, now)?;
+        self.refuse_revoked(&leaf.parsed, root).map(|()| ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -206,73 +180,7 @@ pub fn verify_tls13_signature(
 
 /// The certificate, if it is one that webpki cannot read for its version alone.
 fn version_1<'a>(der: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
-    let (rest, certificate) = X509Certificate::from_der(der).ok()?;
-    let is_plain = certificate.version() == X509Version::V1 && certificate.extensions().is_empty();
-    (is_plain && rest.is_empty()).then_some(certificate)
-}
-
-/// One value of DER.
-struct Element<'a> {
-    /// With tag and length.
-    whole: &'a [u8],
-    content: &'a [u8],
-    /// What follows it.
-    rest: &'a [u8],
-}
-
-impl<'a> Element<'a> {
-    fn read(input: &'a [u8]) -> Option<Element<'a>> {
-        let (rest, any) = Any::from_der(input).ok()?;
-        Some(Element { whole: &input[..input.len() - rest.len()], content: any.data, rest })
-    }
-
-    /// The bits of a BIT STRING of whole octets.
-    fn bits(&self) -> Option<&'a [u8]> {
-        self.content.split_first().filter(|(unused, _)| **unused == 0).map(|(_, bits)| bits)
-    }
-}
-
-/// The three parts of a certificate or revocation list: what is signed, how, and the signature.
-struct Signed<'a> {
-    body: &'a [u8],
-    algorithm: &'a [u8],
-    signature: &'a [u8],
-}
-
-impl<'a> Signed<'a> {
-    fn read(der: &'a [u8]) -> Option<Signed<'a>> {
-        let body = Element::read(Element::read(der)?.content)?;
-        let algorithm = Element::read(body.rest)?;
-        let signature = Element::read(algorithm.rest)?.bits()?;
-        Some(Signed { body: body.whole, algorithm: algorithm.content, signature })
-    }
-
-    fn is_signed_by(&self, authority: &TrustAnchor<'_>, algorithms: &WebPkiSupportedAlgorithms) -> bool {
-        let Some(key) = Key::of_content(authority.subject_public_key_info.as_ref()) else { return false };
-        let mut fitting = algorithms.all.iter().filter(|algorithm| {
-            algorithm.public_key_alg_id().as_ref() == key.algorithm
-                && algorithm.signature_alg_id().as_ref() == self.algorithm
-        });
-        fitting.any(|algorithm| algorithm.verify_signature(key.bits, self.body, self.signature).is_ok())
-    }
-}
-
-/// A public key and what it is for, as webpki's algorithms name it.
-struct Key<'a> {
-    algorithm: &'a [u8],
-    bits: &'a [u8],
-}
-
-impl<'a> Key<'a> {
-    fn read(info: &'a [u8]) -> Option<Key<'a>> {
-        Key::of_content(Element::read(info)?.content)
-    }
-
-    /// Trust anchors hold the info without its tag and length.
-    fn of_content(info: &'a [u8]) -> Option<Key<'a>> {
-        let algorithm = Element::read(info)?;
-        Some(Key { algorithm: algorithm.content, bits: Element::read(algorithm.rest)?.bits()? })
-    }
+    Leaf::read(der).filter(Leaf::is_version_1).map(|leaf| leaf.parsed)
 }
 
 #[cfg(test)]

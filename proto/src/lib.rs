@@ -11,6 +11,10 @@
 //! | [`meta`] | selectors, quantities, object metadata | Kubernetes API conventions |
 //! | [`quota`] | what objects use, as resource quotas count it | Kubernetes 1.36 |
 //! | [`client_cert`] | what servers demand of a client's certificate | Go `crypto/x509` |
+//! | [`server_cert`] | what clients demand of a server's certificate | Go `crypto/x509` |
+//! | [`certified_key`] | a certificate paired with its key | |
+//! | [`grpc_target`] | a gRPC server's address with its TLS settings | |
+//! | [`listener`] | deadlines and per-peer limits for the connections of a port | |
 //! | [`reloading_cert`] | the certificate that one shows in TLS, renewed without a restart | |
 //! | [`named_certs`] | several certificates on one port | |
 //! | [`tls_choice`] | versions, cipher suites and key exchanges that a server offers | Go `crypto/tls` |
@@ -18,13 +22,18 @@
 //! | [`flags`] | command lines: flags that are refused, feature gates, Go's spellings | Go `flag`, `pflag` |
 //! | [`client`] | the one client of the resources door: watch, reflector, work queue, lease lock | |
 
+pub mod certified_key;
 pub mod client;
 pub mod client_cert;
 pub mod flags;
+pub mod grpc_target;
+mod lenient_cert;
+pub mod listener;
 pub mod meta;
 pub mod named_certs;
 pub mod quota;
 pub mod reloading_cert;
+pub mod server_cert;
 pub mod tls_choice;
 pub mod unverified;
 

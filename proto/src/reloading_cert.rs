@@ -18,6 +18,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
+use crate::certified_key::certified_key_of;
+
 #[derive(Debug, thiserror::Error)]
 pub enum CertError {
     #[error("read {path}")]
@@ -92,7 +94,7 @@ fn load(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<Certif
     let chain = CertificateDer::pem_slice_iter(&read(cert)?).collect::<Result<_, _>>();
     let chain = chain.map_err(|source| unusable(cert, source))?;
     let secret = PrivateKeyDer::from_pem_slice(&read(key)?).map_err(|source| unusable(key, source))?;
-    Ok(Arc::new(CertifiedKey::from_der(chain, secret, provider)?))
+    Ok(Arc::new(certified_key_of(chain, secret, provider)?))
 }
 
 impl ResolvesServerCert for ReloadingCert {

@@ -61,14 +61,17 @@ impl TlsChoice {
 
     fn choose_suites(&self, provider: &mut CryptoProvider) -> Result<(), Unsupported> {
         let is_new = |suite: &rustls::SupportedCipherSuite| suite.version() == &version::TLS13;
-        let name = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite());
+        // rustls writes TLS13_AES_128_GCM_SHA256 where IANA has TLS_AES_128_GCM_SHA256.
+        let name =
+            |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");
+        let wanted: Vec<String> = self.suites.iter().map(|name| iana_name(name)).collect();
         let known: Vec<String> = provider.cipher_suites.iter().map(name).collect();
-        if let Some(wanted) = self.suites.iter().find(|wanted| !known.contains(wanted)) {
+        if let Some(wanted) = wanted.iter().find(|wanted| !known.contains(wanted)) {
             let old = provider.cipher_suites.iter().filter(|suite| !is_new(suite)).map(name);
             let known = old.collect::<Vec<_>>().join(", ");
             return Err(Unsupported { name: wanted.clone(), known });
         }
-        provider.cipher_suites.retain(|suite| is_new(suite) || self.suites.contains(&name(suite)));
+        provider.cipher_suites.retain(|suite| is_new(suite) || wanted.contains(&name(suite)));
         Ok(())
     }
 
@@ -86,6 +89,16 @@ impl TlsChoice {
     }
 }
 
+/// Go has short names for two suites. The names that rustls gives to the suites of TLS 1.3 are accepted too.
+fn iana_name(given: &str) -> String {
+    match given.trim() {
+        short @ ("TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" | "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305") => {
+            format!("{short}_SHA256")
+        }
+        name => name.replace("TLS13_", "TLS_"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -99,6 +112,23 @@ mod tests {
         assert!(some.cipher_suites.len() < all.cipher_suites.len());
         let refused = choice("TLS_RSA_WITH_AES_128_CBC_SHA").provider().expect_err("not safe").to_string();
         assert!(refused.contains("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"), "{refused}");
+    }
+
+    #[test]
+    fn every_spelling_of_a_suite_is_taken() {
+        let count = |name: &str| {
+            let provider = TlsChoice { suites: vec![name.to_owned()], ..TlsChoice::default() }.provider();
+            provider
+                .expect(name)
+                .cipher_suites
+                .iter()
+                .filter(|suite| suite.version() == &version::TLS12)
+                .count()
+        };
+        assert_eq!(count("TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305"), 1);
+        assert_eq!(count(" TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"), 1);
+        assert_eq!(count("TLS_AES_128_GCM_SHA256"), 0);
+        assert_eq!(count("TLS13_AES_128_GCM_SHA256"), 0);
     }
 
     #[test]

@@ -5,15 +5,16 @@ use std::time::SystemTime;
 
 use http::{HeaderValue, Uri};
 use parking_lot::Mutex;
-use rustls::RootCertStore;
 use rustls::client::Resumption;
 use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use crate::certified_key::client_identity;
 use crate::client::config::{ClientConfig, Credential, Stamps};
 use crate::client::error::Error;
 use crate::reloading_cert::not_after;
+use crate::server_cert;
 
 /// A configuration that was found usable.
 pub struct Access {
@@ -87,15 +88,13 @@ impl Access {
 }
 
 fn tls(config: &ClientConfig) -> Result<rustls::ClientConfig, Box<dyn std::error::Error>> {
-    let certificates = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates(&config.ca_pem)?);
     let builder = rustls::ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots);
+        .dangerous()
+        .with_custom_certificate_verifier(server_cert::verifier(server_cert::roots(&config.ca_pem)?));
     let mut tls = match &config.credential {
         Credential::ClientCert { cert_pem, key_pem } => {
-            builder.with_client_auth_cert(certificates(cert_pem)?, PrivateKeyDer::from_pem_slice(key_pem)?)?
+            builder.with_client_cert_resolver(client_identity(cert_pem, key_pem)?)
         }
         Credential::Token(_) => builder.with_no_client_auth(),
     };

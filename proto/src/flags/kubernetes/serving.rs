@@ -61,13 +61,7 @@ pub struct NamedPair {
 
 impl ServingFlags {
     pub fn choice(&self) -> TlsChoice {
-        let given = |name: &String| match name.trim() {
-            // Go's older names for the same suites.
-            "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" | "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" => {
-                format!("{}_SHA256", name.trim())
-            }
-            name => name.to_owned(),
-        };
+        let given = |name: &String| name.trim().to_owned();
         TlsChoice {
             min: self.tls_min_version,
             max: TlsVersion::Tls13,
