@@ -108,11 +108,10 @@ pub const MIGRATION_REFUSAL_CHARACTERS: usize = 4096;
 /// SELinux conflicts reported for one pod. All pairs of pods on a volume would be quadratic in events and metric series.
 pub const SELINUX_CONFLICTS_OF_POD: usize = 16;
 
-/// A client of the health port that has not finished its TLS handshake by then is dropped.
+/// A client of the health port that has sent no request by then is dropped.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Wait after a connection could not be accepted.
-pub const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+pub use balsa_proto::listener::ACCEPT_RETRY;
 
 /// Shortest pause before a key is looked at again because its plan asked for it. A plan that always asks for no pause
 /// would keep a processor busy.

@@ -209,12 +209,12 @@ pub const LOG_ROTATION: Duration = Duration::from_secs(10);
 pub const LOG_LINE_BYTES: usize = 1 << 20;
 /// Chunks between the log reader and the client; a client that does not read stops the reader.
 pub const LOG_CHUNKS: usize = 16;
-/// Requests served at once on the agent's own port.
-pub const SERVER_CONNECTIONS: usize = 512;
-/// TLS handshake and request head.
+/// Connections with a client certificate on the agent's own port. Each `kubectl logs` or `exec` holds one.
+pub const SERVER_CONNECTIONS: usize = 4096;
+/// The time for a request head.
 pub const SERVER_HANDSHAKE: Duration = Duration::from_secs(10);
-/// Connections to `healthzPort`; further ones wait in the kernel's backlog.
-pub const HEALTHZ_CONNECTIONS: usize = 64;
+/// Connections to `healthzPort`; further ones displace those of the address that has the most.
+pub const HEALTHZ_CONNECTIONS: usize = 256;
 
 /// All that kubeadm prints is under 4 KiB.
 pub const CONFIG_FILE_BYTES: u64 = 1 << 20;

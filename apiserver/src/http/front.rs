@@ -259,6 +259,7 @@ impl Front {
                 return Err(error);
             }
         };
+        super::serve::identify_connection(request, &caller);
         if self.api.auditor.is_on() {
             Box::pin(audited::begin(&self.api.auditor, &caller, info, request, audit)).await?;
         }

@@ -1,9 +1,9 @@
 //! The accept loop: TCP, TLS, HTTP/1.1 or 2, one task per connection, and an end that waits for open requests.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_proto::client_cert::log_failed_handshake;
+use balsa_proto::listener::{Accepted, Connections, Limited, Limits, Peer};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -16,6 +16,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::front::Front;
 use crate::limits;
+use crate::request::{ANONYMOUS, User};
+
+/// The longest request head in HTTP/1.1. Every anonymous connection can make the server hold this much.
+const REQUEST_HEAD_BYTES: usize = 128 * 1024;
 
 /// The certificates that a connection's client presented, its own first.
 pub type PeerCertificates = Arc<[CertificateDer<'static>]>;
@@ -28,20 +32,9 @@ pub async fn serve(
     shutdown: CancellationToken,
 ) {
     let graceful = GracefulShutdown::new();
-    loop {
-        let (stream, client) = tokio::select! {
-            accepted = listener.accept() => match accepted {
-                // A listener on :: shows IPv4 clients as ::ffff:A.B.C.D.
-                Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
-                Err(error) => {
-                    // Out of file descriptors, mostly: others must first be closed.
-                    tracing::warn!(%error, "cannot accept a connection");
-                    tokio::time::sleep(limits::RECONNECT_DELAY).await;
-                    continue;
-                }
-            },
-            () = shutdown.cancelled() => break,
-        };
+    let connections = Connections::new(Limits::MANY_CLIENTS);
+    while let Some(accepted) = shutdown.run_until_cancelled(connections.accept(&listener)).await {
+        let Accepted { stream, address: client, peer: connection } = accepted;
         let (acceptor, front, watcher) = (acceptor.clone(), front.clone(), graceful.watcher());
         let shutdown = shutdown.clone();
         tokio::spawn(async move {
@@ -51,7 +44,9 @@ pub async fn serve(
                 Ok(Err(error)) => return log_failed_handshake(client, &error),
                 Err(_) => return tracing::debug!(%client, "a TLS handshake took too long"),
             };
-            let service = service_fn(move |request: http::Request<Incoming>| {
+            let service = service_fn(move |mut request: http::Request<Incoming>| {
+                connection.heard();
+                request.extensions_mut().insert(connection.clone());
                 let (front, peer) = (front.clone(), peer.clone());
                 async move { Ok::<_, std::convert::Infallible>(front.answer(request, peer, client).await) }
             });
@@ -69,9 +64,16 @@ pub async fn serve(
     let _ = tokio::time::timeout(limits::SHUTDOWN_GRACE, graceful.shutdown()).await;
 }
 
+/// From now on the request's connection counts against `caller`, and anonymous clients cannot displace it.
+pub(super) fn identify_connection<B>(request: &http::Request<B>, caller: &User) {
+    if let Some(connection) = request.extensions().get::<Peer>().filter(|_| caller.name != ANONYMOUS) {
+        connection.identify(&caller.name);
+    }
+}
+
 fn builder(streams: u32) -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new());
+    builder.http1().timer(TokioTimer::new()).max_buf_size(REQUEST_HEAD_BYTES);
     builder
         .http2()
         .timer(TokioTimer::new())
@@ -83,11 +85,9 @@ fn builder(streams: u32) -> auto::Builder<TokioExecutor> {
 }
 
 async fn handshake(
-    stream: TcpStream,
+    stream: Limited<TcpStream>,
     acceptor: TlsAcceptor,
-) -> std::io::Result<(tokio_rustls::server::TlsStream<TcpStream>, PeerCertificates)> {
-    // Watch events are small and must not wait for a full segment.
-    stream.set_nodelay(true)?;
+) -> std::io::Result<(tokio_rustls::server::TlsStream<Limited<TcpStream>>, PeerCertificates)> {
     let stream = acceptor.accept(stream).await?;
     let peer = stream.get_ref().1.peer_certificates().unwrap_or_default();
     let peer: PeerCertificates = peer.iter().map(|certificate| certificate.clone().into_owned()).collect();

@@ -25,7 +25,8 @@ async fn get(port: &Arc<Port>, server: &TestCa, client: Certified<'_>, path: &st
         }
     };
     let (near, far) = tokio::io::duplex(1 << 16);
-    tokio::spawn(port.clone().converse(far));
+    let (far, peer) = Connections::new(Limits::FEW_CLIENTS).admit(far, None);
+    tokio::spawn(port.clone().converse(far, peer));
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
     let mut stream = connector.connect("localhost".try_into().unwrap(), near).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}\r\n");

@@ -14,6 +14,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use balsa_proto::listener::{Connections, Limits, Peer};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
@@ -33,7 +34,7 @@ use self::delegation::Delegation;
 use self::flags::SecurityFlags;
 use self::tls::Tls;
 use crate::error::Error;
-use crate::limits::{ACCEPT_RETRY, HANDSHAKE_TIMEOUT, STREAMS_PER_CONNECTION};
+use crate::limits::{HANDSHAKE_TIMEOUT, STREAMS_PER_CONNECTION};
 use crate::metrics;
 
 const PLAIN: &str = "text/plain; charset=utf-8";
@@ -100,31 +101,29 @@ impl Port {
     }
 
     async fn accept(self: Arc<Self>, listener: TcpListener, shutdown: CancellationToken) {
-        while let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await {
-            match accepted {
-                Ok((stream, _)) => {
-                    tokio::spawn(shutdown.clone().run_until_cancelled_owned(self.clone().converse(stream)));
-                }
-                Err(error) => {
-                    // Out of file descriptors, mostly: others must first be closed.
-                    warn!(%error, "cannot accept a connection");
-                    tokio::time::sleep(ACCEPT_RETRY).await;
-                }
-            }
+        let connections =
+            Connections::new(Limits { first_request: HANDSHAKE_TIMEOUT, ..Limits::FEW_CLIENTS });
+        while let Some(accepted) = shutdown.run_until_cancelled(connections.accept(&listener)).await {
+            let served = self.clone().converse(accepted.stream, accepted.peer);
+            tokio::spawn(shutdown.clone().run_until_cancelled_owned(served));
         }
     }
 
-    async fn converse(self: Arc<Self>, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+    async fn converse(
+        self: Arc<Self>,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        peer: Peer,
+    ) {
         let trust = self.delegation.trust();
         let trust =
             trust.inspect_err(|error| warn!(%error, "no client certificate is accepted")).unwrap_or_default();
-        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.tls.acceptor(&trust).accept(stream));
-        let Ok(Ok(stream)) = handshake.await else { return };
+        let Ok(stream) = self.tls.acceptor(&trust).accept(stream).await else { return };
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let mut builder = auto::Builder::new(TokioExecutor::new());
         builder.http1().timer(TokioTimer::new());
         builder.http2().max_concurrent_streams(self.streams);
         let service = service_fn(move |request: Request<Incoming>| {
+            peer.heard();
             let (port, user) = (self.clone(), trust.user(&chain, request.headers()));
             async move { Ok::<_, Infallible>(port.answer(&request.into_parts().0, user).await) }
         });

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use balsa_proto::client::ObjectKey;
+use balsa_proto::listener::{Connections, Limited, Limits};
 use http::Response;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -13,7 +14,7 @@ use serde_json::json;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
@@ -22,8 +23,6 @@ use super::Balanced;
 const RETRY: Duration = Duration::from_secs(5);
 /// A connection carries one request, and ends after this time at the latest.
 const CONNECTION_LIFETIME: Duration = Duration::from_secs(5);
-/// For each port. Further ones wait in the kernel's backlog.
-const CONNECTIONS: usize = 64;
 const BACKLOG: u32 = 128;
 
 /// Opens and closes the ports until the proxy ends.
@@ -64,16 +63,15 @@ async fn listen(
     balanced: &watch::Receiver<Balanced>,
 ) -> std::io::Result<std::convert::Infallible> {
     let listener = bind(port).await?;
-    let mut connections = JoinSet::new();
+    let connections = Connections::new(Limits { first_request: CONNECTION_LIFETIME, ..Limits::FEW_CLIENTS });
+    let mut tasks = JoinSet::new();
     loop {
-        if connections.len() >= CONNECTIONS {
-            connections.join_next().await;
-        }
-        let (stream, _) = listener.accept().await?;
-        let address = stream.local_addr()?.ip().to_canonical();
-        if balanced.borrow().node_port_ranges.iter().any(|range| range.contains(&address)) {
-            connections
-                .spawn(timeout(CONNECTION_LIFETIME, answer(stream, service.clone(), balanced.clone())));
+        let stream = connections.accept(&listener).await.stream;
+        while tasks.try_join_next().is_some() {}
+        let Ok(address) = stream.get_ref().local_addr() else { continue };
+        if balanced.borrow().node_port_ranges.iter().any(|range| range.contains(&address.ip().to_canonical()))
+        {
+            tasks.spawn(answer(stream, service.clone(), balanced.clone()));
         }
     }
 }
@@ -89,7 +87,7 @@ async fn bind(port: u16) -> std::io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-async fn answer(stream: TcpStream, service: ObjectKey, balanced: watch::Receiver<Balanced>) {
+async fn answer(stream: Limited<TcpStream>, service: ObjectKey, balanced: watch::Receiver<Balanced>) {
     let respond = service_fn(|_| std::future::ready(response(&service, &balanced.borrow())));
     if let Err(error) =
         http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond).await

@@ -1,30 +1,26 @@
 //! `healthzPort`: `/healthz` in plain HTTP, for watchdogs on the machine.
 
+use balsa_proto::listener::{Connections, Limits};
 use http::{Request, Response};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
 
 use crate::limits;
 
 /// Serves until it is dropped.
 pub async fn run(listener: TcpListener) {
-    let mut connections = JoinSet::new();
+    let connections =
+        Connections::new(Limits { anonymous: limits::HEALTHZ_CONNECTIONS, ..Limits::FEW_CLIENTS });
+    let mut tasks = JoinSet::new();
     loop {
-        if connections.len() >= limits::HEALTHZ_CONNECTIONS {
-            connections.join_next().await;
-        }
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(limits::LEAST_PAUSE).await;
-            continue;
-        };
+        // A connection carries one request, so the deadline for the first request stays in force.
+        let stream = connections.accept(&listener).await.stream;
+        while tasks.try_join_next().is_some() {}
         let respond = service_fn(|request| std::future::ready(response(&request)));
-        let connection =
-            http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond);
-        connections.spawn(timeout(limits::SERVER_HANDSHAKE, connection));
+        tasks.spawn(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond));
     }
 }
 

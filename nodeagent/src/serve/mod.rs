@@ -26,10 +26,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_proto::client_cert::log_failed_handshake;
+use balsa_proto::listener::{Accepted, Connections, Limits};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{debug, info};
@@ -84,53 +85,32 @@ impl Server {
     }
 
     pub async fn run(self, shutdown: CancellationToken) {
-        let slots = Arc::new(Semaphore::new(limits::SERVER_CONNECTIONS));
+        let connections =
+            Connections::new(Limits { identified: limits::SERVER_CONNECTIONS, ..Limits::FEW_CLIENTS });
         let tracker = TaskTracker::new();
-        loop {
-            let Ok(slot) = slots.clone().acquire_owned().await else { break };
-            let accepted = tokio::select! {
-                accepted = self.listener.accept() => accepted,
-                () = shutdown.cancelled() => break,
-            };
-            let (stream, client) = match accepted {
-                Ok(accepted) => accepted,
-                Err(error) => {
-                    // Out of file descriptors, most likely: a pause lets some close.
-                    debug!(%error, "accept");
-                    tokio::time::sleep(limits::REGISTER_RETRY).await;
-                    continue;
-                }
-            };
-            let (acceptor, context, stop) = (self.acceptor.clone(), self.context.clone(), shutdown.clone());
-            tracker.spawn(async move {
-                tokio::select! {
-                    () = serve(stream, client, acceptor, context) => {}
-                    () = stop.cancelled() => {}
-                }
-                drop(slot);
-            });
+        while let Some(accepted) = shutdown.run_until_cancelled(connections.accept(&self.listener)).await {
+            let served = serve(accepted, self.acceptor.clone(), self.context.clone());
+            tracker.spawn(shutdown.clone().run_until_cancelled_owned(served));
         }
         tracker.close();
         tracker.wait().await;
     }
 }
 
-async fn serve(
-    stream: tokio::net::TcpStream,
-    client: SocketAddr,
-    acceptor: tokio_rustls::TlsAcceptor,
-    context: Arc<Context>,
-) {
-    stream.set_nodelay(true).ok();
-    let stream = match tokio::time::timeout(limits::SERVER_HANDSHAKE, acceptor.accept(stream)).await {
-        Ok(Ok(stream)) => stream,
-        Ok(Err(error)) => return log_failed_handshake(client, &error),
-        Err(_) => return debug!("TLS handshake took too long"),
+async fn serve(accepted: Accepted, acceptor: tokio_rustls::TlsAcceptor, context: Arc<Context>) {
+    let Accepted { stream, address, peer: connection } = accepted;
+    let stream = match acceptor.accept(stream).await {
+        Ok(stream) => stream,
+        Err(error) => return log_failed_handshake(address, &error),
     };
     let peer =
         stream.get_ref().1.peer_certificates().and_then(|chain| auth::User::from_certificate(chain.first()?));
+    if let Some(user) = &peer {
+        connection.identify(&user.name);
+    }
     let peer = Arc::new(peer);
     let service = hyper::service::service_fn(move |request| {
+        connection.heard();
         let (context, peer) = (context.clone(), peer.clone());
         async move {
             Ok::<_, std::convert::Infallible>(route::answer(context, peer.as_ref().as_ref(), request).await)

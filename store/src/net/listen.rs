@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use balsa_proto::client_cert::log_failed_handshake;
+use balsa_proto::listener::{Connections, Limits, retry_accept};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -36,8 +37,8 @@ pub struct BindError {
     pub source: io::Error,
 }
 
-/// Connections that wait to be accepted, as the standard library has it.
-const ACCEPT_BACKLOG: u32 = 128;
+/// Connections that wait to be accepted. A burst beyond it costs the next client a second, until its SYN is sent again.
+const ACCEPT_BACKLOG: u32 = 4096;
 
 /// A bound port that does not accept yet.
 pub struct Listener {
@@ -61,21 +62,22 @@ impl Listener {
     {
         let http = Arc::new(self.http);
         let (graceful, cut) = (GracefulShutdown::new(), CancellationToken::new());
-        while let Some(accepted) = shutdown.run_until_cancelled(self.socket.accept()).await {
-            let (stream, origin) = match accepted {
-                Ok(accepted) => accepted,
-                Err(error) => {
-                    // Out of file descriptors, as a rule: closing connections will help.
-                    tracing::warn!(%error, "a connection was not accepted");
-                    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-                    continue;
-                }
-            };
+        let connections = Connections::new(Limits::MANY_CLIENTS);
+        while let Some((stream, origin)) =
+            shutdown.run_until_cancelled(retry_accept(|| self.socket.accept())).await
+        {
+            let (stream, peer) = connections.admit(stream, origin);
             let (http, service, watcher) = (http.clone(), service.clone(), graceful.watcher());
             let (tls, cut) = (self.tls.clone(), cut.clone());
             tokio::spawn(async move {
-                let Some((stream, known)) = prepare(stream, origin, tls).await else { return };
+                let Some((stream, known)) = prepare(Box::new(stream), origin, tls).await else { return };
+                // Passwords and tokens are checked further up, so a client without a certificate is known by its address.
+                if let Some(CommonName(name)) = &known.common_name {
+                    peer.identify(name);
+                }
+                let address: Arc<str> = origin.map(|origin| origin.to_string()).unwrap_or_default().into();
                 let service = TowerToHyperService::new(service.map_request(move |mut request| {
+                    peer.identify(&address);
                     credentials::remember(Request::extensions_mut(&mut request), &known);
                     request
                 }));
