@@ -231,7 +231,9 @@ impl Args {
             cluster_domain: CLUSTER_DOMAIN.to_owned(),
             extra_sans: self.tls_san.clone(),
         };
-        Ok(Pki::ensure(&self.cert_dir, &options)?)
+        let given =
+            [&self.tls_cert_file, &self.kubelet_client_certificate, &self.aggregation.proxy_client_cert_file];
+        Ok(Pki::ensure_shared(&self.cert_dir, &options, given.into_iter().flatten().cloned().collect())?)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Keys are EC P-256. The CA and every leaf have distinct subjects: OpenSSL takes a leaf whose subject
 //! equals its issuer for self-signed and refuses it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use jiff::Timestamp;
@@ -86,6 +86,16 @@ pub struct Authority {
     signer: CertInfo,
     pub(super) lifetime: Duration,
     issuer: Issuer<'static, KeyPair>,
+    pub(super) ownership: Ownership,
+}
+
+/// Which leaf certificates of a directory may be replaced.
+#[derive(Clone)]
+pub(super) enum Ownership {
+    /// All of them: Balsa made the directory.
+    Exclusive,
+    /// Only those that the directory's CA has signed and that are not among the `given` files, which flags name.
+    Shared { given: Vec<PathBuf> },
 }
 
 impl Authority {
@@ -161,14 +171,20 @@ impl Authority {
     pub fn ensure_leaf(&self, directory: &Path, name: &str, usage: &Usage) -> Result<CertKey, PkiError> {
         let cert_path = directory.join(format!("{name}.crt"));
         let key_path = directory.join(format!("{name}.key"));
-        let Some(key_pem) = files::read_if_there(&key_path)? else {
+        let (found_cert, found_key) = (files::read_if_there(&cert_path)?, files::read_if_there(&key_path)?);
+        if let Some(cert_pem) = found_cert.clone().filter(|pem| !self.may_replace(&cert_path, pem)) {
+            let key_pem = found_key.ok_or(PkiError::HalfPair { missing: key_path, present: cert_path })?;
+            return Ok(CertKey { cert_pem, key_pem });
+        }
+        let usage = &self.keeping_names(usage, found_cert.as_deref());
+        let Some(key_pem) = found_key else {
             let issued = self.issue(usage)?;
             files::write_atomically(&key_path, issued.key_pem.as_bytes(), files::PRIVATE_MODE)?;
             files::write_atomically(&cert_path, issued.cert_pem.as_bytes(), files::PUBLIC_MODE)?;
             return Ok(issued);
         };
         let key = read_key(&key_path, &key_pem)?;
-        if let Some(cert_pem) = files::read_if_there(&cert_path)?
+        if let Some(cert_pem) = found_cert
             && self.is_good(&cert_pem, &key, usage)
         {
             return Ok(CertKey { cert_pem, key_pem });
@@ -176,6 +192,25 @@ impl Authority {
         let cert_pem = self.certify(&key, usage)?;
         files::write_atomically(&cert_path, cert_pem.as_bytes(), files::PUBLIC_MODE)?;
         Ok(CertKey { cert_pem, key_pem })
+    }
+
+    fn may_replace(&self, path: &Path, pem: &str) -> bool {
+        let Ownership::Shared { given } = &self.ownership else { return true };
+        !given.iter().any(|other| files::is_same(path, other))
+            && CertInfo::read(pem).is_some_and(|found| found.is_signed_by(&self.signer))
+    }
+
+    /// In a shared directory, another tool may have put names into a certificate that clients rely on.
+    fn keeping_names(&self, usage: &Usage, found_pem: Option<&str>) -> Usage {
+        let mut usage = usage.clone();
+        if let (Ownership::Shared { .. }, Usage::Server { sans, .. }, Some(found)) =
+            (&self.ownership, &mut usage, found_pem.and_then(CertInfo::read))
+        {
+            sans.extend(found.sans);
+            sans.sort();
+            sans.dedup();
+        }
+        usage
     }
 
     fn load(cert_path: &Path, cert_pem: String, key_path: &Path, key_pem: &str) -> Result<Self, PkiError> {
@@ -196,7 +231,13 @@ impl Authority {
             return Err(PkiError::CaExpired { path: cert_path.to_owned() });
         }
         let issuer = Issuer::from_ca_cert_der(&signer.der.clone().into(), key).map_err(|_| broken_cert())?;
-        Ok(Self { certificate_pem: cert_pem, signer, lifetime: DEFAULT_LIFETIME, issuer })
+        Ok(Self {
+            certificate_pem: cert_pem,
+            signer,
+            lifetime: DEFAULT_LIFETIME,
+            issuer,
+            ownership: Ownership::Exclusive,
+        })
     }
 
     fn create(cert_path: &Path, key_path: &Path, common_name: &str) -> Result<Self, PkiError> {

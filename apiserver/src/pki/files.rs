@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 use super::PkiError;
@@ -23,6 +23,12 @@ pub fn read_if_there(path: &Path) -> Result<Option<String>, PkiError> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(source) => Err(PkiError::Read { path: path.to_owned(), source }),
     }
+}
+
+/// Whether both paths lead to one file.
+pub fn is_same(first: &Path, second: &Path) -> bool {
+    let identity = |path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    identity(first).is_some_and(|file| Some(file) == identity(second))
 }
 
 /// Writes a file that anyone may read, and makes its folder. A file with this content is left untouched.

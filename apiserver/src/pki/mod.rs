@@ -6,6 +6,7 @@
 //! Invariants: a private key is never readable by others (0600), and one that exists is never replaced: a broken
 //! one is an error that names the file. A certificate that cannot be used any more (foreign issuer, missing name, in the last
 //! third of its life) is reissued for the same key; that of a CA never is, since that would cut off every client.
+//! In the `--cert-dir` of a lone API server, only certificates of that directory's CA are reissued.
 
 mod authority;
 mod cert_info;
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use rcgen::KeyPair;
 
+use self::authority::Ownership;
 pub use self::authority::{Authority, CertKey, DEFAULT_LIFETIME, Usage};
 pub use self::cert_info::CertInfo;
 pub use self::files::{write_private, write_public};
@@ -122,17 +124,37 @@ impl Pki {
         options: &PkiOptions,
         lifetime: Duration,
     ) -> Result<Self, PkiError> {
+        Self::open(directory, options, lifetime, Ownership::Exclusive)
+    }
+
+    /// Like [`Pki::ensure`], for a directory that other programs write to. Certificates of other CAs and the `given` files
+    /// are used as they are.
+    pub(crate) fn ensure_shared(
+        directory: &Path,
+        options: &PkiOptions,
+        given: Vec<PathBuf>,
+    ) -> Result<Self, PkiError> {
+        Self::open(directory, options, DEFAULT_LIFETIME, Ownership::Shared { given })
+    }
+
+    fn open(
+        directory: &Path,
+        options: &PkiOptions,
+        lifetime: Duration,
+        ownership: Ownership,
+    ) -> Result<Self, PkiError> {
         files::create_directory(directory)?;
-        let authority =
+        let mut authority =
             Authority::ensure(&directory.join("ca.crt"), &directory.join("ca.key"), "kubernetes")?
                 .with_lifetime(lifetime);
+        authority.ownership = ownership;
         let serving = authority.ensure_leaf(
             directory,
             "apiserver",
             &Usage::Server { common_name: "kube-apiserver".into(), sans: options.serving_names() },
         )?;
-        let token_key = ensure_token_key(directory)?;
-        let front_proxy_ca_pem = ensure_front_proxy(directory, lifetime)?;
+        let token_key = ensure_token_key(directory, &authority.ownership)?;
+        let front_proxy_ca_pem = ensure_front_proxy(directory, &authority)?;
         Ok(Self { directory: directory.to_owned(), authority, serving, token_key, front_proxy_ca_pem })
     }
 
@@ -256,23 +278,26 @@ impl PkiOptions {
 }
 
 /// Returns the certificate of the authority.
-fn ensure_front_proxy(directory: &Path, lifetime: Duration) -> Result<String, PkiError> {
+fn ensure_front_proxy(directory: &Path, cluster_ca: &Authority) -> Result<String, PkiError> {
     let file = |name: &str| directory.join(name);
-    let authority =
+    let mut authority =
         Authority::ensure(&file("front-proxy-ca.crt"), &file("front-proxy-ca.key"), "front-proxy-ca")?
-            .with_lifetime(lifetime);
+            .with_lifetime(cluster_ca.lifetime);
+    authority.ownership = cluster_ca.ownership.clone();
     authority.ensure_leaf(directory, FRONT_PROXY_CLIENT, &client_usage(FRONT_PROXY_CLIENT, &[]))?;
     Ok(authority.certificate_pem().to_owned())
 }
 
-fn ensure_token_key(directory: &Path) -> Result<TokenKey, PkiError> {
+fn ensure_token_key(directory: &Path, ownership: &Ownership) -> Result<TokenKey, PkiError> {
     let private_path = directory.join("sa.key");
     let public_path = directory.join("sa.pub");
     if let Some(private_pem) = files::read_if_there(&private_path)? {
         let key = KeyPair::from_pem(&private_pem)
             .map_err(|_| PkiError::Broken { path: private_path, what: "private key" })?;
         let public_pem = key.public_key_pem();
-        if files::read_if_there(&public_path)?.as_deref() != Some(public_pem.as_str()) {
+        // In a shared directory the file may list earlier keys too, whose tokens are still in use.
+        let is_outdated = |found: String| matches!(ownership, Ownership::Exclusive) && found != public_pem;
+        if files::read_if_there(&public_path)?.is_none_or(is_outdated) {
             files::write_atomically(&public_path, public_pem.as_bytes(), files::PUBLIC_MODE)?;
         }
         return Ok(TokenKey { private_pem, public_pem });

@@ -52,6 +52,43 @@ fn serving_certificate_is_reissued_for_a_new_name_and_a_new_ca() {
 }
 
 #[test]
+fn a_shared_directory_keeps_the_files_of_others() {
+    let [theirs, shared] = [(); 2].map(|()| tempfile::tempdir().expect("temporary directory"));
+    Pki::ensure(theirs.path(), &options(&[]))
+        .and_then(|pki| pki.ensure_kubelet_client())
+        .expect("another CA");
+    fs::write(theirs.path().join("sa.pub"), "two keys").expect("write");
+    let stems = ["apiserver", "apiserver-kubelet-client", "front-proxy-client"];
+    let pairs = stems.iter().flat_map(|stem| [format!("{stem}.crt"), format!("{stem}.key")]);
+    let names: Vec<String> = pairs.chain(["sa.key".into(), "sa.pub".into()]).collect();
+    for name in &names {
+        fs::copy(theirs.path().join(name), shared.path().join(name)).expect("copy");
+    }
+    let pki = Pki::ensure_shared(shared.path(), &options(&["new.example.test"]), Vec::new()).expect("start");
+    pki.ensure_kubelet_client().expect("a client");
+    for name in &names {
+        let read = |folder: &Path| fs::read_to_string(folder.join(name)).expect("a file");
+        assert_eq!(read(shared.path()), read(theirs.path()), "{name}");
+    }
+    fs::remove_file(shared.path().join("apiserver.key")).expect("remove");
+    assert!(Pki::ensure_shared(shared.path(), &options(&[]), Vec::new()).is_err(), "half of their pair");
+}
+
+#[test]
+fn a_shared_directory_reissues_its_own_certificate_unless_a_flag_names_it() {
+    let directory = tempfile::tempdir().expect("temporary directory");
+    let names = |extra: &str, given: &[&str]| {
+        let given = given.iter().map(|name| directory.path().join(name)).collect();
+        let pki = Pki::ensure_shared(directory.path(), &options(&[extra]), given).expect("start");
+        let sans = CertInfo::read(&pki.serving().cert_pem).expect("a certificate").sans;
+        sans.into_iter().filter(|name| name.ends_with(".test")).collect::<Vec<_>>()
+    };
+    assert_eq!(names("a.test", &[]), ["a.test"]);
+    assert_eq!(names("b.test", &["./apiserver.crt"]), ["a.test"]);
+    assert_eq!(names("b.test", &[]), ["a.test", "b.test"]);
+}
+
+#[test]
 fn the_kubelet_client_is_no_superuser_and_an_old_one_is_replaced() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let pki = Pki::ensure(directory.path(), &options(&[])).expect("start");
