@@ -11,15 +11,14 @@ use balsa_proto::etcd::etcdserverpb::AuthenticateRequest;
 use balsa_proto::etcd::etcdserverpb::auth_client::AuthClient;
 use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_proto::grpc_target::{Target, Tls};
+use balsa_proto::server_cert;
 use balsa_store::config::{Address, Url};
 use balsa_store::error::Error;
-use http::Uri;
-use hyper_util::rt::TokioIo;
-use tokio::net::UnixStream;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity as Certified};
+use tonic::transport::Channel;
 use tonic::{Request, Status};
 
 use super::failure::{BAD_ARGS, BAD_CONNECTION, ERROR, Failure};
@@ -134,7 +133,7 @@ fn debug(flags: &Flags, endpoint: &str, text: &str) {
 }
 
 async fn open(flags: &Flags, endpoint: &str) -> Result<Connection, Failure> {
-    let channel = tokio::time::timeout(flags.dial_timeout, dial(target(flags, endpoint)?, endpoint))
+    let channel = tokio::time::timeout(flags.dial_timeout, target(flags, endpoint)?.connect())
         .await
         .map_err(|_| Failure::error(format!("connect to {endpoint}: no answer in time")))?
         .map_err(|error| Failure::error(format!("connect to {endpoint}: {}", root_cause(&error))))?;
@@ -143,16 +142,6 @@ async fn open(flags: &Flags, endpoint: &str) -> Result<Connection, Failure> {
     }
     let token = log_in(flags, &channel).await?;
     Ok(InterceptedService::new(channel, token))
-}
-
-async fn dial(target: Endpoint, endpoint: &str) -> Result<Channel, tonic::transport::Error> {
-    let Some(path) = endpoint.strip_prefix(SOCKET_WITH_TLS) else { return target.connect().await };
-    let path = PathBuf::from(path);
-    let connector = tower::service_fn(move |_: Uri| {
-        let path = path.clone();
-        async move { UnixStream::connect(path).await.map(TokioIo::new) }
-    });
-    target.connect_with_connector(connector).await
 }
 
 /// A wrong password is stock's exit code 2. A store that does not control access needs no password, and takes any.
@@ -176,44 +165,42 @@ async fn log_in(flags: &Flags, channel: &Channel) -> Result<Token, Failure> {
     }
 }
 
-fn target(flags: &Flags, endpoint: &str) -> Result<Endpoint, Failure> {
+fn target(flags: &Flags, endpoint: &str) -> Result<Target, Failure> {
     let secure = is_secure(flags, endpoint);
-    let target = match endpoint.split_once("://") {
-        Some(("unix", _)) => Endpoint::from_shared(endpoint.to_owned()),
+    let url = match endpoint.split_once("://") {
+        Some(("unix", _)) => endpoint.to_owned(),
         // The certificate is for a host, which is this one unless the name of the socket says another.
         Some(("unixs", path)) => {
-            let socket = Url { tls: true, address: Address::Socket(path.into()) };
-            Endpoint::from_shared(uri(true, &socket.authority()))
+            uri(true, &Url { tls: true, address: Address::Socket(path.into()) }.authority())
         }
-        Some(("http" | "https", address)) => Endpoint::from_shared(uri(secure, address)),
+        Some(("http" | "https", address)) => uri(secure, address),
         Some((scheme, _)) => {
             let text =
                 format!("{endpoint}: the scheme {scheme} is not known; use http, https, unix or unixs");
             return Err(Failure::bad_args(text));
         }
-        None => Endpoint::from_shared(uri(secure, endpoint)),
+        None => uri(secure, endpoint),
     };
-    let mut target = target
-        .map_err(|error| Failure::bad_args(format!("the endpoint {endpoint} is not an address: {error}")))?
-        .connect_timeout(flags.dial_timeout)
-        .http2_keep_alive_interval(flags.keepalive_time)
-        .keep_alive_timeout(flags.keepalive_timeout)
-        .initial_stream_window_size(4 << 20)
-        .initial_connection_window_size(8 << 20);
-    if !secure {
+    let tls = if !secure {
         // Files that are named must be there, also where the endpoint does not use them.
         identity_files(flags)?.into_iter().flatten().try_for_each(|path| read(path).map(drop))?;
         flags.cacert.as_deref().map(read).transpose()?;
+        None
+    } else if let Some(path) = endpoint.strip_prefix(SOCKET_WITH_TLS) {
+        Some(tls_config(flags)?.over_socket(path.into()))
     } else {
-        let config = tls_config(flags)?;
-        target = if flags.insecure_skip_tls_verify {
-            target.tls_config_with_verifier(config, tls::anyone())
-        } else {
-            target.tls_config(config)
-        }
-        .map_err(|error| Failure::new(BAD_ARGS, root_cause(&error)))?;
-    }
-    Ok(target)
+        Some(tls_config(flags)?)
+    };
+    let target = Target::new(&url, tls)
+        .map_err(|error| Failure::bad_args(format!("the endpoint {endpoint} is not an address: {error}")))?;
+    Ok(target.tune(|target| {
+        target
+            .connect_timeout(flags.dial_timeout)
+            .http2_keep_alive_interval(flags.keepalive_time)
+            .keep_alive_timeout(flags.keepalive_timeout)
+            .initial_stream_window_size(4 << 20)
+            .initial_connection_window_size(8 << 20)
+    }))
 }
 
 fn uri(secure: bool, address: &str) -> String {
@@ -256,9 +243,10 @@ fn is_secure(flags: &Flags, endpoint: &str) -> bool {
     }
 }
 
-fn tls_config(flags: &Flags) -> Result<ClientTlsConfig, Failure> {
-    let mut config = ClientTlsConfig::new();
-    if !flags.insecure_skip_tls_verify {
+fn tls_config(flags: &Flags) -> Result<Tls, Failure> {
+    let verifier = if flags.insecure_skip_tls_verify {
+        tls::anyone()
+    } else {
         let bundle = match &flags.cacert {
             Some(path) => {
                 let bundle = read(path)?;
@@ -269,15 +257,18 @@ fn tls_config(flags: &Flags) -> Result<ClientTlsConfig, Failure> {
                 Failure::bad_args("this machine has no bundle of certificate authorities: give --cacert")
             })?,
         };
-        config = config.ca_certificate(Certificate::from_pem(bundle));
-    }
+        let roots =
+            server_cert::roots(&bundle).map_err(|error| Failure::new(BAD_ARGS, root_cause(&error)))?;
+        server_cert::verifier(roots)
+    };
+    let mut identity = None;
     if let Some([cert, key]) = identity_files(flags)? {
         let (cert_pem, key_pem) = (read(cert)?, read(key)?);
         tls_mistakes::check_certificate("--cert", cert, &cert_pem)?;
         tls_mistakes::check_key(key, &key_pem)?;
-        config = config.identity(Certified::from_pem(cert_pem, key_pem));
+        identity = Some((cert_pem, key_pem));
     }
-    Ok(config)
+    Tls::new(verifier, identity.as_ref()).map_err(|error| Failure::new(BAD_ARGS, root_cause(&error)))
 }
 
 /// The files of `--cert` and `--key`.

@@ -20,6 +20,9 @@
 //! | [`policy`] | NetworkPolicy in nftables |
 //! | [`announce`] | ARP for load balancer addresses |
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+#![allow(clippy::disallowed_methods)]
+
 pub mod args;
 pub mod config;
 pub mod config_file;

@@ -181,7 +181,10 @@ fn credentials(variable: impl Fn(&str) -> Option<String>) -> Result<Credentials>
 
 fn client(ca_file: Option<String>) -> Result<HttpsClient> {
     let roots = roots(ca_file.map(std::fs::read).transpose()?.as_deref())?;
-    let tls = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let tls = rustls::ClientConfig::builder()
+        .dangerous()
+        .with_custom_certificate_verifier(balsa_proto::server_cert::verifier(roots))
+        .with_no_client_auth();
     Ok(HttpsClient::of_schemes(Schemes::HttpToo, tls, None))
 }
 

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_apiserver::storage::EtcdTls;
 use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
 use balsa_proto::etcd::etcdserverpb::{Member, MemberListRequest, MemberListResponse};
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::transport::Channel;
 
 use super::State;
 use super::state::EtcdFiles;
@@ -49,20 +49,18 @@ impl StoreClient {
 
     /// Connects to one member at the first call. Calls have no deadline, but fail when the member falls silent.
     pub fn channel(&self, url: &str) -> Result<Channel> {
-        let mut endpoint = Endpoint::from_shared(url.to_owned())
-            .with_context(|| format!("{url} is not a URL"))?
-            .connect_timeout(ANSWER_TIMEOUT)
-            .http2_keep_alive_interval(2 * ANSWER_TIMEOUT)
-            .keep_alive_timeout(ANSWER_TIMEOUT);
-        if url.starts_with("https://") {
-            let EtcdTls { ca_pem, identity_pem } = self.tls()?;
-            let mut tls = ClientTlsConfig::new().ca_certificates(ca_pem.map(Certificate::from_pem));
-            if let Some((certificate, key)) = identity_pem {
-                tls = tls.identity(Identity::from_pem(certificate, key));
-            }
-            endpoint = endpoint.tls_config(tls).with_context(|| format!("TLS settings for {url}"))?;
-        }
-        Ok(endpoint.connect_lazy())
+        let tls = if url.starts_with("https://") {
+            self.tls()?
+        } else {
+            EtcdTls { ca_pem: None, identity_pem: None }
+        };
+        let target = tls.target(url)?.tune(|endpoint| {
+            endpoint
+                .connect_timeout(ANSWER_TIMEOUT)
+                .http2_keep_alive_interval(2 * ANSWER_TIMEOUT)
+                .keep_alive_timeout(ANSWER_TIMEOUT)
+        });
+        Ok(target.connect_lazy())
     }
 
     /// Finds a member that is in touch with a majority, and returns its list of members too.

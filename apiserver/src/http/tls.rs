@@ -39,7 +39,7 @@ pub fn server_config(files: ServingFiles, flags: &ServingFlags) -> Result<Arc<Se
     Ok(Arc::new(config))
 }
 
-/// Hardening guides list the suites of TLS 1.3, which rustls names differently, and weak ones, which it lacks. The flag says
+/// Hardening guides list weak suites, which rustls lacks. The flag says
 /// what is allowed, so the weak ones are left out. A list of nothing else stays as it is, and is refused.
 fn offered_suites(allowed: Vec<String>) -> Vec<String> {
     let is_weak = |name: &String| ["TLS_RSA_", "_CBC_", "_RC4_"].iter().any(|part| name.contains(part));
@@ -53,9 +53,7 @@ fn offered_suites(allowed: Vec<String>) -> Vec<String> {
             "--tls-cipher-suites allows weak suites, which are not offered"
         );
     }
-    let renamed =
-        |name: &String| name.replace("TLS_AES_", "TLS13_AES_").replace("TLS_CHACHA20_", "TLS13_CHACHA20_");
-    safe.iter().map(renamed).collect()
+    safe
 }
 
 #[cfg(test)]

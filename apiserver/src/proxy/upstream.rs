@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use balsa_proto::certified_key::certified_key;
 use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use balsa_proto::server_cert;
 use balsa_proto::unverified;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONNECTION, HOST, HeaderName, HeaderValue, UPGRADE};
@@ -15,6 +17,7 @@ use rustls::client::Resumption;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -61,14 +64,17 @@ impl Kubelets {
         for certificate in CertificateDer::pem_slice_iter(ca_pem) {
             roots.add(certificate.map_err(KubeletsError::Authority)?).map_err(KubeletsError::Root)?;
         }
-        let builder = ClientConfig::builder().with_root_certificates(roots);
+        let builder = ClientConfig::builder()
+            .dangerous()
+            .with_custom_certificate_verifier(server_cert::verifier(roots));
         let tls = match client_pem {
             None => builder.with_no_client_auth(),
             Some((cert, key)) => {
                 let chain = CertificateDer::pem_slice_iter(cert).collect::<Result<Vec<_>, _>>();
                 let key = PrivateKeyDer::from_pem_slice(key).map_err(KubeletsError::Client)?;
                 let chain = chain.map_err(KubeletsError::Client)?;
-                builder.with_client_auth_cert(chain, key).map_err(KubeletsError::Pair)?
+                let pair = certified_key(chain, key).map_err(KubeletsError::Pair)?;
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)))
             }
         };
         Ok(Kubelets { tls: Arc::new(tls), preferred_addresses: preferred_addresses.into() })

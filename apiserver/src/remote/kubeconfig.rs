@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use balsa_proto::certified_key::client_identity;
 use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use balsa_proto::server_cert;
 use balsa_proto::unverified::AnyServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,9 +16,7 @@ use http::{HeaderValue, Uri};
 use rustls::ClientConfig;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::pki_types::ServerName;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -260,7 +260,7 @@ impl File<'_> {
             let pem = self.bytes(data, file, "certificate-authority")?;
             let roots = roots(pem.as_deref())
                 .map_err(|source| KubeconfigError::Authority { path: self.path.to_owned(), source })?;
-            builder.with_root_certificates(roots)
+            builder.dangerous().with_custom_certificate_verifier(server_cert::verifier(roots))
         };
         Ok(match self.certificate(user)? {
             Some(shown) => builder.with_client_cert_resolver(shown),
@@ -285,11 +285,8 @@ impl File<'_> {
             (None, None) => return Ok(None),
             _ => return Err(self.wrong("client-certificate and client-key go together")),
         };
-        let unusable = || self.wrong("client-certificate and client-key are not a usable pair");
-        let chain = CertificateDer::pem_slice_iter(&cert).collect::<Result<Vec<_>, _>>();
-        let key = PrivateKeyDer::from_pem_slice(&key).map_err(|_| unusable())?;
-        let pair = CertifiedKey::from_der(chain.map_err(|_| unusable())?, key, &provider);
-        Ok(Some(Arc::new(SingleCertAndKey::from(pair.map_err(|_| unusable())?))))
+        let unusable = |_| self.wrong("client-certificate and client-key are not a usable pair");
+        Ok(Some(client_identity(&cert, &key).map_err(unusable)?))
     }
 
     fn credential(&self, user: &User) -> Result<Credential, KubeconfigError> {

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
+use balsa_proto::grpc_target::{Target, Tls};
+use balsa_proto::server_cert;
+use tonic::transport::Endpoint;
 
 #[derive(Debug, Clone)]
 pub struct EtcdConfig {
@@ -28,6 +30,9 @@ pub enum ConnectError {
         #[source]
         source: tonic::transport::Error,
     },
+    #[error("--etcd-cafile, --etcd-certfile or --etcd-keyfile cannot be used")]
+    Certificates(#[source] Box<dyn std::error::Error + Send + Sync>),
+    /// No longer returned: see `Certificates`.
     #[error("TLS settings for etcd server {server:?}")]
     Tls {
         server: String,
@@ -39,17 +44,30 @@ pub enum ConnectError {
 }
 
 /// At least one.
-pub(super) fn endpoints(config: &EtcdConfig) -> Result<Vec<Endpoint>, ConnectError> {
+pub(super) fn endpoints(config: &EtcdConfig) -> Result<Vec<Target>, ConnectError> {
     if config.servers.is_empty() {
         return Err(ConnectError::NoServer);
     }
-    config.servers.iter().map(|server| endpoint(server, config.tls.as_ref())).collect()
+    let tls = config.tls.clone().unwrap_or(EtcdTls { ca_pem: None, identity_pem: None });
+    config.servers.iter().map(|server| Ok(tls.target(server)?.tune(tune))).collect()
 }
 
-fn endpoint(server: &str, tls: Option<&EtcdTls>) -> Result<Endpoint, ConnectError> {
-    let address = |source| ConnectError::Address { server: server.to_owned(), source };
-    let endpoint = Endpoint::from_shared(server.to_owned())
-        .map_err(address)?
+impl EtcdTls {
+    /// The certificates are used if `server` begins with `https://`.
+    pub fn target(&self, server: &str) -> Result<Target, ConnectError> {
+        let tls = server.starts_with("https://").then(|| self.settings()).transpose();
+        Target::new(server, tls.map_err(ConnectError::Certificates)?)
+            .map_err(|source| ConnectError::Address { server: server.to_owned(), source })
+    }
+
+    fn settings(&self) -> Result<Tls, Box<dyn std::error::Error + Send + Sync>> {
+        let roots = server_cert::roots(self.ca_pem.as_deref().unwrap_or_default())?;
+        Ok(Tls::new(server_cert::verifier(roots), self.identity_pem.as_ref())?)
+    }
+}
+
+fn tune(endpoint: Endpoint) -> Endpoint {
+    endpoint
         .connect_timeout(Duration::from_secs(2))
         .tcp_nodelay(true)
         // Stock values; `members` notices sooner where there is another member to go to.
@@ -58,16 +76,5 @@ fn endpoint(server: &str, tls: Option<&EtcdTls>) -> Result<Endpoint, ConnectErro
         .keep_alive_while_idle(true)
         // Large ranges and watch bursts must not wait for window updates.
         .initial_stream_window_size(4 * 1024 * 1024)
-        .initial_connection_window_size(16 * 1024 * 1024);
-    if !server.starts_with("https://") {
-        return Ok(endpoint);
-    }
-    let mut config = ClientTlsConfig::new();
-    if let Some(ca) = tls.and_then(|tls| tls.ca_pem.as_ref()) {
-        config = config.ca_certificate(Certificate::from_pem(ca));
-    }
-    if let Some((cert, key)) = tls.and_then(|tls| tls.identity_pem.as_ref()) {
-        config = config.identity(Identity::from_pem(cert, key));
-    }
-    endpoint.tls_config(config).map_err(|source| ConnectError::Tls { server: server.to_owned(), source })
+        .initial_connection_window_size(16 * 1024 * 1024)
 }

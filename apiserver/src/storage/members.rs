@@ -18,10 +18,11 @@ use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb::RangeRequest;
 use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_proto::grpc_target::Target;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 pub(super) struct Members {
@@ -50,7 +51,7 @@ pub(super) enum Reconnect {
 }
 
 struct Member {
-    endpoint: Endpoint,
+    endpoint: Target,
     state: Mutex<State>,
 }
 
@@ -70,16 +71,16 @@ pub(super) struct Line {
 }
 
 impl Members {
-    pub(super) fn new(endpoints: Vec<Endpoint>, pace: Pace) -> Members {
+    pub(super) fn new(endpoints: Vec<Target>, pace: Pace) -> Members {
         let members = watch::Sender::new(endpoints.into_iter().map(Member::new).collect());
         Members { members, next: AtomicUsize::new(0), pace }
     }
 
     /// Reads and watches leave the connections that are given up. Writes wait there for their answer.
-    pub(super) fn replace(&self, endpoints: Vec<Endpoint>, reconnect: Reconnect) {
+    pub(super) fn replace(&self, endpoints: Vec<Target>, reconnect: Reconnect) {
         let mut old = self.members.borrow().clone();
-        let member = |endpoint: Endpoint| {
-            let known = old.iter().position(|member| member.endpoint.uri() == endpoint.uri());
+        let member = |endpoint: Target| {
+            let known = old.iter().position(|member| member.endpoint.url() == endpoint.url());
             match known {
                 Some(index) if reconnect == Reconnect::New => old.swap_remove(index),
                 Some(index) => {
@@ -88,7 +89,7 @@ impl Members {
                     member
                 }
                 None => {
-                    tracing::info!(member = %endpoint.uri(), "etcd has a new member");
+                    tracing::info!(member = %endpoint.url(), "etcd has a new member");
                     Member::new(endpoint)
                 }
             }
@@ -137,7 +138,7 @@ impl Members {
 }
 
 impl Member {
-    fn new(endpoint: Endpoint) -> Arc<Member> {
+    fn new(endpoint: Target) -> Arc<Member> {
         Arc::new_cyclic(|member| {
             let line = Line::new(member.clone(), &endpoint);
             Member { endpoint, state: Mutex::new(State { is_up: true, line }) }
@@ -169,7 +170,7 @@ impl Member {
     fn believe(&self) {
         let mut state = self.state.lock();
         if !state.is_up {
-            tracing::info!(member = %self.endpoint.uri(), "etcd member answers again");
+            tracing::info!(member = %self.endpoint.url(), "etcd member answers again");
         }
         state.is_up = true;
     }
@@ -177,7 +178,7 @@ impl Member {
     fn doubt(&self, why: &str) {
         let mut state = self.state.lock();
         if state.is_up {
-            tracing::warn!(member = %self.endpoint.uri(), why, "etcd member does not serve; asking others");
+            tracing::warn!(member = %self.endpoint.url(), why, "etcd member does not serve; asking others");
             state.is_up = false;
             std::mem::take(&mut state.line.doubted).cancel();
         }
@@ -185,7 +186,7 @@ impl Member {
 
     fn lose(&self) {
         let mut state = self.state.lock();
-        tracing::debug!(member = %self.endpoint.uri(), "etcd member is silent; connecting anew");
+        tracing::debug!(member = %self.endpoint.url(), "etcd member is silent; connecting anew");
         let line = Line::new(state.line.member.clone(), &self.endpoint);
         let old = std::mem::replace(&mut *state, State { is_up: false, line }).line;
         old.doubted.cancel();
@@ -194,7 +195,7 @@ impl Member {
 }
 
 impl Line {
-    fn new(member: Weak<Member>, endpoint: &Endpoint) -> Line {
+    fn new(member: Weak<Member>, endpoint: &Target) -> Line {
         let (doubted, lost, retired) = Default::default();
         Line { channel: endpoint.connect_lazy(), member, doubted, lost, retired }
     }

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::kv_server::{Kv, KvServer};
+use balsa_proto::grpc_target::Target;
 use bytes::Bytes;
 use tokio_stream::wrappers::TcpListenerStream;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::{Endpoint, Server};
+use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
 use super::members::{Members, Pace};
@@ -80,7 +81,7 @@ impl Pair {
         let second = listener.local_addr().unwrap();
         let service = Server::builder().add_service(KvServer::new(healthy.clone()));
         tokio::spawn(service.serve_with_incoming(TcpListenerStream::new(listener)));
-        let endpoint = |address| Endpoint::from_shared(format!("http://{address}")).unwrap();
+        let endpoint = |address| Target::new(&format!("http://{address}"), None).unwrap();
         let store = Store::of(Members::new(vec![endpoint(first), endpoint(second)], PACE), "registry");
         tokio::spawn(store.clone().watch_over(CancellationToken::new()));
         Pair { store, healthy, second }

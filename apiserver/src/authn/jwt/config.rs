@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use balsa_proto::server_cert;
 use http::Uri;
 use jsonwebtoken::Algorithm;
 use rustls::ClientConfig;
@@ -142,7 +143,10 @@ fn issuer(
     if errors.len() > before {
         return None;
     }
-    let tls = ClientConfig::builder().with_root_certificates(roots.ok()?).with_no_client_auth();
+    let tls = ClientConfig::builder()
+        .dangerous()
+        .with_custom_certificate_verifier(server_cert::verifier(roots.ok()?))
+        .with_no_client_auth();
     let discovery = if discovery.is_empty() { discovery_of(url) } else { discovery.parse().ok() };
     Some(IssuerConfig {
         url: url.to_owned(),

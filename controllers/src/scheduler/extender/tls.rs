@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use balsa_proto::certified_key::client_identity;
+use balsa_proto::server_cert;
 use balsa_proto::unverified::AnyServer;
 use k8s_openapi::ByteString;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use serde::Deserialize;
 use tokio_rustls::TlsConnector;
@@ -42,15 +44,14 @@ impl TlsEntry {
         let builder = if self.insecure {
             builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer::new(&provider)))
         } else {
-            builder.with_root_certificates(roots)
+            builder.dangerous().with_custom_certificate_verifier(server_cert::verifier(roots))
         };
         let (chain, key) = (pem(&self.cert_data, &self.cert_file)?, pem(&self.key_data, &self.key_file)?);
         ensure(chain.is_empty() == key.is_empty(), "give both a client certificate and its key, or neither")?;
         let config = if chain.is_empty() {
             builder.with_no_client_auth()
         } else {
-            let chain = CertificateDer::pem_slice_iter(&chain).collect::<Result<_, _>>()?;
-            builder.with_client_auth_cert(chain, PrivateKeyDer::from_pem_slice(&key)?)?
+            builder.with_client_cert_resolver(client_identity(&chain, &key)?)
         };
         let name = if self.server_name.is_empty() { host } else { &self.server_name };
         Ok((Arc::new(config).into(), name.to_owned().try_into()?))

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use balsa_proto::client_cert::Authority;
 use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use balsa_proto::server_cert;
 use balsa_proto::tls_choice::{TlsChoice, Unsupported};
 use balsa_proto::unverified::AnyServer;
 use rustls::crypto::CryptoProvider;
@@ -105,7 +106,9 @@ pub fn connector_config(files: &PemFiles, choice: &TlsChoice) -> Result<Option<A
             builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer::new(&provider)))
         }
         (None, None) => builder.with_root_certificates(RootCertStore::empty()),
-        (Some(ca), _) => builder.with_root_certificates(files::roots(ca)?),
+        (Some(ca), _) => {
+            builder.dangerous().with_custom_certificate_verifier(server_cert::verifier(files::roots(ca)?))
+        }
     };
     let shown = files.client_cert.clone().zip(files.client_key.clone());
     let config = match shown.or_else(|| files.cert.clone().zip(files.key.clone())) {
