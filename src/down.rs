@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::machine::State;
+use crate::presence::{exists, read_if_there};
 use crate::up::layout::Layout;
 use crate::up::lock;
 use crate::up::part::Part;
@@ -42,7 +43,7 @@ pub async fn run(args: &Args) -> Result<()> {
     // A damaged machine.json must not keep the containers alive.
     let state = State::find(&layout).ok().flatten();
     // A store machine has no container runtime to ask.
-    if layout.node_dir().exists() {
+    if exists(&layout.node_dir())? {
         tear_down_node(&layout, state.as_ref(), args).await?;
     }
     if args.wipe {
@@ -97,6 +98,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         crate::restore::marker(layout),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),
+        layout.nodeagent_pid_file(),
         layout.lock_file(),
         layout.pid_file(),
     ];
@@ -124,12 +126,7 @@ fn wipe(layout: &Layout) -> Result<()> {
 
 /// The socket of the runtime that `balsa up` was last given.
 fn external_runtime(layout: &Layout) -> Result<Option<PathBuf>> {
-    let path = layout.runtime_endpoint_file();
-    match std::fs::read_to_string(&path) {
-        Ok(socket) => Ok(Some(PathBuf::from(socket))),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error).with_context(|| format!("read {}", path.display())),
-    }
+    Ok(read_if_there(&layout.runtime_endpoint_file())?.map(PathBuf::from))
 }
 
 /// Stops the processes of single parts, clients first, or the one process of the machine.
@@ -147,7 +144,7 @@ async fn stop_process(layout: &Layout) -> Result<()> {
 }
 
 async fn terminate(pid_file: &Path) -> Result<()> {
-    let text = std::fs::read_to_string(pid_file).unwrap_or_default();
+    let text = read_if_there(pid_file)?.unwrap_or_default();
     if text.is_empty() {
         return Ok(());
     }

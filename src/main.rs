@@ -10,6 +10,7 @@ mod machine;
 mod manual;
 mod monitoring;
 mod node;
+mod presence;
 mod restore;
 mod retry;
 mod shutdown;
@@ -48,7 +49,7 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Start this machine in one process: a new cluster the first time, later in the role that it has.
+    /// Start this machine: a new cluster the first time, later in the role that it has.
     Up(Box<up::Args>),
     /// Add this machine to a cluster and start it, with the line that `balsa token create` prints.
     Join(Box<join::Args>),
@@ -80,7 +81,12 @@ enum Verb {
     /// Run the scheduler, with kube-scheduler's flags.
     Scheduler(Box<balsa_controllers::SchedulerArgs>),
     /// Run this machine as a node, with the kubelet's flags.
-    Nodeagent(Box<balsa_nodeagent::Args>),
+    Nodeagent {
+        #[command(flatten)]
+        args: Box<balsa_nodeagent::Args>,
+        #[command(flatten)]
+        supervision: up::node_process::Supervision,
+    },
     /// Route HTTP and HTTPS to Services, as Ingresses and Gateways say.
     Ingress(Box<balsa_ingress::Args>),
     /// Make an image archive from one static binary.
@@ -225,7 +231,11 @@ async fn run(verb: Verb) -> Result<()> {
                 .await
                 .map_err(Into::into)
         }
-        Verb::Nodeagent(args) => {
+        Verb::Nodeagent { args, supervision } if supervision.is_on() => {
+            shutdown::on_signal(&shutdown)?;
+            supervision.run(*args, shutdown).await
+        }
+        Verb::Nodeagent { args, .. } => {
             logging::init_json("info");
             shutdown::on_signal(&shutdown)?;
             balsa_nodeagent::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)

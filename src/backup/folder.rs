@@ -1,12 +1,13 @@
 //! Backups in a folder. Only the owner can read them, and a file gets its name when it is whole and synced.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::Path;
 
 use tokio::fs::{self, DirBuilder, File};
 
 use super::destination::Entry;
 use super::name::UNFINISHED;
+use crate::presence::if_found;
 
 pub async fn list(dir: &Path) -> io::Result<Vec<Entry>> {
     let mut files = Vec::new();
@@ -38,12 +39,4 @@ pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
 
 pub async fn delete(dir: &Path, name: &str) -> io::Result<()> {
     if_found(fs::remove_file(dir.join(name)).await).map(drop)
-}
-
-/// Turns a missing file into `None`.
-fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
-    }
 }

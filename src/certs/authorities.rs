@@ -27,6 +27,7 @@ use crate::machine::certificates::read;
 use crate::machine::identity::random_word;
 use crate::machine::leaves::{APISERVER_NAME, Ca, MACHINE};
 use crate::machine::service::{self, Service, refused, unavailable};
+use crate::presence::read_if_there;
 use crate::up::layout::Layout;
 use crate::up::lock::FilesLock;
 
@@ -46,7 +47,7 @@ impl Authorities {
         let path = next_file(layout);
         let damaged =
             || format!("{} is damaged: remove it, and run balsa certs replace-ca start", path.display());
-        path.exists().then(|| serde_json::from_str(&read(&path)?).with_context(damaged)).transpose()
+        read_if_there(&path)?.map(|text| serde_json::from_str(&text).with_context(damaged)).transpose()
     }
 
     /// Adds new CAs to the bundles, or the ones of an earlier call.

@@ -16,6 +16,7 @@ use crate::machine::identity::{random_word, uid_of};
 use crate::machine::service::join::{Applicant, ETCD_FILES, Invitation, Lineage, Request, Response};
 use crate::machine::state::SECRET_LETTERS;
 use crate::machine::{Identity, Place, State, View, service, set_aside};
+use crate::presence::{exists, read_if_there};
 use crate::token::text::Token;
 use crate::up::layout::Layout;
 use crate::up::lock::{self, DataDirLock};
@@ -47,7 +48,7 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     check(&settings)?;
     preflight::check_joining(&settings, clock_ahead)?;
 
-    let is_unused = !layout.pki_dir().exists() && !layout.joining_file().exists();
+    let is_unused = !exists(&layout.pki_dir())? && !exists(&layout.joining_file())?;
     let _lock = DataDirLock::acquire(layout, &[])?;
     write_private(&layout.joining_file(), &serde_json::to_string(&applicant)?)?;
     if kept.is_none() {
@@ -68,7 +69,7 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
 
 fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&State>) -> Result<Applicant> {
     let interrupted =
-        std::fs::read(layout.joining_file()).ok().and_then(|text| serde_json::from_slice(&text).ok());
+        read_if_there(&layout.joining_file())?.and_then(|text| serde_json::from_str(&text).ok());
     let (secret, former_cluster, place) = match (interrupted, former) {
         (Some(Applicant { secret, former_cluster, place, .. }), _) => (secret, former_cluster, place),
         (None, Some(former)) => {

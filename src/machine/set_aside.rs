@@ -6,29 +6,30 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
+use crate::presence::exists;
 use crate::up::layout::Layout;
 
 /// Moves store, certificates and state, and leaves the node with its containers. Returns `None` if there are none.
 pub fn all(layout: &Layout) -> Result<Option<PathBuf>> {
-    if ![layout.machine_file(), layout.member_dir(), layout.pki_file("ca.crt")]
-        .iter()
-        .any(|path| path.exists())
+    if !(exists(&layout.machine_file())?
+        || exists(&layout.member_dir())?
+        || exists(&layout.pki_file("ca.crt"))?)
     {
         return Ok(None);
     }
     let folder = create_folder(layout)?;
     // The state goes first, so that an interruption leaves no machine that would start without its store.
-    for path in
-        [layout.kubeconfig(), layout.machine_file(), layout.pki_dir()].iter().filter(|path| path.exists())
-    {
-        rename(path, &folder.join(path.file_name().unwrap_or_default()))?;
+    for path in [layout.kubeconfig(), layout.machine_file(), layout.pki_dir()] {
+        if exists(&path)? {
+            rename(&path, &folder.join(path.file_name().unwrap_or_default()))?;
+        }
     }
     move_store(layout, &folder)?;
     Ok(Some(folder))
 }
 
 pub fn store(layout: &Layout) -> Result<()> {
-    if layout.member_dir().exists() {
+    if exists(&layout.member_dir())? {
         move_store(layout, &create_folder(layout)?)?;
     }
     Ok(())
@@ -36,7 +37,7 @@ pub fn store(layout: &Layout) -> Result<()> {
 
 /// A store on a disk of its own, mounted or linked, is set aside on that disk.
 fn move_store(layout: &Layout, folder: &Path) -> Result<()> {
-    if !layout.member_dir().exists() {
+    if !exists(&layout.member_dir())? {
         return Ok(());
     }
     let (store, mut target) = (layout.store_dir(), folder.join("store"));

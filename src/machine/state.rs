@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::identity::{random_word, uid_of};
 use super::leaves::CLOUD_COMPONENT;
 use super::{ClusterSettings, Identity, Place, Role, View};
+use crate::presence::{exists, read_if_there};
 use crate::up::layout::Layout;
 use crate::up::lock::FilesLock;
 
@@ -76,7 +77,7 @@ impl State {
         match std::fs::read(&path) {
             Ok(text) => serde_json::from_slice(&text)
                 .with_context(|| format!("{} is damaged: bring back a copy of it", path.display())),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::of_earlier_release(layout)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Self::of_earlier_release(layout),
             Err(error) => Err(error).with_context(|| format!("read {}, which needs root", path.display())),
         }
     }
@@ -90,11 +91,11 @@ impl State {
         })
     }
 
-    fn of_earlier_release(layout: &Layout) -> Option<Self> {
-        let name = std::fs::read_to_string(layout.node_name_file()).ok()?;
+    fn of_earlier_release(layout: &Layout) -> Result<Option<Self>> {
+        let Some(name) = read_if_there(&layout.node_name_file())? else { return Ok(None) };
         let mut state = Self::first(name.trim());
-        state.cluster.has_cloud = layout.component_kubeconfig(CLOUD_COMPONENT).exists();
-        (layout.kubeconfig().exists() && !layout.joining_file().exists()).then_some(state)
+        state.cluster.has_cloud = exists(&layout.component_kubeconfig(CLOUD_COMPONENT))?;
+        Ok((exists(&layout.kubeconfig())? && !exists(&layout.joining_file())?).then_some(state))
     }
 
     /// The caller holds the [`FilesLock`], or the whole directory.

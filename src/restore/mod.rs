@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 pub use files::marker;
 
 use crate::machine::{Identity, State};
+use crate::presence::exists;
 use crate::up::layout::Layout;
 use crate::up::lock::{self, DataDirLock};
 use crate::up::{self, preflight};
@@ -75,7 +76,7 @@ pub async fn run(args: Args) -> Result<()> {
 /// Refuses to start a machine whose data is half restored, or older than a restore.
 pub fn check_may_start(layout: &Layout, state: &State) -> Result<()> {
     ensure!(
-        state.token_id.is_some() || !marker(layout).exists(),
+        state.token_id.is_some() || !exists(&marker(layout))?,
         "a restore of this machine was interrupted: run balsa restore again"
     );
     match &state.restore {

@@ -12,8 +12,9 @@ use serde_json::json;
 /// Creates it where it is missing; one that is there already is left as it is.
 pub async fn ensure(client: &Client, address: IpAddr) -> Result<()> {
     // A create would also pass the webhooks, whose pods may have yet to start.
-    if client.get::<Service>("kube-system", "kube-dns").await.is_ok() {
-        return Ok(());
+    match client.get::<Service>("kube-system", "kube-dns").await {
+        Err(error) if error.is_not_found() => {}
+        found => return found.map(drop).context("read the Service kube-system/kube-dns"),
     }
     let outcome = client.create(&service(address)).await;
     match outcome {

@@ -122,6 +122,11 @@ impl Layout {
         self.data_dir.join(format!("{part}.lock"))
     }
 
+    /// Locked by the node agent while it runs as a child of `balsa up`.
+    pub fn nodeagent_pid_file(&self) -> PathBuf {
+        self.data_dir.join("nodeagent.pid")
+    }
+
     pub fn lock_file(&self) -> PathBuf {
         self.data_dir.join("lock")
     }

@@ -29,13 +29,10 @@ impl DataDirLock {
         })?;
         let mut locks = vec![whole];
         for part in Part::ALL.into_iter().filter(|part| only.contains(part)) {
-            let path = layout.part_lock_file(part);
-            let mut lock = Flock::lock(open(&path)?, FlockArg::LockExclusiveNonblock).map_err(|_| {
-                anyhow!("another balsa up runs the part {part} with --data-dir {data_dir}: stop it")
-            })?;
-            let noted = lock.set_len(0).and_then(|()| writeln!(lock, "{}", std::process::id()));
-            noted.with_context(|| format!("write {}", path.display()))?;
-            locks.push(lock);
+            let lock = lock_with_pid(&layout.part_lock_file(part))?;
+            locks.push(lock.with_context(|| {
+                format!("another balsa up runs the part {part} with --data-dir {data_dir}: stop it")
+            })?);
         }
         Ok(Self { _locks: locks })
     }
@@ -53,6 +50,14 @@ impl FilesLock {
         let lock = Flock::lock(folder, FlockArg::LockExclusive).map_err(|(_, error)| error);
         Ok(Self { _lock: lock.with_context(failed)? })
     }
+}
+
+/// Locks the file and writes the id of this process into it. Returns `None` if another process has the lock.
+pub fn lock_with_pid(path: &Path) -> Result<Option<Flock<File>>> {
+    let Ok(mut lock) = Flock::lock(open(path)?, FlockArg::LockExclusiveNonblock) else { return Ok(None) };
+    let noted = lock.set_len(0).and_then(|()| writeln!(lock, "{}", std::process::id()));
+    noted.with_context(|| format!("write {}", path.display()))?;
+    Ok(Some(lock))
 }
 
 /// Whether a `balsa up` runs on this directory.

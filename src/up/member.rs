@@ -22,6 +22,7 @@ use super::settings::Settings;
 use crate::machine::service::{self, sync};
 use crate::machine::store_client::{plain, serving_urls};
 use crate::machine::{Role, State, StoreClient, keeper, set_aside};
+use crate::presence::exists;
 use crate::retry::until_done;
 
 /// The store can grow without the API, so a silent API only delays it by this much.
@@ -53,7 +54,7 @@ pub async fn run(mut settings: Settings, ready: oneshot::Sender<()>, stop: Cance
 /// Gives up the member. It runs meanwhile, because the others may need its vote for the removal.
 pub async fn leave(settings: &mut Settings, stop: &CancellationToken) -> Result<()> {
     let layout = &settings.layout;
-    if has_data(layout) && serve(settings, stop, remove_self(layout)).await? == Ending::Stopped {
+    if has_data(layout)? && serve(settings, stop, remove_self(layout)).await? == Ending::Stopped {
         return Ok(());
     }
     set_aside::store(layout)?;
@@ -95,8 +96,8 @@ async fn serve(
     }
 }
 
-fn has_data(layout: &Layout) -> bool {
-    [id_file::FILE, "wal"].iter().any(|name| layout.member_dir().join(name).exists())
+fn has_data(layout: &Layout) -> Result<bool> {
+    Ok(exists(&layout.member_dir().join(id_file::FILE))? || exists(&layout.member_dir().join("wal"))?)
 }
 
 /// Adds a new member as a learner and writes its ids. A member that found its ids through `--initial-cluster` would
@@ -104,7 +105,7 @@ fn has_data(layout: &Layout) -> bool {
 async fn enter(settings: &Settings) -> Result<()> {
     let Settings { layout, state, args } = settings;
     let is_founding = !state.is_open && state.view.store_endpoints.is_empty();
-    if is_founding || has_data(layout) || args.overrides(Part::Store, "initial-cluster") {
+    if is_founding || has_data(layout)? || args.overrides(Part::Store, "initial-cluster") {
         return Ok(());
     }
     // On an empty store the node would end all of its containers.

@@ -1,4 +1,4 @@
-//! `balsa up`: runs a machine in its role, in one process. On an unused directory it makes a cluster of one machine.
+//! `balsa up`: runs a machine in its role. On an unused directory it makes a cluster of one machine.
 //!
 //! The parts have the flags that they would have alone ([`flags`]), and speak to each other over the same authenticated
 //! gRPC and HTTPS. This module prepares the data directory; [`start`] has the order of starting.
@@ -15,6 +15,7 @@ pub mod layout;
 mod local_storage;
 pub mod lock;
 mod member;
+pub mod node_process;
 pub mod part;
 pub mod preflight;
 mod ranges;
@@ -46,7 +47,7 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     }
     preflight::check_root()?;
     let settings = Settings::resolve(args)?;
-    let _lock = check_and_lock(&settings)?;
+    let _lock = check_and_lock(&settings).await?;
     let Some(prepared) = shutdown.run_until_cancelled(prepare(settings)).await else { return Ok(()) };
     let mut settings = prepared?;
     introduce(&settings);
@@ -76,9 +77,12 @@ fn restart() -> Result<()> {
 }
 
 /// A refused start creates no lock file. But one that exists is taken first, or a second start would blame the ports.
-fn check_and_lock(settings: &Settings) -> Result<DataDirLock> {
+async fn check_and_lock(settings: &Settings) -> Result<DataDirLock> {
     let acquire = || DataDirLock::acquire(&settings.layout, &settings.args.only);
     let lock = settings.layout.lock_file().exists().then(acquire).transpose()?;
+    if lock.is_some() && settings.runs(Part::NodeAgent) {
+        node_process::wait_for_predecessor(&settings.layout).await;
+    }
     preflight::check(settings)?;
     lock.map_or_else(acquire, Ok)
 }

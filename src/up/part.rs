@@ -1,13 +1,17 @@
 //! The parts of the process: started with a readiness signal, stopped in reverse order, none outliving a failure.
+//!
+//! The store and the API server have the main runtime. Their clients in this process share a second one, so that a busy
+//! controller, a flood at the ingress or a backup that waits for its disk takes no thread from them.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context, Result, anyhow};
 use clap::ValueEnum;
 use futures::FutureExt;
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -65,6 +69,8 @@ impl fmt::Display for Part {
 
 pub struct Parts {
     started: Instant,
+    /// `None` only while `self` is dropped.
+    clients: Option<Runtime>,
     running: BTreeMap<Part, (CancellationToken, JoinHandle<()>)>,
     starting: BTreeMap<Part, oneshot::Receiver<()>>,
     ended_sender: mpsc::Sender<anyhow::Error>,
@@ -72,10 +78,19 @@ pub struct Parts {
 }
 
 impl Parts {
-    pub fn new(started: Instant) -> Self {
+    pub fn new(started: Instant) -> Result<Self> {
+        let clients = Builder::new_multi_thread().thread_name("clients").enable_all().build();
+        let clients = Some(clients.context("start the runtime of the controllers")?);
         // Each part ends once.
         let (ended_sender, ended) = mpsc::channel(Part::ALL.len());
-        Self { started, running: BTreeMap::new(), starting: BTreeMap::new(), ended_sender, ended }
+        Ok(Self {
+            started,
+            clients,
+            running: BTreeMap::new(),
+            starting: BTreeMap::new(),
+            ended_sender,
+            ended,
+        })
     }
 
     /// Starts a part as a task of its own. The part fires the sender when it serves.
@@ -89,7 +104,11 @@ impl Parts {
         let token = CancellationToken::new();
         let work = AssertUnwindSafe(Box::pin(run(ready, token.clone()))).catch_unwind();
         let ended = self.ended_sender.clone();
-        let task = tokio::spawn(async move {
+        let runtime = match (part, &self.clients) {
+            (Part::Store | Part::Apiserver | Part::NodeAgent, _) | (_, None) => Handle::current(),
+            (_, Some(clients)) => clients.handle().clone(),
+        };
+        let task = runtime.spawn(async move {
             let end = match work.await.map(|result| result.map_err(Into::<anyhow::Error>::into)) {
                 Ok(Ok(())) => anyhow!("{part} ended by itself"),
                 Ok(Err(error)) if part == Part::Keeper || error.is::<Removed>() => error,
@@ -138,6 +157,15 @@ impl Parts {
                 tracing::warn!(%part, "did not stop in time");
                 abort.abort();
             }
+        }
+    }
+}
+
+impl Drop for Parts {
+    fn drop(&mut self) {
+        // A plain drop would block, which a task must not.
+        if let Some(clients) = self.clients.take() {
+            clients.shutdown_background();
         }
     }
 }

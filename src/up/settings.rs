@@ -8,6 +8,7 @@ use super::layout::Layout;
 use super::part::Part;
 use super::{Args, address};
 use crate::machine::{Place, State};
+use crate::presence::{exists, read_if_there};
 
 pub const KUBELET_PORT: u16 = 10250;
 
@@ -25,7 +26,7 @@ impl Settings {
         let found = State::find(&layout)?;
         let name = machine_name(&args, &layout, found.as_ref())?;
         ensure!(
-            found.is_some() || !layout.joining_file().exists(),
+            found.is_some() || !exists(&layout.joining_file())?,
             "a join of this machine was interrupted: run the balsa join line again, or remove {} to start a new cluster",
             layout.joining_file().display()
         );
@@ -121,7 +122,7 @@ pub fn place(args: &Args, former: Place, address: IpAddr) -> Place {
 
 /// A directory keeps its name: under another one, the node would end its own containers as strangers.
 pub fn machine_name(args: &Args, layout: &Layout, state: Option<&State>) -> Result<String> {
-    let noted = std::fs::read_to_string(layout.node_name_file()).ok().map(|name| name.trim().to_owned());
+    let noted = read_if_there(&layout.node_name_file())?.map(|name| name.trim().to_owned());
     let owner = state.map(|state| state.identity.name.clone()).or(noted);
     let given = args.node_name.as_ref().map(|name| name.to_lowercase());
     if let (Some(owner), Some(given)) = (&owner, &given) {

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::part::{Part, Parts};
 use super::settings::{KUBELET_PORT, Settings};
-use super::{cluster_dns, flags, ingress, local_storage, member};
+use super::{cluster_dns, flags, ingress, local_storage, member, node_process};
 use crate::machine::State;
 use crate::machine::keeper::Keeper;
 use crate::machine::service::Service;
@@ -18,7 +18,7 @@ use crate::retry::until_done;
 
 /// Returns when all parts have stopped, and says whether a duty wants a restart.
 pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: CancellationToken) -> Result<bool> {
-    let mut parts = Parts::new(started);
+    let mut parts = Parts::new(started)?;
     let (up, is_up) = watch::channel(false);
     let restart = CancellationToken::new();
     if settings.runs(Part::Keeper) {
@@ -48,7 +48,13 @@ async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
     // The container runtime takes as long as the store and the apiserver together, so the node starts first.
     if settings.runs(Part::NodeAgent) {
         let config = flags::nodeagent(settings)?;
-        parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(config, ready, token));
+        if settings.runs(Part::Store) || settings.runs(Part::Apiserver) {
+            parts.start(Part::NodeAgent, |ready, token| {
+                node_process::supervise(settings.clone(), ready, token)
+            });
+        } else {
+            parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(config, ready, token));
+        }
     }
     if settings.runs(Part::Store) {
         parts.start(Part::Store, |ready, token| member::run(Settings::clone(settings), ready, token));

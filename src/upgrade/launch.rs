@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use super::process::Process;
 use super::programs::{Programs, Selection};
 use super::steps;
+use crate::presence::exists;
 use crate::up::layout::Layout;
 
 /// Returns only if this program is the right one.
@@ -25,7 +26,7 @@ pub fn selected_program(args: &crate::up::Args) -> Result<()> {
         )
     })?;
     // An operator who replaced an earlier release by hand keeps the way back, too.
-    if layout.is_ours() && !layout.machine_file().exists() && layout.store_dir().join("member").exists() {
+    if layout.is_ours() && !exists(&layout.machine_file())? && exists(&layout.member_dir())? {
         steps::hold_level(&layout)?;
     }
     Ok(())

@@ -13,6 +13,7 @@ use balsa_store::membership::level_hold;
 use super::digest::Digest;
 use super::process::Process;
 use super::programs::{Programs, Selection};
+use crate::presence::exists;
 use crate::status::survey::within;
 use crate::up::layout::Layout;
 
@@ -65,7 +66,7 @@ pub async fn go_back(layout: &Layout, process: Option<&Process>) -> Result<Diges
     let old = programs.selection()?;
     let previous = old.previous.context("this machine has no unfinished upgrade to go back from")?;
     ensure!(
-        !layout.store_dir().exists() || level_hold::is_held(&layout.store_dir()),
+        !exists(&layout.store_dir())? || level_hold::is_held(&layout.store_dir()),
         "the store was replaced or released since the upgrade, and may have newer formats: go back with a backup from before it"
     );
     ensure!(
@@ -89,7 +90,7 @@ pub fn finish(layout: &Layout) -> Result<()> {
 }
 
 pub fn hold_level(layout: &Layout) -> Result<()> {
-    if layout.store_dir().exists() {
+    if exists(&layout.store_dir())? {
         level_hold::hold(&layout.store_dir()).context("hold the store's level")?;
     }
     Ok(())

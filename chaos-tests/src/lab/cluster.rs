@@ -82,6 +82,13 @@ impl Cluster {
         self.process.as_mut().expect("balsa up is running: resume() was called")
     }
 
+    /// The ids of `balsa up` and of its node agent.
+    pub fn pids(&mut self) -> Result<[u32; 2]> {
+        let agent =
+            std::fs::read_to_string(self.data_dir().join("nodeagent.pid")).context("read nodeagent.pid")?;
+        Ok([self.process().pid(), agent.trim().parse().context("parse nodeagent.pid")?])
+    }
+
     pub fn scratch(&self) -> &Path {
         self.dir.path()
     }

@@ -18,3 +18,11 @@ pub fn eventually<T>(what: &str, timeout: Duration, mut condition: impl FnMut() 
         }
     }
 }
+
+/// Prints a duration. Load can stretch it, so the limit is asserted only with `BALSA_TIMED=1`.
+pub fn timed(what: &str, measured: Duration, limit: Duration) -> Result<()> {
+    eprintln!("{what}: {measured:.1?} (limit {limit:?})");
+    let asserted = std::env::var_os("BALSA_TIMED").is_some_and(|value| value == "1");
+    anyhow::ensure!(!asserted || measured < limit, "{what}: {measured:.1?} is over the limit of {limit:?}");
+    Ok(())
+}

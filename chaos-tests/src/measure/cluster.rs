@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use super::machine::resident_mib;
+use super::machine::together_mib;
 use super::spread::Spread;
 use crate::lab::{Cluster, eventually};
 
@@ -27,8 +27,8 @@ pub fn run() -> Result<()> {
     row("balsa up to node Ready, later starts, s", &again.to_string());
 
     std::thread::sleep(IDLE);
-    let pid = cluster.process().pid();
-    row("resident memory of balsa, idle, MiB", &format!("{:.0}", resident_mib(pid)));
+    let pids = cluster.pids()?;
+    row("resident memory of balsa, idle, MiB", &format!("{:.0}", together_mib(&pids).0));
 
     let mut one = Spread::default();
     for round in 0..ONE_POD_ROUNDS {
@@ -40,7 +40,7 @@ pub fn run() -> Result<()> {
     create(&cluster, "hundred", 100)?;
     wait_running(&cluster, "hundred", 100)?;
     std::thread::sleep(IDLE);
-    row("resident memory of balsa, 100 pods, MiB", &format!("{:.0}", resident_mib(pid)));
+    row("resident memory of balsa, 100 pods, MiB", &format!("{:.0}", together_mib(&pids).0));
     Ok(())
 }
 

@@ -33,6 +33,12 @@ pub fn anonymous_mib(pid: u32) -> f64 {
     status_mib(pid, "RssAnon:")
 }
 
+/// Resident memory of several processes, MiB, with the pages that they share counted once; and the part that no file backs.
+pub fn together_mib(pids: &[u32]) -> (f64, f64) {
+    let sum = |field| pids.iter().map(|pid| field_mib(&format!("/proc/{pid}/smaps_rollup"), field)).sum();
+    (sum("Pss:"), sum("Pss_Anon:"))
+}
+
 /// The most that it was since [`forget_peak`], or since the process began.
 pub fn peak_mib(pid: u32) -> f64 {
     status_mib(pid, "VmHWM:")
@@ -44,7 +50,11 @@ pub fn forget_peak(pid: u32) -> Result<()> {
 }
 
 fn status_mib(pid: u32, field: &str) -> f64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    field_mib(&format!("/proc/{pid}/status"), field)
+}
+
+fn field_mib(path: &str, field: &str) -> f64 {
+    let status = fs::read_to_string(path).unwrap_or_default();
     let kib = status.lines().find_map(|line| line.strip_prefix(field)).unwrap_or_default();
     kib.trim().trim_end_matches(" kB").parse::<f64>().unwrap_or(0.0) / 1024.0
 }

@@ -3,7 +3,8 @@
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
+pub use balsa_chaos_tests::lab::wait::timed;
 
 /// Only an overloaded machine needs this long.
 pub const PATIENCE: Duration = Duration::from_secs(180);
@@ -19,14 +20,6 @@ pub fn until<T>(what: &str, mut attempt: impl FnMut() -> Result<T>) -> Result<T>
             outcome => return outcome.with_context(|| format!("{what}: not within {PATIENCE:?}")),
         }
     }
-}
-
-/// Prints a duration. Load can stretch it, so the limit is asserted only with `BALSA_TIMED=1`.
-pub fn timed(what: &str, measured: Duration, limit: Duration) -> Result<()> {
-    eprintln!("{what}: {measured:.1?} (limit {limit:?})");
-    let asserted = std::env::var_os("BALSA_TIMED").is_some_and(|value| value == "1");
-    ensure!(!asserted || measured < limit, "{what}: {measured:.1?} is over the limit of {limit:?}");
-    Ok(())
 }
 
 /// Repeats `request` while `disturb` runs, and returns the longest time between two successes.

@@ -38,9 +38,9 @@ fn idle(cluster: &mut Cluster, window: Duration) -> Result<()> {
     deployment::apply(cluster, 3, &Value::Null)?;
     // The allocator returns freed memory within 10 s.
     sleep(window);
-    let (pid, used) = (cluster.process().pid(), busy(cluster, window)?);
+    let used = busy(cluster, window)?;
     println!("| idle with 3 pods: {used} | ≤ 1 / ≤ 0.5 |");
-    let (all, heap) = (machine::resident_mib(pid), machine::anonymous_mib(pid));
+    let (all, heap) = machine::together_mib(&cluster.pids()?);
     println!(
         "| … resident memory of balsa, MiB | {all:.0}, of which {:.0} are the program's file | ≤ 95 |",
         all - heap
@@ -102,7 +102,7 @@ fn probes(cluster: &mut Cluster, pods: usize, window: Duration) -> Result<()> {
         .map(|part| after.since(&before, &format!("kubelet_probe_lateness_seconds_{part}")));
     let (late, mean_ms) = (count - punctual, sum / count * 1e3);
     println!("| … probes more than 0.1 s late | {late} of {count}; the mean delay is {mean_ms:.1} ms | 0 |");
-    println!("| … resident memory of balsa, MiB | {:.0} | |", machine::resident_mib(cluster.process().pid()));
+    println!("| … resident memory of balsa, MiB | {:.0} | |", machine::together_mib(&cluster.pids()?).0);
     Ok(())
 }
 

@@ -33,7 +33,11 @@ impl Cpu {
             (is_runtime(pid) || is_runtime(fields[1])).then(|| fields[11..15].iter().sum::<u64>())
         });
         let runtime = ticks.sum::<u64>() as f64 / 100.0;
-        Ok(Self { balsa: cpu_seconds(cluster.process().pid()), containerd: cpu_seconds(containerd), runtime })
+        Ok(Self {
+            balsa: cluster.pids()?.map(cpu_seconds).iter().sum(),
+            containerd: cpu_seconds(containerd),
+            runtime,
+        })
     }
 
     pub fn since(self, before: Self) -> Self {
