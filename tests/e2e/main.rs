@@ -10,11 +10,14 @@ mod crash;
 mod devices;
 mod down;
 mod faults;
+mod flood;
 mod hello;
 mod ingress;
 mod kube_rs;
 mod lifecycle;
 mod limits;
+mod node_process;
+mod openssl_certs;
 mod package;
 mod pods;
 mod policy;
@@ -109,6 +112,8 @@ fn main() -> ExitCode {
         shared.trial("malformed_requests_get_stock_answers", security::malformed_requests),
         shared.trial("kube_rs_lists_watches_patches_applies", kube_rs::works),
         shared.trial("etcdctl_reads_the_registry", store::etcdctl_reads_the_registry),
+        shared.trial("floods_on_every_port_stop_nobody", flood::floods_stop_nobody),
+        shared.trial("node_agent_fails_alone", node_process::the_agent_fails_alone),
         shared.trial("second_start_is_told", unfit::second_start_is_told),
         shared.trial("node_faults_leak_nothing", faults::faults_leak_nothing),
         shared.trial("kill_nine_under_load_loses_nothing", crash::kill_nine_under_load),
@@ -118,6 +123,7 @@ fn main() -> ExitCode {
         trial("node_limits_hold_and_a_full_disk_passes", limits::hold_and_a_full_disk_passes),
         trial("exclusive_cpus_leave_the_shared_pool", devices::exclusive_cpus_leave_the_shared_pool),
         trial("packages_install_and_run", package::packages_install_and_run),
+        trial("certificates_of_openssl_work_on_every_port", openssl_certs::work_on_every_port),
         trial("etcdctl_against_one_member", || store::etcdctl_against(1)),
         trial("etcdctl_against_three_members", || store::etcdctl_against(3)),
         trial("killing_one_of_three_loses_nothing", store::killing_one_of_three),
