@@ -57,7 +57,7 @@ fn names(list: &Value) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_are_created_read_changed_and_deleted() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let made = admin.post(MAPS, &config_map("one", json!({}))).await;
     assert_eq!(made.code, 201);
@@ -97,7 +97,7 @@ async fn objects_are_created_read_changed_and_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn names_are_generated_and_dry_runs_leave_nothing() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let mut map = config_map("x", json!({}));
     map["metadata"] = json!({ "generateName": "web-" });
@@ -112,7 +112,7 @@ async fn names_are_generated_and_dry_runs_leave_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_patch_type_works() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let deployments = "/apis/apps/v1/namespaces/default/deployments";
     let made = admin.post(deployments, &deployment("web", 2)).await.ok();
@@ -167,7 +167,7 @@ async fn every_patch_type_works() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_are_paged_and_selected() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     for index in 0..7 {
         let labels = json!({ "parity": if index % 2 == 0 { "even" } else { "odd" } });
@@ -210,7 +210,7 @@ async fn lists_are_paged_and_selected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watches_resume_select_and_expire() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     let start = version(&admin.get(MAPS).await.ok());
     let mut watch = admin.watch(&format!("{MAPS}?watch=1&resourceVersion={start}&labelSelector=a%3Db")).await;
@@ -265,7 +265,7 @@ async fn watches_resume_select_and_expire() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_are_the_stock_ones() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     assert_eq!(cluster.nobody().get(MAPS).await.code, 403);
     assert_eq!(cluster.nobody().get("/livez").await.body, "ok");
@@ -318,7 +318,7 @@ async fn errors_are_the_stock_ones() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_has_its_first_objects() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let namespaces = admin.get("/api/v1/namespaces").await.ok();
     assert_eq!(names(&namespaces), ["default", "kube-node-lease", "kube-public", "kube-system"]);
@@ -343,7 +343,7 @@ async fn a_new_cluster_has_its_first_objects() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deletion_waits_for_whom_it_must() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let mut held = config_map("held", json!({}));
     held["metadata"]["finalizers"] = json!(["example.com/wait"]);

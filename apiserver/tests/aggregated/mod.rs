@@ -73,7 +73,7 @@ async fn namespace_with_service(admin: &Client) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_go_to_the_server_behind_and_come_back() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     namespace_with_service(&admin).await;
     let extension = Extension::start(&cluster).await;
@@ -196,7 +196,7 @@ async fn streams(admin: &Client, extension: &Extension) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_says_what_is_missing() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     namespace_with_service(&admin).await;
     let port = json!([{ "name": "https", "port": 443 }]);
@@ -245,7 +245,7 @@ async fn the_status_says_what_is_missing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proxy_in_front_says_who_asks() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let files = cluster.pki.front_proxy_files();
     let read = |path: &std::path::Path| std::fs::read_to_string(path).expect("a file");
     let certificate =

@@ -69,7 +69,7 @@ impl std::fmt::Display for Right {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_right_is_enough_for_its_request_and_for_nothing_else() {
     let rights = Right::all();
-    let Some(mut world) = World::start(&rights).await else { return };
+    let mut world = World::start(&rights).await;
     let mut faults = Vec::new();
     for (index, right) in rights.iter().enumerate() {
         for door in [Door::Rest, Door::Grpc] {
@@ -135,7 +135,7 @@ fn detours(kind: &'static Kind) -> Vec<Detour> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_detour_leads_past_authorization() {
-    let Some(mut world) = World::start(&[]).await else { return };
+    let mut world = World::start(&[]).await;
     let mut faults = Vec::new();
     for kind in kinds::all() {
         for Detour { ask, door, codes } in detours(kind) {
@@ -157,7 +157,7 @@ async fn no_detour_leads_past_authorization() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_that_creates_takes_the_right_to_create() {
     let rights = Right::all();
-    let Some(mut world) = World::start(&rights).await else { return };
+    let mut world = World::start(&rights).await;
     let mut faults = Vec::new();
     for (index, right) in rights.iter().enumerate() {
         let creates = match right.verb {
@@ -187,7 +187,7 @@ async fn a_write_that_creates_takes_the_right_to_create() {
 /// The walk follows the table; both discovery documents must not offer more.
 #[tokio::test(flavor = "multi_thread")]
 async fn discovery_offers_what_the_walk_walks_over() {
-    let Some(world) = World::start(&[]).await else { return };
+    let world = World::start(&[]).await;
     let mut walked: Vec<String> =
         Right::all().iter().filter(|right| right.is_served(Door::Rest)).map(ToString::to_string).collect();
     let mut offered = Vec::new();

@@ -8,7 +8,7 @@ use crate::harness::{Cluster, until};
 
 #[tokio::test]
 async fn pod_addresses_hide_the_rest_of_a_pod() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let (admin, mut doors) = (cluster.admin(), Doors::new(&cluster));
     let binding = json!({
         "metadata": {"name": "peer"},

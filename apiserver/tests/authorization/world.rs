@@ -110,9 +110,9 @@ pub struct World {
 }
 
 impl World {
-    /// With two users for each right. None where no stock etcd is installed.
-    pub async fn start(rights: &[Right]) -> Option<World> {
-        let cluster = Cluster::start().await?;
+    /// With two users for each right.
+    pub async fn start(rights: &[Right]) -> World {
+        let cluster = Cluster::start().await;
         let endpoint =
             Endpoint::from_shared(format!("http://127.0.0.1:{}", cluster.etcd_port)).expect("a URL");
         let store = KvClient::new(endpoint.connect_lazy()).max_decoding_message_size(usize::MAX);
@@ -135,7 +135,7 @@ impl World {
         }
         // A list waits until the server has seen all of it.
         world.admin().get("/api/v1/namespaces").await.ok();
-        Some(world)
+        world
     }
 
     pub fn admin(&self) -> Client {

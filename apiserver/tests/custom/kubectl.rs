@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use super::{definition, establish, widget};
-use crate::harness::Cluster;
+use crate::harness::{Cluster, NEEDS_KUBECTL};
 
 struct Kubectl {
     kubeconfig: PathBuf,
@@ -15,14 +15,12 @@ struct Kubectl {
 }
 
 impl Kubectl {
-    /// None where no kubectl is installed.
-    fn of(cluster: &Cluster) -> Option<Kubectl> {
-        Command::new("kubectl").arg("version").arg("--client").stdout(Stdio::null()).status().ok()?;
+    fn of(cluster: &Cluster) -> Kubectl {
         let kubeconfig = cluster.path("kubeconfig");
         let admin = cluster.pki.issue_client("admin", &["system:masters"]).expect("a certificate");
         let server = format!("https://localhost:{}", cluster.port);
         cluster.pki.write_kubeconfig(&kubeconfig, &server, "admin", &admin).expect("a file");
-        Some(Kubectl { kubeconfig, cache: cluster.path("kubectl") })
+        Kubectl { kubeconfig, cache: cluster.path("kubectl") }
     }
 
     /// What it prints on success; on failure the errors.
@@ -37,7 +35,7 @@ impl Kubectl {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("kubectl starts");
+            .expect(NEEDS_KUBECTL);
         // It may end before it has read anything.
         let _ = child.stdin.take().expect("it is piped").write_all(stdin.to_string().as_bytes());
         let output = child.wait_with_output().expect("kubectl ends");
@@ -48,8 +46,8 @@ impl Kubectl {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_knows_a_kind_as_soon_as_it_is_established() {
-    let Some(cluster) = Cluster::start().await else { return };
-    let Some(kubectl) = Kubectl::of(&cluster) else { return };
+    let cluster = Cluster::start().await;
+    let kubectl = Kubectl::of(&cluster);
     establish(&cluster.admin(), &definition()).await;
     let nothing = Value::Null;
 

@@ -96,7 +96,7 @@ async fn establish(admin: &Client, definition: &Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_definition_makes_a_kind_with_all_verbs_until_it_goes() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let established = establish(&admin, &definition()).await;
     assert_eq!(condition(&established, "NamesAccepted")["reason"], "NoConflicts");
@@ -241,7 +241,7 @@ async fn documents_tell_of_it(admin: &Client) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kinds_outlive_the_server_and_names_belong_to_the_first() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     establish(&admin, &definition()).await;
     admin.post(WIDGETS, &widget("one", json!({ "size": 3 }))).await.ok();
@@ -270,7 +270,7 @@ async fn kinds_outlive_the_server_and_names_belong_to_the_first() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_changed_schema_holds_for_what_is_stored() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     establish(&admin, &definition()).await;
     admin.post(WIDGETS, &widget("one", json!({ "size": 3 }))).await.ok();

@@ -18,7 +18,7 @@ fn beta(name: &str, spec: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_version_is_checked_by_its_own_schema() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let mut definition = definition();
     let properties = &mut definition["spec"]["versions"][1]["schema"]["openAPIV3Schema"]["properties"]["spec"]
@@ -83,7 +83,7 @@ fn answer(path: &str, request: &Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_converts_between_versions() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let webhook = Webhook::serve(&cluster, answer).await;
     let mut definition = definition();

@@ -33,7 +33,7 @@ async fn send(client: &Client, method: Method, path: &str, accept: &str, body: &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn typed_go_clients_speak_protobuf() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let get = async |path: &str, accept: &str| admin.send(Method::GET, path, &[("accept", accept)], "").await;
     let both = "application/vnd.kubernetes.protobuf,application/json";
@@ -153,7 +153,7 @@ impl Frames {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watches_are_framed() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     admin.post(MAPS, &config_map("one", json!({}))).await.ok();
     let state = "watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
@@ -176,7 +176,7 @@ async fn watches_are_framed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn yaml_is_read_and_written_and_the_rest_refused() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let yaml = [("content-type", "application/yaml; charset=utf-8"), ("accept", "application/yaml")];
     let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: one}\ndata:\n  a: |\n    1\n    2\n";

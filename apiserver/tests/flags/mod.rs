@@ -33,7 +33,7 @@ async fn the_command_line_of_kubeadm_starts_the_server() {
         flags.retain(|flag| !flag.starts_with("--etcd-") && !flag.starts_with("--secure-port"));
         flags
     });
-    let Some(mut cluster) = started.await else { return };
+    let mut cluster = started.await;
     let admin = cluster.admin();
     admin.post(ACCOUNTS, &object("ServiceAccount", "default", json!({}))).await.ok();
     let mut stored = admin.post(PODS, &privileged("stored")).await.ok();
@@ -52,7 +52,7 @@ async fn the_command_line_of_kubeadm_starts_the_server() {
 async fn durations_and_names_follow_their_flags() {
     let line = "--event-ttl=1s --min-request-timeout=1 --shutdown-delay-duration=1h --external-hostname=api.test:443 \
                 --default-not-ready-toleration-seconds=7 --service-account-max-token-expiration=2h";
-    let Some(cluster) = Cluster::start_with(async |_, _| words(line)).await else { return };
+    let cluster = Cluster::start_with(async |_, _| words(line)).await;
     let admin = cluster.admin();
     let events = "/api/v1/namespaces/default/events";
     admin.post(events, &object("Event", "e", json!({}))).await.ok();
@@ -83,7 +83,7 @@ async fn admission_plugins_follow_their_configuration() {
         std::fs::write(directory.join("webhooks.yaml"), include_str!("webhooks.yaml")).unwrap();
         vec![format!("--admission-control-config-file={}/admission.yaml", directory.display())]
     });
-    let Some(cluster) = started.await else { return };
+    let cluster = started.await;
     let admin = cluster.admin();
     admin.post(ACCOUNTS, &object("ServiceAccount", "default", json!({}))).await.ok();
     admin.post(PODS, &privileged("unlimited")).await.ok();

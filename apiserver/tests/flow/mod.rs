@@ -44,7 +44,7 @@ async fn dangling(admin: &Client, schema: &str, expect: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn schemas_and_levels_sort_requests() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let count = async |path| admin.get(path).await.ok()["items"].as_array().map_or(0, Vec::len);
     assert_eq!((count(SCHEMAS).await, count(LEVELS).await), (11, 8));
@@ -82,7 +82,7 @@ async fn schemas_and_levels_sort_requests() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_server_needs_cannot_be_changed() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let patch = async |path: &str, patch: Value| {
         admin.patch(path, "application/merge-patch+json", &patch).await.failure()

@@ -10,7 +10,7 @@ use crate::harness::{Client, Cluster, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quota_holds_against_many_at_once() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let quota = json!({ "metadata": { "name": "q" }, "spec": { "hard": { "configmaps": "7" } } });
     admin.post("/api/v1/namespaces/default/resourcequotas", &quota).await.ok();
@@ -40,7 +40,7 @@ async fn a_quota_holds_against_many_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_namespace_says_what_its_pods_may() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let labels = json!({ "pod-security.kubernetes.io/enforce": "baseline" });
     let namespace = json!({ "metadata": { "name": "strict", "labels": labels } });
@@ -95,7 +95,7 @@ async fn lay_down(admin: &Client, name: &str, rule: [&str; 4], validation: Value
 #[tokio::test(flavor = "multi_thread")]
 async fn policies_judge_every_write() {
     const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let map = |name: &str, data: Value| json!({ "metadata": { "name": name }, "data": data });
     admin.post(MAPS, &map("limit", json!({ "most": "1" }))).await.ok();
@@ -132,7 +132,7 @@ async fn policies_judge_every_write() {
 
 #[tokio::test]
 async fn admin_access_to_devices_needs_a_label_on_the_namespace() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let claims = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
     let request = json!({ "name": "a", "exactly": { "deviceClassName": "c", "adminAccess": true } });

@@ -39,7 +39,7 @@ fn patched(expression: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn policies_change_what_is_written() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let mutations = json!([
         applied("Object{metadata: Object.metadata{labels: {'made-by': variables.who}}}"),

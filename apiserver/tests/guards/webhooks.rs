@@ -64,7 +64,7 @@ fn map(name: &str, data: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn webhooks_change_objects_and_see_later_changes() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let (admin, server) = (cluster.admin(), Webhook::serve(&cluster, answer).await);
     let maps = ["", "v1", "configmaps", "CREATE"];
     let again = json!({ "reinvocationPolicy": "IfNeeded" });
@@ -90,7 +90,7 @@ async fn webhooks_change_objects_and_see_later_changes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn webhooks_judge_what_they_match() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let (admin, server) = (cluster.admin(), Webhook::serve(&cluster, answer).await);
     let scalers = ["autoscaling", "v2", "horizontalpodautoscalers", "CREATE"];
     let not_free = json!({ "matchConditions": [{ "name": "c", "expression": "request.namespace == 'default' && request.name != 'free'" }] });
@@ -134,7 +134,7 @@ async fn webhooks_judge_what_they_match() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_that_is_gone_refuses_only_what_it_matches() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let listen = || std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = |listener: &std::net::TcpListener| listener.local_addr().expect("its address").to_string();
@@ -183,7 +183,7 @@ async fn a_webhook_that_is_gone_refuses_only_what_it_matches() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_configuration_is_told_all_that_is_wrong() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let wrong = json!({ "metadata": { "name": "w" }, "webhooks": [{
         "name": "short.name", "clientConfig": {}, "admissionReviewVersions": ["v9"], "sideEffects": "Some",
         "timeoutSeconds": 31, "matchConditions": [{ "name": "a b", "expression": "object." }],
@@ -212,7 +212,7 @@ async fn a_wrong_configuration_is_told_all_that_is_wrong() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_webhook_for_everything_can_be_removed() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let hook = json!({
         "name": "all.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
@@ -231,10 +231,7 @@ async fn a_broken_webhook_for_everything_can_be_removed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_aggregator_routing_a_webhook_is_called_at_an_endpoint() {
-    let Some(cluster) = Cluster::start_with(async |_, _| vec!["--enable-aggregator-routing".into()]).await
-    else {
-        return;
-    };
+    let cluster = Cluster::start_with(async |_, _| vec!["--enable-aggregator-routing".into()]).await;
     let (admin, webhook) = (cluster.admin(), Webhook::serve(&cluster, answer).await);
     // The webhook's certificate is for the Service `kubernetes`. The API takes no loopback endpoints, so etcd gets them.
     let metadata = json!({ "name": "kubernetes", "namespace": "default", "labels": { "kubernetes.io/service-name": "kubernetes" } });

@@ -30,6 +30,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
+const NEEDS_ETCD: &str = "this test needs etcd (apt install etcd-server)";
+const NEEDS_ETCDCTL: &str = "this test needs etcdctl (apt install etcd-client)";
+pub const NEEDS_KUBECTL: &str = "this test needs kubectl (apt install kubernetes-client)";
+
 pub struct Cluster {
     pub port: u16,
     pub etcd_port: u16,
@@ -51,19 +55,18 @@ struct Cli {
 }
 
 impl Cluster {
-    /// None where no stock etcd is installed.
-    pub async fn start() -> Option<Cluster> {
+    pub async fn start() -> Cluster {
         Cluster::start_with(async |_, _| Vec::new()).await
     }
 
     /// With the flags that come of the cluster's certificates and its directory.
-    pub async fn start_with(flags: impl AsyncFnOnce(&Pki, &Path) -> Vec<String>) -> Option<Cluster> {
+    pub async fn start_with(flags: impl AsyncFnOnce(&Pki, &Path) -> Vec<String>) -> Cluster {
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let directory = tempfile::tempdir().expect("a temporary directory");
         let reserved = [(); 3].map(|()| reserve_port());
         let [port, etcd_port, peer_port] =
             reserved.each_ref().map(|socket| socket.local_addr().expect("it is bound").port());
-        let etcd = start_etcd(&directory, etcd_port, peer_port)?;
+        let etcd = start_etcd(&directory, etcd_port, peer_port);
         let options = PkiOptions {
             host_name: "localhost".into(),
             advertise_address: IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -86,7 +89,7 @@ impl Cluster {
             flags,
         };
         cluster.start_server().await;
-        Some(cluster)
+        cluster
     }
 
     async fn start_server(&mut self) {
@@ -168,7 +171,7 @@ impl Cluster {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
-            .expect("etcdctl");
+            .expect(NEEDS_ETCDCTL);
         child.stdin.take().expect("it is piped").write_all(stdin).expect("etcdctl reads");
         assert!(child.wait().expect("etcdctl ends").success(), "etcdctl {arguments:?}");
     }
@@ -179,7 +182,7 @@ impl Cluster {
         let mut etcdctl = Command::new("etcdctl");
         let got =
             etcdctl.env("ETCDCTL_API", "3").args([&endpoint, "get", "--print-value-only", key]).output();
-        got.expect("etcdctl").stdout
+        got.expect(NEEDS_ETCDCTL).stdout
     }
 
     /// Ends etcd, and starts it again with what a snapshot holds.
@@ -190,8 +193,7 @@ impl Cluster {
         std::fs::remove_dir_all(&data).expect("its data goes");
         let (data, snapshot) = (data.display().to_string(), snapshot.display().to_string());
         self.etcdctl(&["snapshot", "restore", &snapshot, "--data-dir", &data], b"");
-        self.etcd =
-            start_etcd(&self.directory, self.etcd_port, self.peer_port).expect("etcd was there before");
+        self.etcd = start_etcd(&self.directory, self.etcd_port, self.peer_port);
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -209,7 +211,7 @@ impl Cluster {
             ])
             .stdout(Stdio::null())
             .status()
-            .expect("etcdctl");
+            .expect(NEEDS_ETCDCTL);
         assert!(status.success(), "etcdctl compact {revision}");
     }
 }
@@ -222,10 +224,10 @@ impl Drop for Cluster {
     }
 }
 
-fn start_etcd(directory: &TempDir, port: u16, peer: u16) -> Option<Child> {
+fn start_etcd(directory: &TempDir, port: u16, peer: u16) -> Child {
     let client_url = format!("http://127.0.0.1:{port}");
     let peer_url = format!("http://127.0.0.1:{peer}");
-    let spawned = Command::new("etcd")
+    Command::new("etcd")
         .arg("--data-dir")
         .arg(directory.path().join("etcd"))
         .args(["--listen-client-urls", &client_url, "--advertise-client-urls", &client_url])
@@ -234,15 +236,8 @@ fn start_etcd(directory: &TempDir, port: u16, peer: u16) -> Option<Child> {
         .args(["--unsafe-no-fsync", "--log-level", "error"])
         .stdout(Stdio::null())
         .stderr(Stdio::null())
-        .spawn();
-    match spawned {
-        Ok(child) => Some(child),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            eprintln!("skipped: no stock etcd is installed (apt install etcd-server)");
-            None
-        }
-        Err(error) => panic!("cannot start etcd: {error}"),
-    }
+        .spawn()
+        .expect(NEEDS_ETCD)
 }
 
 /// Binds a port without listening. The kernel then picks it for no other socket, while a server that names it and sets

@@ -8,7 +8,7 @@ use crate::harness::{Cluster, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_use_is_noted_and_generated_tokens_are_warned_about() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let (admin, core) = (cluster.admin(), "/api/v1/namespaces/kube-system");
     let tracking = admin
         .get(&format!("{core}/configmaps/kube-apiserver-legacy-service-account-token-tracking"))

@@ -11,7 +11,7 @@ use http::Method;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Cluster, until};
+use crate::harness::{Client, Cluster, NEEDS_KUBECTL, until};
 use remote::{Remote, Signer};
 
 fn write(directory: &Path, name: &str, text: &str) -> String {
@@ -89,7 +89,7 @@ async fn tokens_of_every_sort_name_their_users() {
         (remote, signer) = (Some(server), Some(own));
         flags
     });
-    let Some(cluster) = cluster.await else { return };
+    let cluster = cluster.await;
     let (remote, signer) = (remote.expect("started"), signer.expect("made"));
     let secret = json!({
         "apiVersion": "v1", "kind": "Secret", "type": "bootstrap.kubernetes.io/token",
@@ -140,9 +140,7 @@ fn kubectl_knows(cluster: &Cluster, token: &str, name: &str) {
     let words =
         ["--kubeconfig=/dev/null", "--server", &server, "--certificate-authority", &ca, "--token", token];
     let question = ["auth", "whoami", "-o", "jsonpath={.status.userInfo.username}"];
-    let Ok(said) = Command::new("kubectl").args(words).args(question).output() else {
-        return eprintln!("skipped: kubectl is not installed");
-    };
+    let said = Command::new("kubectl").args(words).args(question).output().expect(NEEDS_KUBECTL);
     assert_eq!(String::from_utf8_lossy(&said.stdout), name, "{}", String::from_utf8_lossy(&said.stderr));
 }
 
@@ -186,7 +184,7 @@ async fn a_webhook_decides_only_on_what_it_is_asked_about() {
         remote = Some(server);
         flags
     });
-    let Some(cluster) = cluster.await else { return };
+    let cluster = cluster.await;
     let remote = remote.expect("started");
     let jane = cluster.user("jane", &[]);
     let secrets = |namespace: &str| format!("/api/v1/namespaces/{namespace}/secrets");
@@ -247,7 +245,7 @@ async fn a_webhook_decides_only_on_what_it_is_asked_about() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_credentials_roles_decide() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let nobody = cluster.nobody();
     for (path, code) in [("/livez", 200), ("/version", 200), ("/api/v1/namespaces", 403), ("/metrics", 403)] {
         assert_eq!(nobody.get(path).await.code, code, "{path}");

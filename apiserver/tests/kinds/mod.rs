@@ -19,7 +19,7 @@ fn condition<'o>(object: &'o Value, kind: &str) -> &'o Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn component_statuses_are_looked_at_when_asked_for() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let list = admin.get("/api/v1/componentstatuses").await;
     let warning = list.headers.get("warning").expect("a warning").to_str().expect("text");
@@ -57,7 +57,7 @@ fn definition(name: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn definitions_are_completed_and_checked() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     let made = admin.post(PATH, &definition("widgets.example.com")).await.ok();
@@ -80,7 +80,7 @@ async fn definitions_are_completed_and_checked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn api_services_tell_what_is_answered_here() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     const PATH: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
     let apps = admin.get(&format!("{PATH}/v1.apps")).await.ok();
@@ -112,7 +112,7 @@ async fn api_services_tell_what_is_answered_here() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn signing_requests_are_approved_by_those_who_may() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
     let request = json!({
@@ -178,7 +178,7 @@ async fn signing_requests_are_approved_by_those_who_may() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pods_take_debuggers_and_resources_through_their_own_doors() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     const PODS: &str = "/api/v1/namespaces/default/pods";
     admin
@@ -213,7 +213,7 @@ async fn pods_take_debuggers_and_resources_through_their_own_doors() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_doors_refuse_unknown_fields_in_what_is_applied() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     const PATH: &str = "/api/v1/namespaces/default/configmaps/m?fieldManager=component";
     let apply = "application/apply-patch+yaml";
     let wrong = json!({ "apiVersion": "v1", "kind": "ConfigMap", "dataa": { "a": "1" } });

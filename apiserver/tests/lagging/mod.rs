@@ -54,7 +54,7 @@ async fn forward(client: TcpStream, etcd: u16, held: watch::Receiver<bool>) -> h
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_start_from_what_the_store_has() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let held = hold_events(&mut cluster).await;
     let (admin, one) = (cluster.admin(), format!("{MAPS}/one"));
     admin.post(MAPS, &config_map("one", json!({}))).await.ok();
@@ -79,7 +79,7 @@ async fn changes_start_from_what_the_store_has() {
 #[tokio::test(flavor = "multi_thread")]
 async fn admission_sees_the_object_that_is_deleted() {
     const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic";
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let held = hold_events(&mut cluster).await;
     let admin = cluster.admin();
     let rule = json!({ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["DELETE"], "resources": ["configmaps"] });
@@ -109,7 +109,7 @@ async fn admission_sees_the_object_that_is_deleted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn patches_of_one_object_in_parallel_all_come_through() {
     const WRITERS: usize = 40;
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let (admin, one) = (cluster.admin(), format!("{MAPS}/one"));
     admin.post(MAPS, &config_map("one", json!({}))).await.ok();
     let write =

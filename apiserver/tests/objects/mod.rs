@@ -29,7 +29,7 @@ fn warning(reply: &Reply) -> &str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_zero_that_is_left_out_again_changes_nothing() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let pod = |mount: Value, more: Value| {
         let mut pod = json!({
@@ -52,7 +52,7 @@ async fn a_zero_that_is_left_out_again_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn templates_keep_their_ports_and_claims() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let pod = json!({
         "hostNetwork": true,
@@ -84,7 +84,7 @@ async fn templates_keep_their_ports_and_claims() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn events_are_selected_by_the_fields_of_their_version() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     for name in ["a", "b"] {
         let about = json!({ "kind": "Pod", "name": name, "namespace": "default" });
@@ -126,7 +126,7 @@ async fn evict(admin: &Client, name: &str, query: &str) -> Reply {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn evictions_keep_to_the_disruption_budget() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let accounts = "/api/v1/namespaces/default/serviceaccounts";
     admin.post(accounts, &json!({ "metadata": { "name": "default" } })).await.ok();
@@ -191,7 +191,7 @@ async fn evictions_keep_to_the_disruption_budget() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_whose_bodies_never_arrive_take_no_place() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     // More than may be answered at one time.
     let _stalled = admin.stall("/api/v1/namespaces/default/configmaps", 700).await;
@@ -203,7 +203,7 @@ async fn requests_whose_bodies_never_arrive_take_no_place() {
 /// Both doors share the memory for bodies, and so the limits.
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_are_held_to_the_limits_of_rest() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let call = |size_bytes: usize| {
         let json = vec![b' '; size_bytes].into();
         let request = pb::CreateRequest { target: Some(pod("")), json, ..Default::default() };

@@ -33,7 +33,7 @@ async fn create(admin: &Client, path: &str, object: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_bundle_of_a_signer_takes_the_right_to_attest() {
-    let Some(cluster) = start("api/beta", "ClusterTrustBundle=true").await else { return };
+    let cluster = start("api/beta", "ClusterTrustBundle=true").await;
     let (admin, signer) = (cluster.admin(), cluster.user("signer", &[]));
     let bundle = |domain: &str| {
         let spec = json!({ "signerName": format!("{domain}/s"), "trustBundle": cluster.pki.ca_pem() });
@@ -53,7 +53,7 @@ async fn the_bundle_of_a_signer_takes_the_right_to_attest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_asks_for_its_own_pods_and_only_the_signer_answers() {
-    let Some(cluster) = start("api/beta", "PodCertificateRequest=true").await else { return };
+    let cluster = start("api/beta", "PodCertificateRequest=true").await;
     let (admin, signer) = (cluster.admin(), cluster.user("signer", &[]));
     let [node, other] = ["system:node:n", "system:node:o"].map(|name| cluster.user(name, &["system:nodes"]));
     let core = "/api/v1/namespaces/default";

@@ -14,7 +14,7 @@ fn flags(api: &str, gates: &str) -> Vec<String> {
     vec![format!("--runtime-config={api}"), format!("--feature-gates={gates}")]
 }
 
-async fn start(api: &str, gates: &str) -> Option<Cluster> {
+async fn start(api: &str, gates: &str) -> Cluster {
     Cluster::start_with(async |_, _| flags(api, gates)).await
 }
 
@@ -29,7 +29,7 @@ fn refused(reply: Reply, why: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kind_its_role_and_its_field_come_with_the_flags() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     let deployments = "/apis/apps/v1/namespaces/default/deployments";
     let role = format!("{RBAC}/clusterroles/system:controller:podgroup-protection-controller");
@@ -55,7 +55,7 @@ async fn a_kind_its_role_and_its_field_come_with_the_flags() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gang_needs_its_template_and_fixes_the_size_of_its_job() {
-    let Some(cluster) = start("api/alpha=true", "GenericWorkload=true").await else { return };
+    let cluster = start("api/alpha=true", "GenericWorkload=true").await;
     let (admin, workloads) = (cluster.admin(), GROUPS.replace("podgroups", "workloads"));
     let gang = json!({ "gang": { "minCount": 2 } });
     admin
@@ -88,7 +88,7 @@ async fn a_gang_needs_its_template_and_fixes_the_size_of_its_job() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rule_is_served_without_its_stored_version_and_a_new_effect_restarts_its_time() {
-    let Some(cluster) = start("resource.k8s.io/v1alpha3", "").await else { return };
+    let cluster = start("resource.k8s.io/v1alpha3", "").await;
     let (admin, rules) = (cluster.admin(), "/apis/resource.k8s.io/v1alpha3/devicetaintrules");
     let then = "2020-01-01T00:00:00Z";
     admin
@@ -104,7 +104,7 @@ async fn a_rule_is_served_without_its_stored_version_and_a_new_effect_restarts_i
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_announces_its_versions_and_removes_only_expired_leases_of_servers() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let (admin, leases) = (cluster.admin(), "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases");
     let others = [
         ("dead", "kube-apiserver", 2020, 404),
@@ -130,7 +130,7 @@ async fn a_server_announces_its_versions_and_removes_only_expired_leases_of_serv
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_empty_apply_of_a_migrator_rewrites_an_old_version_once() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let (admin, definitions) = (cluster.admin(), "/apis/apiextensions.k8s.io/v1/customresourcedefinitions");
     let version = |name: &str, storage: bool| json!({ "name": name, "served": true, "storage": storage, "schema": { "openAPIV3Schema": { "type": "object" } } });
     let names = json!({ "kind": "Thing", "plural": "things" });

@@ -83,7 +83,7 @@ async fn node_with_pod(admin: &Client, port: u16, address: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_see_a_client_that_is_no_superuser_and_cannot_lead_it_astray() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let (port, mut seen) = kubelet(&cluster).await;
     node_with_pod(&admin, port, "127.0.0.1").await;
@@ -108,7 +108,7 @@ async fn nodes_see_a_client_that_is_no_superuser_and_cannot_lead_it_astray() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_are_redirected_to_their_own_root() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let moved = admin.get(&format!("{PODS}/p/proxy?a=b")).await;
     let location = moved.headers.get("location").and_then(|value| value.to_str().ok());
@@ -123,7 +123,7 @@ async fn pages_are_redirected_to_their_own_root() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn browsers_get_logs_over_websocket() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let (port, mut seen) = kubelet(&cluster).await;
     node_with_pod(&admin, port, "127.0.0.1").await;
@@ -158,7 +158,7 @@ async fn browsers_get_logs_over_websocket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_use_of_token_secrets_is_tracked_from_a_date() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let path =
         "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking";
     let map: Value = cluster.admin().get(path).await.ok();

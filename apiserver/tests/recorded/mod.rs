@@ -42,7 +42,7 @@ fn line(event: &Value) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_request_is_recorded_as_the_policy_says() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let (policy, log) = (cluster.path("policy.yaml"), cluster.path("audit.log"));
     std::fs::write(&policy, POLICY).expect("a policy");
     cluster.flags = vec![

@@ -26,7 +26,7 @@ async fn configure(cluster: &mut Cluster, providers: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn secrets_are_read_with_old_keys_and_written_with_the_newest() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     let secret = json!({ "metadata": { "name": "plain" }, "stringData": { "a": "hush" } });
     admin.post(SECRETS, &secret).await.ok();

@@ -21,7 +21,7 @@ async fn until(client: &Client, path: &str, is_wanted: impl Fn(&Reply) -> bool) 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_of_a_stock_server_are_served_and_changed() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     for (key, value) in STOCK.lines().filter_map(|line| line.split_once(' ')).filter(|row| row.0 != "#") {
         cluster.etcdctl(&["put", key], &STANDARD.decode(value).expect("base64"));
     }
@@ -48,7 +48,7 @@ async fn objects_of_a_stock_server_are_served_and_changed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_is_never_silently_shorter() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     admin.post(MAPS, &config_map("good", json!({}))).await.ok();
     let mut watch = admin.watch(&format!("{MAPS}?watch=1")).await;
@@ -80,7 +80,7 @@ async fn a_list_is_never_silently_shorter() {
 /// Limits, addresses and ports that it holds count all the same.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_be_read_is_not_taken_for_absent_by_writes() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let account = json!({ "metadata": { "name": "default" } });
     admin.post("/api/v1/namespaces/default/serviceaccounts", &account).await.ok();
@@ -123,7 +123,7 @@ async fn a_failure_of_the_server_is_logged_with_its_audit_id_and_cause() {
     let writer = log.clone();
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone()).finish();
     tracing::subscriber::set_global_default(subscriber).expect("the only one of this process");
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let admin = cluster.admin();
     cluster.etcdctl(&["put", "/registry/configmaps/default/bad"], b"damaged");
     until(&admin, MAPS, |reply| reply.code == 500).await;
@@ -166,7 +166,7 @@ async fn watch_maps(cluster: &Cluster, audit_id: &'static str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_that_went_back_is_noticed() {
-    let Some(mut cluster) = Cluster::start().await else { return };
+    let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
     admin.post(MAPS, &config_map("kept", json!({}))).await.ok();
     let snapshot = cluster.path("snapshot");
