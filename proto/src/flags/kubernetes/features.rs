@@ -9,6 +9,7 @@ use super::super::gates;
 pub enum Feature {
     ApiServerIdentity,
     ClusterTrustBundle,
+    ConstrainedImpersonation,
     DraDeviceTaintRules,
     DraDeviceTaints,
     DraResourcePoolStatus,
@@ -23,6 +24,7 @@ pub enum Feature {
 pub(super) const SWITCHES: &[(Feature, &str, bool)] = &[
     (Feature::ApiServerIdentity, "APIServerIdentity", true),
     (Feature::ClusterTrustBundle, "ClusterTrustBundle", false),
+    (Feature::ConstrainedImpersonation, "ConstrainedImpersonation", true),
     (Feature::DraDeviceTaintRules, "DRADeviceTaintRules", false),
     (Feature::DraDeviceTaints, "DRADeviceTaints", true),
     (Feature::DraResourcePoolStatus, "DRAResourcePoolStatus", false),

@@ -45,7 +45,7 @@ const ABSENT: &str = "\
     AllowUnsafeMalformedObjectDeletion CBORServingAndStorage CPUManagerPolicyAlphaOptions CPUManagerPolicyBetaOptions \
     CRDObservedGenerationTracking CRIListStreaming CSIVolumeHealth ChangeContainerStatusOnKubeletRestart \
     CloudControllerManagerWatchBasedRoutesReconciliation CloudControllerManagerWebhook ClusterTrustBundleProjection \
-    ComponentFlagz ComponentStatusz ConstrainedImpersonation ContainerCheckpoint ContainerRestartRules \
+    ComponentFlagz ComponentStatusz ContainerCheckpoint ContainerRestartRules \
     ContainerStopSignals ControllerManagerReleaseLeaderElectionLockOnExit CoordinatedLeaderElection \
     CrossNamespaceVolumeDataSource \
     DRAListTypeAttributes DRANodeAllocatableResources \
