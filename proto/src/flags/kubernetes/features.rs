@@ -16,6 +16,7 @@ pub enum Feature {
     GangScheduling,
     GenericWorkload,
     PodCertificateRequest,
+    StrictIpCidrValidation,
     StorageVersionApi,
     StorageVersionMigrator,
 }
@@ -33,6 +34,7 @@ pub(super) const SWITCHES: &[(Feature, &str, bool)] = &[
     (Feature::PodCertificateRequest, "PodCertificateRequest", false),
     (Feature::StorageVersionApi, "StorageVersionAPI", false),
     (Feature::StorageVersionMigrator, "StorageVersionMigrator", false),
+    (Feature::StrictIpCidrValidation, "StrictIPCIDRValidation", true),
 ];
 
 /// The first gate of a pair can be on only while the second is.

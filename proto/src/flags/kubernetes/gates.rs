@@ -62,7 +62,7 @@ const ABSENT: &str = "\
     PodLogsQuerySplitStreams PodsAPI PortForwardWebsockets QOSReserved ReduceDefaultCrashLoopBackOffDecay \
     ReloadKubeletClientCAFile ReloadKubeletServerCertificateFile RemoteRequestHeaderUID ResourceHealthStatus \
     ResourceHealthStatusMessage RestartAllContainersOnContainerExits RotateKubeletServerCertificate \
-    RuntimeClassInImageCriAPI SELinuxMount ShardedListAndWatch StorageCapacityScoring StrictIPCIDRValidation \
+    RuntimeClassInImageCriAPI SELinuxMount ShardedListAndWatch StorageCapacityScoring \
     StructuredAuthenticationConfigurationEgressSelector StructuredAuthenticationConfigurationJWKSMetrics \
     TaintTolerationComparisonOperators TokenRequestServiceAccountUIDValidation TopologyAwareWorkloadScheduling \
     TopologyManagerPolicyAlphaOptions TopologyManagerPolicyBetaOptions TranslateStreamCloseWebsocketRequests \
