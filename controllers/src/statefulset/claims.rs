@@ -25,22 +25,40 @@ fn templates(set: &StatefulSet) -> impl Iterator<Item = &PersistentVolumeClaim> 
 pub enum Claims {
     /// They are there, or made by these actions.
     Ready(Vec<Action>),
-    /// One of them is going away: a pod would take it for its own.
+    /// One of them is being deleted or is about to be, so a new pod must not use it.
     Leaving,
 }
 
-pub fn provide(world: &World, set: &StatefulSet, ordinal: i32) -> Claims {
+pub fn provide(world: &World, set: &StatefulSet, pod: Option<&Pod>, ordinal: i32) -> Claims {
     let namespace = namespace_of(&set.metadata);
     let mut missing = Vec::new();
     for template in templates(set) {
         let name = claim_name(set, template, ordinal);
         match world.volume_claims.get(namespace, &name) {
-            Some(claim) if is_deleting(&claim.metadata) => return Claims::Leaving,
+            Some(claim) if is_deleting(&claim.metadata) || is_stale(&claim, set, pod, ordinal) => {
+                return Claims::Leaving;
+            }
             Some(_) => {}
             None => missing.push(create(set, template, name, ordinal)),
         }
     }
     Claims::Ready(missing)
+}
+
+/// Whether an earlier pod or set of the same name owns the claim. The garbage collector will delete the claim, or remove
+/// that reference if there are other owners.
+fn is_stale(claim: &PersistentVolumeClaim, set: &StatefulSet, pod: Option<&Pod>, ordinal: i32) -> bool {
+    let set_name = name_of(&set.metadata);
+    claim.metadata.owner_references.iter().flatten().any(|owner| {
+        match (owner.api_version.as_str(), owner.kind.as_str()) {
+            ("v1", "Pod") => {
+                owner.name == format!("{set_name}-{ordinal}")
+                    && pod.is_none_or(|pod| owner.uid != uid_of(&pod.metadata))
+            }
+            ("apps/v1", "StatefulSet") => owner.name == set_name && owner.uid != uid_of(&set.metadata),
+            _ => false,
+        }
+    })
 }
 
 fn create(set: &StatefulSet, template: &PersistentVolumeClaim, name: String, ordinal: i32) -> Action {

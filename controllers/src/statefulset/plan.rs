@@ -127,7 +127,7 @@ impl Step<'_> {
             return Next::Wait;
         }
         if phase(pod) == "Pending"
-            && let Claims::Ready(missing) = claims::provide(self.world, self.set, ordinal)
+            && let Claims::Ready(missing) = claims::provide(self.world, self.set, Some(pod), ordinal)
         {
             self.actions.extend(missing);
         }
@@ -137,7 +137,7 @@ impl Step<'_> {
 
     fn create(&mut self, ordinal: i32) -> Next {
         // A deleted claim is still in use, or was given to the pod that went: its successor gets a new one.
-        let Claims::Ready(missing) = claims::provide(self.world, self.set, ordinal) else {
+        let Claims::Ready(missing) = claims::provide(self.world, self.set, None, ordinal) else {
             return Next::Wait;
         };
         self.actions.extend(missing);
