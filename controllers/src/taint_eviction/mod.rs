@@ -26,7 +26,8 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
                 Vec::new()
             }
         }
-        Change::Node(delta) if delta.new.as_deref().is_some_and(has_no_execute) && changes_spec(delta) => {
+        // The removal of a taint counts too, since it ends the time that was counted for it.
+        Change::Node(delta) if delta.states().any(has_no_execute) && changes_spec(delta) => {
             let pods = world.pods.by_index(NODE, name_of(&delta.latest().metadata));
             pods.iter().map(|pod| key_of(&pod.metadata)).collect()
         }

@@ -1,14 +1,21 @@
 //! Plans one pod on a tainted node.
 
+use std::collections::BTreeMap;
+
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Taint, Toleration};
 
 use crate::action::{Action, Severity};
-use crate::object::{is_deleting, plus_seconds, time_until};
-use crate::pod::{disrupted, node_name, patch_conditions};
+use crate::object::{created_at, is_deleting, plus_seconds, time_until};
+use crate::pod::{condition, disrupted, node_name, patch_conditions};
 use crate::taint::{NO_EXECUTE, tolerates};
 use crate::world::World;
+
+/// By key and value, when a pod was first seen under each taint that has no `timeAdded`. `kubectl taint` sets none.
+/// A restart begins the count again, as it does upstream.
+#[derive(Default, PartialEq)]
+struct FirstSeen(BTreeMap<(String, Option<String>), Timestamp>);
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(pod) = world.pods.find(key) else { return Vec::new() };
@@ -18,25 +25,43 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     }
     let tolerations = pod.spec.as_ref().and_then(|spec| spec.tolerations.as_deref()).unwrap_or_default();
     let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_deref()).unwrap_or_default();
+    let (before, mut seen) =
+        (world.memory.recall::<FirstSeen>(&*pod).unwrap_or_default(), FirstSeen::default());
     let no_execute = taints.iter().filter(|taint| taint.effect == NO_EXECUTE);
-    let Some(leaves_at) = no_execute.filter_map(|taint| leaves_at(taint, tolerations, now)).min() else {
-        return Vec::new();
+    let leaves_at = no_execute.filter_map(|taint| {
+        let seconds = tolerated_seconds(taint, tolerations)?;
+        let since = match &taint.time_added {
+            _ if seconds <= 0 => return Some(now),
+            Some(added) => added.0.max(arrived_at(&pod)),
+            None => {
+                let id = (taint.key.clone(), taint.value.clone());
+                *seen.0.entry(id.clone()).or_insert(before.0.get(&id).copied().unwrap_or(now))
+            }
+        };
+        Some(plus_seconds(since, seconds))
+    });
+    let step = match leaves_at.min().map(|moment| time_until(moment, now)) {
+        Some(None) => return evict(&pod, key, now),
+        Some(Some(after)) => Some(Action::LookAgain { after }),
+        None => None,
     };
-    match time_until(leaves_at, now) {
-        Some(after) => vec![Action::LookAgain { after }],
-        None => evict(&pod, key, now),
-    }
+    (seen != *before).then(|| Action::remember(&*pod, seen)).into_iter().chain(step).collect()
 }
 
-/// When the taint drives the pod away: never, now, or after the shortest of the seconds that tolerate it.
-fn leaves_at(taint: &Taint, tolerations: &[Toleration], now: Timestamp) -> Option<Timestamp> {
+/// The shortest time among the matching tolerations, 0 without any, and `None` if none of them has a limit.
+fn tolerated_seconds(taint: &Taint, tolerations: &[Toleration]) -> Option<i64> {
     let matching: Vec<_> = tolerations.iter().filter(|toleration| tolerates(toleration, taint)).collect();
     if matching.is_empty() {
-        return Some(now);
+        return Some(0);
     }
-    let seconds = matching.iter().filter_map(|toleration| toleration.toleration_seconds).min()?;
-    let since = taint.time_added.as_ref().map_or(now, |time| time.0);
-    Some(plus_seconds(since, seconds.max(0)))
+    matching.iter().filter_map(|toleration| toleration.toleration_seconds).min()
+}
+
+/// A pod that comes to a node with an old taint still gets all its seconds.
+fn arrived_at(pod: &Pod) -> Timestamp {
+    let scheduled =
+        condition(pod, "PodScheduled").and_then(|scheduled| scheduled.last_transition_time.as_ref());
+    scheduled.map_or(created_at(&pod.metadata), |time| time.0)
 }
 
 fn evict(pod: &Pod, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
