@@ -15,7 +15,7 @@ use crate::ask::IfGone;
 use crate::node::{is_out_of_service, is_ready};
 use crate::object::{annotation, is_deleting, name_of, namespace_of, plus_seconds, time_until};
 use crate::pod::is_terminated;
-use crate::volume::bound_volume;
+use crate::volume::{bound_volume, reservation};
 use crate::volume_protection::claim::names_of_claims;
 use crate::world::{NODE, VOLUME, World};
 
@@ -34,6 +34,7 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let ours = ours(world, &key.name);
     let mut leaving = ours.clone();
     leaving.retain(|name, attachment| !wanted.contains_key(name) && !is_deleting(&attachment.metadata));
+    leaving.retain(|_, attachment| !serves_unknown_claim(world, attachment));
     let detach = |leaving: &Attachments| {
         leaving.values().map(|attachment| Action::delete(&**attachment)).collect::<Vec<_>>()
     };
@@ -72,6 +73,21 @@ fn wanted(world: &World, node: &str) -> BTreeMap<String, (CsiVolume, Arc<Pod>)> 
         }
     }
     wanted
+}
+
+/// Whether a pod of the node names the volume's claim, which the cache lacks. That proves no end of the use: the watch may
+/// lag, or the claim was removed by force under the running pod.
+fn serves_unknown_claim(world: &World, attachment: &VolumeAttachment) -> bool {
+    let volume =
+        attachment.spec.source.persistent_volume_name.as_ref().and_then(|name| world.volumes.get("", name));
+    let Some((claim, _)) = volume.as_deref().and_then(reservation) else { return false };
+    let names_it = |pod: &Arc<Pod>| {
+        !is_terminated(pod)
+            && namespace_of(&pod.metadata) == claim.namespace
+            && names_of_claims(pod).contains(&claim.name)
+    };
+    world.volume_claims.find(&claim).is_none()
+        && world.pods.by_index(NODE, &attachment.spec.node_name).iter().any(names_it)
 }
 
 /// The attachments that have the name which this controller would give them. Others are never touched.

@@ -8,7 +8,8 @@ use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::capacity;
-use crate::action::Action;
+use crate::action::{Action, Target};
+use crate::ask::IfGone;
 use crate::endpoint_ports::{
     ResolvedPort, address_of, families, hostname, is_headless, is_selecting, publishes_not_ready, resolve,
     selected_pods,
@@ -27,7 +28,12 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     let Some(service) = world.services.find(key) else {
         // Without an owner reference nobody else would take them away.
         let ours = present.filter(|endpoints| label(&endpoints.metadata, MANAGED_BY) == Some(MANAGER));
-        return ours.iter().map(|endpoints| Action::delete(&**endpoints)).collect();
+        let Some(ours) = ours.filter(|endpoints| !is_deleting(&endpoints.metadata)) else {
+            return Vec::new();
+        };
+        // After a change of leader, the watch of Services may be behind that of Endpoints.
+        let target = Target::named::<Service>(key.clone(), "");
+        return vec![Action::ask(IfGone { target, then: vec![Action::delete_exactly(&*ours)] })];
     };
     if is_deleting(&service.metadata) || !is_selecting(&service) {
         return Vec::new();

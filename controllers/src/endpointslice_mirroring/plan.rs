@@ -11,7 +11,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::MANAGER;
 use super::desired::{Desired, desired};
-use crate::action::{Action, Severity};
+use crate::action::{Action, Severity, Target};
+use crate::ask::IfGone;
 use crate::endpointslice::{Group, MANAGED_BY, SERVICE_NAME, is_of, slice_ports};
 use crate::limits::MIRRORED_ADDRESSES;
 use crate::object::{annotation, controller_reference, is_deleting, label, name_of, uid_of};
@@ -29,10 +30,17 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     present
         .retain(|slice| label(&slice.metadata, MANAGED_BY) == Some(MANAGER) && !is_deleting(&slice.metadata));
     let selects = |service: &Service| service.spec.as_ref().is_some_and(|spec| spec.selector.is_some());
-    let service = world.services.find(key).filter(|service| !selects(service));
-    let endpoints = world.endpoints.find(key).filter(|endpoints| is_mirrored(endpoints));
-    let (Some(_), Some(endpoints)) = (service, endpoints) else {
-        return present.iter().map(|slice| Action::delete(&**slice)).collect();
+    let delete_all = || present.iter().map(|slice| Action::delete(&**slice)).collect::<Vec<_>>();
+    // After a change of leader, the other watches may be behind that of the slices.
+    let if_gone = |target| {
+        Vec::from_iter((!present.is_empty()).then(|| Action::ask(IfGone { target, then: delete_all() })))
+    };
+    let endpoints = match (world.services.find(key), world.endpoints.find(key)) {
+        (Some(service), _) if selects(&service) => return delete_all(),
+        (_, Some(endpoints)) if !is_mirrored(&endpoints) => return delete_all(),
+        (None, _) => return if_gone(Target::named::<Service>(key.clone(), "")),
+        (_, None) => return if_gone(Target::named::<Endpoints>(key.clone(), "")),
+        (Some(_), Some(endpoints)) => endpoints,
     };
     if is_deleting(&endpoints.metadata) {
         return Vec::new();

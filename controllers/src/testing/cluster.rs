@@ -22,7 +22,7 @@ pub struct Cluster {
     /// What the outside says beside objects, by question.
     pub answers: BTreeMap<String, Value>,
     pub now: Timestamp,
-    /// The World still shows an object that has vanished.
+    /// The World still shows an object that has vanished, or lacks one that exists.
     pub lags: bool,
     objects: BTreeMap<Id, Value>,
     revision: u64,
@@ -180,6 +180,14 @@ impl Cluster {
     pub fn vanish(&mut self, kind: &str, key: ObjectKey) {
         self.lags = true;
         self.objects.remove(&(kind.to_owned(), key));
+    }
+
+    /// Takes an object out of the World only, as if its watch had not delivered it yet.
+    pub fn hide(&mut self, kind: &str, key: &ObjectKey) {
+        let object = self.get(kind, key).unwrap_or_else(|| panic!("no {kind} {key}")).clone();
+        self.lags = true;
+        self.show_in_graph(&object, true);
+        self.show_in_tables(&object, true);
     }
 
     /// Deletes as a user would.

@@ -16,6 +16,7 @@
 //! | `set NAME VALUE` | a setting |
 //! | `answer QUESTION` | the outside answers with the input: a REST path, `USER may SUBRESOURCE`, or `stale` APIs |
 //! | `vanish KIND KEY` | the object is gone, and no watch has told |
+//! | `hide KIND KEY` | the object exists, and no watch has told |
 //! | `create-failed UID MESSAGE` | the last create for this owner was refused |
 //!
 //! Every `settle` also proves that the controllers come to rest, and survive a crash between any two writes (`crash.rs`).
@@ -105,6 +106,10 @@ impl Session {
             "vanish" => {
                 let (kind, key) = kind_and_key(rest);
                 self.cluster.vanish(kind, key);
+            }
+            "hide" => {
+                let (kind, key) = kind_and_key(rest);
+                self.cluster.hide(kind, &key);
             }
             "create-failed" => {
                 let (uid, message) = rest.split_once(' ').expect("a message");
