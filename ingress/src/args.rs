@@ -41,7 +41,7 @@ pub struct Args {
     #[arg(long, value_name = "PORTS", value_delimiter = ',', value_parser = port_range)]
     pub(crate) reserved_ports: Vec<RangeInclusive<u16>>,
 
-    /// The most connections of clients, and the most requests in flight.
+    /// The most connections of clients, and the most requests in flight. One client address gets at most half.
     #[arg(long, value_name = "COUNT", default_value_t = 4096, value_parser = value_parser!(u32).range(1..=1_000_000))]
     pub(crate) max_connections: u32,
 

@@ -12,7 +12,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use crate::CONTROLLER;
 use crate::gateway_api::{GROUP, Gateway, GatewayClass, HttpRoute, ReferenceGrant};
 use crate::limits::SYNC_WAIT;
+use crate::plan::needs_users;
 use crate::report::type_of;
+use crate::users::UserSecret;
 use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, oldest_first, own_ingresses};
 
 #[derive(Clone)]
@@ -40,6 +42,7 @@ pub struct Feeds {
     services: Feed<Service>,
     slices: Feed<Slice>,
     secrets: Feed<TlsSecret>,
+    users: Feed<UserSecret>,
 }
 
 impl Source {
@@ -108,6 +111,10 @@ impl Feeds {
                 let scope = Scope { field_selector: "type=kubernetes.io/tls".to_owned(), ..Scope::default() };
                 Reflector::digesting(client, scope, TlsSecret::of)
             }),
+            users: source.feed(|client| {
+                let scope = Scope { field_selector: "type=Opaque".to_owned(), ..Scope::default() };
+                Reflector::digesting(client, scope, UserSecret::of)
+            }),
         }
     }
 
@@ -120,7 +127,10 @@ impl Feeds {
         let is_serving = !ingresses.is_empty() || !gateway_api.gateways.is_empty();
         let has_tls = ingresses.iter().flat_map(|ingress| &ingress.spec).any(|spec| spec.tls.is_some())
             || gateway_api.gateways.iter().flat_map(|it| &it.spec.listeners).any(|it| it.protocol == "HTTPS");
+        // The plan does not wait for this watch: the former table would go on serving a path without its new password.
+        let users = self.users.read_if(ingresses.iter().any(|ingress| needs_users(ingress))).await;
         Some(World {
+            users,
             services: self.services.read_if(is_serving).await?,
             slices: self.slices.read_if(is_serving).await?,
             secrets: self.secrets.read_if(has_tls).await?,

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::Args;
 use crate::plan::Input;
 use crate::roster::Roster;
+use crate::users::UserSecret;
 use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, own_ingresses};
 
 pub fn args(flags: &str) -> Args {
@@ -52,6 +53,7 @@ pub fn input(objects: &[Value], digest: fn(EndpointSlice) -> Slice) -> Input {
             vec![(BY_SERVICE, Arc::new(|it: &Slice| vec![it.service.clone()]))],
         ),
         secrets: Store::fixed(keyed(objects, TlsSecret::of), Vec::new()),
+        users: Some(Store::fixed(keyed(objects, UserSecret::of), Vec::new())),
     };
     Input {
         world,

@@ -7,6 +7,7 @@
 //! ```
 //! The proxy reads only the table, so it goes on serving while the apiserver is away.
 
+mod access;
 mod args;
 mod feeds;
 #[cfg(test)]
@@ -14,7 +15,9 @@ mod fixture;
 mod gateway_api;
 mod host;
 mod limits;
+mod password;
 mod path;
+mod pattern;
 mod plan;
 mod ports;
 mod proxy;
@@ -22,6 +25,7 @@ mod report;
 mod roster;
 mod run;
 mod table;
+mod users;
 mod world;
 
 pub use args::Args;

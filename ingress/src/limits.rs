@@ -12,8 +12,6 @@ pub const PORTS: usize = 128;
 pub const PORT_GRACE: Duration = Duration::from_secs(60);
 pub const PORT_PROBE_INTERVAL: Duration = Duration::from_secs(5);
 pub const LISTEN_BACKLOG: i32 = 1024;
-/// Follows a failed accept, which mostly means that the process has no file descriptor left.
-pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Covers the TLS handshake and the head of the first request.
 pub const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -37,14 +35,35 @@ pub const HOST_BYTES: usize = 253;
 pub const LONGEST_TIMEOUT: Duration = Duration::from_hours(365 * 24);
 
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Endpoints that one request tries to connect to.
-pub const CONNECT_ATTEMPTS: usize = 3;
+/// Endpoints that one request tries to connect to. Their timeouts together stay below the default `--response-timeout`.
+pub const CONNECT_ATTEMPTS: usize = 10;
 /// Below the 5 s after which Node.js and Apache close a connection, so that a request seldom meets their close.
 pub const POOL_IDLE: Duration = Duration::from_secs(4);
 pub const POOL_PER_ENDPOINT: usize = 64;
 /// Finds an HTTP/2 backend that vanished. gRPC servers refuse more frequent pings.
 pub const BACKEND_PING: Duration = Duration::from_secs(300);
 
+/// The most that `htpasswd` takes. The work of SHA-2 hashes grows with the length.
+pub const PASSWORD_BYTES: usize = 255;
+/// One hash takes about a second at these settings.
+pub const BCRYPT_COST: u32 = 14;
+pub const SHA_CRYPT_ROUNDS: u32 = 1_000_000;
+/// Wrong passwords can keep this many cores busy, on a machine that may also run the store.
+pub const HASHES_AT_ONCE: usize = 1;
+/// Clients that can wait for a hash at the same time. Further ones wait behind one of them.
+pub const HASH_QUEUE_PLACES: usize = 64;
+/// A request whose password is not checked by then gets 429.
+pub const HASH_WAIT: Duration = Duration::from_secs(20);
+
+/// The memory of one compiled regular expression, and of its cache. The time of a match grows with it.
+pub const PATTERN_PROGRAM_BYTES: usize = 32 << 10;
+/// A request may have to try all regular expressions of its host.
+pub const PATTERNS_PER_HOST: usize = 256;
+/// The longest path that is matched against regular expressions. nginx takes no longer request line.
+pub const PATTERN_PATH_BYTES: usize = 8 << 10;
+
+/// Events expire after an hour, so those of lasting faults are written again.
+pub const EVENT_RENEWAL: Duration = Duration::from_mins(10);
 /// The least time between two plans, and between two writes of the roster.
 pub const PAUSE: Duration = Duration::from_millis(100);
 /// A new watch delays the next plan by at most this.

@@ -1,4 +1,7 @@
-//! Paths in one spelling. The proxy matches and forwards that spelling, so a backend sees the path that was matched.
+//! The spellings of a path. Routes match the canonical one, a backend gets the one that was sent, and access rules also
+//! apply to the loose ones.
+
+use percent_encoding::percent_decode_str;
 
 /// Decodes needless escapes (RFC 3986 §6.2.2) and merges slashes. Refuses a path that some server would read as
 /// having a dot segment: clients resolve those before they ask.
@@ -23,6 +26,34 @@ pub fn canonical(path: &str) -> Option<String> {
 fn has_dot_segment(path: &str) -> bool {
     let lenient = path.replace("%2F", "/").replace("%5C", "/").replace("%3B", ";");
     lenient.split(['/', '\\']).any(|segment| matches!(segment.split(';').next(), Some("." | "..")))
+}
+
+/// The spelling in which lenient servers agree: decoded, in lower case, and without empty segments, `;parameters`,
+/// backslashes or the dots and spaces that end a segment. It has no final slash, so the root is empty.
+pub fn loose(path: &str) -> String {
+    let decoded = percent_decode_str(path).decode_utf8_lossy();
+    // Some stacks decode twice.
+    let decoded = percent_decode_str(&decoded).decode_utf8_lossy().to_lowercase();
+    let segments = decoded.split(['/', '\\']).map(without_parameters);
+    let segments = segments.map(|segment| segment.trim_end_matches(|it: char| it == '.' || it <= ' '));
+    segments.filter(|segment| !segment.is_empty()).flat_map(|segment| ["/", segment]).collect()
+}
+
+/// Servers drop parameters either after or before they decode, which differs for `/a;%2Fb`.
+pub fn loose_readings(path: &str) -> [String; 2] {
+    [loose(path), loose(&path.split('/').map(without_parameters).collect::<Vec<_>>().join("/"))]
+}
+
+fn without_parameters(segment: &str) -> &str {
+    segment.split_once(';').map_or(segment, |(name, _)| name)
+}
+
+/// Returns the rest of `sent`, in its own spelling, after as many segments as `prefix` has.
+pub fn rest_after<'a>(prefix: &str, sent: &'a str) -> &'a str {
+    prefix.split('/').filter(|segment| !segment.is_empty()).fold(sent, |rest, _| {
+        let rest = rest.trim_start_matches('/');
+        &rest[rest.find('/').unwrap_or(rest.len())..]
+    })
 }
 
 /// Returns the rest of `path` if it begins with the whole segments of `prefix`.

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
-use crate::limits::WRITE_RETRY;
+use crate::limits::{EVENT_RENEWAL, WRITE_RETRY};
 use crate::plan::Fault;
 
 #[derive(Default)]
@@ -85,7 +85,12 @@ fn contains(old: &Value, new: &Value) -> bool {
 /// Writes the newest report, again and again while a part of it fails.
 pub async fn write(client: &Client, mut reports: watch::Receiver<Arc<Report>>) {
     let mut told = BTreeSet::new();
-    while reports.changed().await.is_ok() {
+    let mut renewal = tokio::time::interval(EVENT_RENEWAL);
+    loop {
+        tokio::select! {
+            changed = reports.changed() => if changed.is_err() { return },
+            _ = renewal.tick() => told.clear(),
+        }
         let report = reports.borrow_and_update().clone();
         let mut errors = Vec::new();
         for Status { of_type, key, patch } in &report.statuses {

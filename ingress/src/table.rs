@@ -1,5 +1,6 @@
 //! The routing table: all that the proxy knows. A plan makes a whole new one, and requests keep the one they began with.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,7 +11,9 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode};
 use rustls::sign::CertifiedKey;
 
+use crate::access::Access;
 use crate::gateway_api::{Redirect, Rewrite};
+use crate::pattern::{Pattern, Template};
 use crate::{host, path};
 
 pub type Table = BTreeMap<u16, Port>;
@@ -46,10 +49,16 @@ pub struct Route {
 }
 
 /// The default matches every request, and has the lowest precedence.
-#[derive(Clone, Default, PartialEq)]
+#[derive(Clone, Default)]
 pub struct Match {
     pub path: String,
     pub is_exact: bool,
+    /// Present if `path` is a regular expression.
+    pub pattern: Option<Pattern>,
+    /// The loose spelling of `path`, or of the plain beginning of a pattern, to which the route's access rule applies too.
+    pub loose: String,
+    /// The access rule applies to all that begins with `loose`, also within a segment.
+    pub is_open_ended: bool,
     pub method: Option<String>,
     pub headers: BTreeMap<String, String>,
     pub query: BTreeMap<String, String>,
@@ -58,12 +67,16 @@ pub struct Match {
 /// A rule without backends and without a redirect answers 500.
 #[derive(Default)]
 pub struct Rule {
+    pub access: Option<Arc<Access>>,
     pub backends: Vec<Backend>,
     pub edits: Edits,
     pub redirect: Option<Redirect>,
     /// Requests without TLS are redirected to this port.
     pub https_port: Option<u16>,
     pub rewrite: Rewrite,
+    pub rewrite_target: Option<Template>,
+    /// The largest body of a request.
+    pub body_bytes: Option<u64>,
     /// Covers the whole exchange.
     pub timeout: Option<Duration>,
 }
@@ -93,15 +106,15 @@ pub enum Edit {
 }
 
 impl Port {
-    /// The most specific host owns a request: the routes of wider listeners and Ingress hosts do not get it.
-    pub fn route(&self, host: &str, path: &str, request: &Parts) -> Option<&Route> {
+    /// The routes of a host, in the order of precedence. The most specific host owns a request: the routes of wider
+    /// listeners and Ingress hosts do not get it.
+    pub fn routes(&self, host: &str) -> Vec<&Route> {
         let patterns = host::patterns(host);
-        let Some(owner) = self.owner(&patterns) else { return self.ingresses.default.as_ref() };
+        let Some(owner) = self.owner(&patterns) else { return self.ingresses.default.iter().collect() };
         let listener = self.listeners.get(owner);
         let of_gateway = patterns.iter().filter_map(|pattern| listener?.routes.get(pattern));
         let default = self.ingresses.default.iter().filter(|_| listener.is_none() || owner.is_empty());
-        let mut routes = of_gateway.chain(self.ingresses.routes.get(owner)).flatten().chain(default);
-        routes.find(|route| route.when.accepts(path, request))
+        of_gateway.chain(self.ingresses.routes.get(owner)).flatten().chain(default).collect()
     }
 
     /// Whether `host` belongs to another listener than the one that the TLS connection was made with.
@@ -134,21 +147,71 @@ impl Match {
         if !is_exact && path.len() > 1 && path.ends_with('/') {
             path.pop();
         }
-        Some(Self { path, is_exact, ..Self::default() })
+        Some(Self { loose: path::loose(&path), path, is_exact, ..Self::default() })
     }
 
-    fn accepts(&self, path: &str, request: &Parts) -> bool {
+    pub fn accepts(&self, path: &str, request: &Parts) -> bool {
+        self.has_path(path) && self.has_fields(request)
+    }
+
+    fn has_path(&self, path: &str) -> bool {
+        match &self.pattern {
+            Some(pattern) => pattern.matches(path),
+            None if self.is_exact => self.path == path,
+            None => path::below(&self.path, path).is_some(),
+        }
+    }
+
+    fn has_loose_path(&self, loose: &str) -> bool {
+        match &self.pattern {
+            Some(pattern) => pattern.matches(loose) || pattern.matches(&format!("{loose}/")),
+            None if self.is_open_ended => loose.starts_with(&self.loose),
+            None if self.is_exact => self.loose == loose,
+            None => path::below(&self.loose, loose).is_some(),
+        }
+    }
+
+    fn has_fields(&self, request: &Parts) -> bool {
         let has_header =
             |(name, value): (&String, &String)| request.headers.get(name).is_some_and(|it| it == value);
         let has_parameter = |(name, value): (&String, &String)| {
             let mut given = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes());
             given.find(|(key, _)| key == name).is_some_and(|(_, given)| given == *value)
         };
-        (if self.is_exact { self.path == path } else { path::below(&self.path, path).is_some() })
-            && self.method.as_ref().is_none_or(|method| method == request.method.as_str())
+        self.method.as_ref().is_none_or(|method| method == request.method.as_str())
             && self.headers.iter().all(has_header)
             && self.query.iter().all(has_parameter)
     }
+}
+
+/// The access rules that a request must pass: that of its route, and that of each route which a backend could take the path
+/// for. `/admin%2Fusers` is routed like `/`, but a backend may decode it, so it must pass the rule of `/admin`.
+///
+/// A route that matches the path as it was `sent` ends the search, so `/public` can be open below a restricted `/`.
+/// A regular expression ends it only for paths as short as its plain beginning: `/()(.*)` does not open `/admin`.
+pub fn access_rules(routes: &[&Route], sent: &str, canonical: &str, request: &Parts) -> Vec<Arc<Access>> {
+    let loose = LazyCell::new(|| path::loose_readings(sent));
+    let mut rules: Vec<Arc<Access>> = Vec::new();
+    let mut settled_bytes = None;
+    for Route { when, rule } in routes.iter().copied().filter(|route| route.when.has_fields(request)) {
+        if settled_bytes.is_some_and(|bytes| when.loose.len() <= bytes) {
+            continue;
+        }
+        let matches = when.has_path(canonical);
+        if let Some(access) = &rule.access
+            && (matches || loose.iter().any(|loose| when.has_loose_path(loose)))
+            && !rules.iter().any(|known| Arc::ptr_eq(known, access))
+        {
+            rules.push(access.clone());
+        }
+        if matches && when.has_path(sent) {
+            if when.pattern.is_none() {
+                break;
+            }
+            settled_bytes = Some(when.loose.len());
+        }
+    }
+    rules
 }
 
 /// Keeps `routes` in the Gateway API's order of precedence. Among equals, the one that was inserted first wins.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
+use balsa_proto::certified_key::certified_key;
 use balsa_proto::client::{ObjectKey, Resource, Store};
 use k8s_openapi::api::core::v1::{Namespace, Secret, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -13,6 +14,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
 use crate::gateway_api::{Gateway, GatewayClass, HttpRoute, ReferenceGrant};
+use crate::users::UserSecret;
 use crate::{CONTROLLER, IS_DEFAULT_CLASS};
 
 /// The index of slices by `namespace/name` of their Service.
@@ -25,6 +27,8 @@ pub struct World {
     pub services: Store<Service>,
     pub slices: Store<Slice>,
     pub secrets: Store<TlsSecret>,
+    /// `None` while the watch is incomplete.
+    pub users: Option<Store<UserSecret>>,
 }
 
 /// Classes and Gateways are this controller's; the other lists are complete.
@@ -127,9 +131,7 @@ impl TlsSecret {
         let chain = CertificateDer::pem_slice_iter(&self.chain).collect::<Result<Vec<_>, _>>();
         let chain = chain.ok().filter(|chain| !chain.is_empty()).ok_or("tls.crt holds no PEM certificate")?;
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "tls.key holds no PEM key")?;
-        let pair = CertifiedKey::from_der(chain, key, &rustls::crypto::aws_lc_rs::default_provider());
-        pair.map(Arc::new).map_err(
-            |_| "it needs an X.509 v3 certificate and its key (ECDSA, Ed25519, or RSA from 2048 bits)",
-        )
+        let pair = certified_key(chain, key).map(Arc::new);
+        pair.or(Err("it needs an X.509 certificate and its key (ECDSA, Ed25519, or RSA from 2048 bits)"))
     }
 }

@@ -21,6 +21,7 @@ pub fn ingresses_and_gateways_route(cluster: &mut Cluster) -> Result<()> {
     })?;
     shows(cluster, "ingress/hello", ADDRESSES, &Host::ADDRESS.to_string())?;
     a_second_instance_comes_and_goes(cluster)?;
+    passwords_are_followed(cluster)?;
     certificates_are_followed(cluster)?;
     a_gateway_routes(cluster)?;
     cluster.kubectl_ok(&["patch", "ingress/hello", "-p", r#"{"spec":{"ingressClassName":"other"}}"#])?;
@@ -40,6 +41,34 @@ fn a_second_instance_comes_and_goes(cluster: &Cluster) -> Result<()> {
     shows(cluster, "ingress/hello", ADDRESSES, &Host::ADDRESS.to_string())?;
     ensure!(second.stop()?.success(), "the second instance failed:\n{}", second.log());
     Ok(())
+}
+
+fn passwords_are_followed(cluster: &Cluster) -> Result<()> {
+    let answers = |login: &str, status: &str| {
+        eventually(&format!("{login} gets {status}"), RUNNING, || {
+            let ask =
+                ["--no-fail", "-u", login, "-o", "/dev/null", "-w", "%{http_code}", "http://hello.example/"];
+            let found = curl(cluster, &ask)?;
+            ensure!(found == status, "the status is {found}");
+            Ok(())
+        })
+    };
+    let [kind, secret] = ["type", "secret"].map(|name| format!("nginx.ingress.kubernetes.io/auth-{name}"));
+    cluster.kubectl_ok(&[
+        "annotate",
+        "ingress/hello",
+        &format!("{kind}=basic"),
+        &format!("{secret}=users"),
+    ])?;
+    answers("ann:x", "503")?;
+    let users = "--from-literal=auth=ann:$apr1$ab$eIePjsejfBGR8ITtu2z0U1";
+    cluster.kubectl_ok(&["create", "secret", "generic", "users", users])?;
+    answers("ann:x", "200")?;
+    answers("ann:y", "401")?;
+    cluster.kubectl_ok(&["delete", "secret/users"])?;
+    answers("ann:x", "503")?;
+    cluster.kubectl_ok(&["annotate", "ingress/hello", &format!("{kind}-"), &format!("{secret}-")])?;
+    answers("ann:y", "200")
 }
 
 fn certificates_are_followed(cluster: &Cluster) -> Result<()> {

@@ -1,5 +1,6 @@
 //! Merges all Ingresses into one set of routes. An Ingress has no conditions, so its faults become events.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use balsa_proto::client::ObjectKey;
@@ -7,22 +8,29 @@ use http::StatusCode;
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressSpec};
 use serde_json::{Value, json};
 
-use super::{Fault, Input, Plan, fault, reference};
-use crate::host;
+use super::annotations::{Annotations, Https, not_served};
+use super::{Fault, Input, Plan, fault, foreign, reference};
+use crate::access::Access;
+use crate::limits::PATTERNS_PER_HOST;
+use crate::pattern::{self, Pattern};
 use crate::report::Report;
 use crate::table::{self, Backend, Edits, Ingresses, Match, Route, Rule};
-use crate::world::annotation;
-
-const SSL_REDIRECT: &str = "ingress.balsa.local/ssl-redirect";
+use crate::{host, path};
 
 pub fn plan(input: &Input, plan: &mut Plan) {
-    let mut merged = Ingresses::default();
+    let (mut merged, hosts) = (Ingresses::default(), Hosts::of(&input.world.ingresses));
     for ingress in &input.world.ingresses {
         let Some(spec) = &ingress.spec else { continue };
-        let mut merge = Merge { input, ingress, spec, merged: &mut merged, report: &mut plan.report };
-        merge.rules();
+        let annotations = Annotations::of(&input.world, ingress);
+        annotations.faults.iter().for_each(|fault| plan.report.warn(&**ingress, fault.clone()));
+        let (hosts, report) = (&hosts, &mut plan.report);
+        let mut merge = Merge { input, ingress, spec, annotations, hosts, merged: &mut merged, report };
+        if foreign::is_canary(ingress) {
+            merge.warn(fault("NotServed", "canaries get no traffic: use the weights of an HTTPRoute"));
+        } else {
+            merge.rules();
+        }
         merge.certificates();
-        merge.check_annotations();
         let ports =
             [input.http_port].into_iter().chain(spec.tls.iter().flatten().next().map(|_| input.https_port));
         for port in ports.clone() {
@@ -43,25 +51,55 @@ pub fn plan(input: &Input, plan: &mut Plan) {
     plan.table.values_mut().for_each(|port| port.ingresses = merged.clone());
 }
 
+/// The facts about a host that any of its Ingresses can set.
+#[derive(Default)]
+struct Hosts {
+    /// Host patterns.
+    with_tls: BTreeSet<String>,
+    /// By namespace and host, the name of an Ingress whose annotations restrict the whole host. Other namespaces are
+    /// not affected, or any tenant could switch off any site.
+    not_served: BTreeMap<(String, String), String>,
+}
+
+impl Hosts {
+    fn of(ingresses: &[Arc<Ingress>]) -> Self {
+        let mut hosts = Self::default();
+        for ingress in ingresses {
+            let (key, Some(spec)) = (ObjectKey::of(&**ingress), &ingress.spec) else { continue };
+            for tls in spec.tls.iter().flatten() {
+                hosts.with_tls.extend(tls.hosts.iter().flatten().map(|name| host::of_ingress(name)));
+            }
+            if foreign::restricts_host(ingress) {
+                let names = spec.rules.iter().flatten().map(|rule| rule.host.clone().unwrap_or_default());
+                hosts.not_served.extend(names.map(|name| ((key.namespace.clone(), name), key.name.clone())));
+            }
+        }
+        hosts
+    }
+}
+
 /// Adds one Ingress to the older ones.
 struct Merge<'a> {
     input: &'a Input,
     ingress: &'a Ingress,
     spec: &'a IngressSpec,
+    annotations: Annotations,
+    hosts: &'a Hosts,
     merged: &'a mut Ingresses,
     report: &'a mut Report,
 }
 
 impl Merge<'_> {
     fn rules(&mut self) {
-        let default = self.spec.default_backend.as_ref().map(|backend| self.route(Match::default(), backend));
         for rule in self.spec.rules.iter().flatten() {
             let host = rule.host.as_deref().unwrap_or_default();
-            self.merged.routes.entry(host::of_ingress(host)).or_default().extend(default.clone());
+            let default = self.default_route(host);
+            self.merged.routes.entry(host::of_ingress(host)).or_default().extend(default);
             for path in rule.http.iter().flat_map(|http| &http.paths) {
                 self.path(host, path);
             }
         }
+        let default = self.default_route("");
         if self.merged.default.is_none() {
             self.merged.default = default;
         } else if self.spec.rules.as_ref().is_none_or(Vec::is_empty) {
@@ -69,30 +107,65 @@ impl Merge<'_> {
         }
     }
 
+    fn default_route(&mut self, host: &str) -> Option<Route> {
+        let rule = self.rule(host, self.spec.default_backend.as_ref()?);
+        Some(Route { when: Match::default(), rule: Arc::new(rule) })
+    }
+
     fn path(&mut self, host: &str, given: &HTTPIngressPath) {
         let path = given.path.as_deref().filter(|path| !path.is_empty()).unwrap_or("/");
-        let Some(when) = Match::of_path(path, &given.path_type) else {
-            return self.warn(fault(
-                "UnsupportedValue",
-                format!("the path {path} has a dot segment or a wrong escape"),
-            ));
-        };
-        if given.path_type == "ImplementationSpecific" && path.contains(['*', '(', '[']) {
-            self.warn(fault(
-                "UnsupportedValue",
-                format!("the path {path} is a plain prefix here, not a pattern"),
-            ));
-        }
-        let route = self.route(when, &given.backend);
+        let when = self.matcher(host, path, &given.path_type);
+        let rewrite_target = self.annotations.rewrite_target.clone().filter(|target| target.as_str() != path);
+        let rule = Arc::new(Rule { rewrite_target, ..self.rule(host, &given.backend) });
         let routes = self.merged.routes.entry(host::of_ingress(host)).or_default();
-        if routes.iter().any(|older| older.when == route.when) {
+        let is_same = |Route { when: older, .. }: &Route| {
+            (&older.path, older.is_exact, older.pattern.is_some())
+                == (&when.path, when.is_exact, when.pattern.is_some())
+        };
+        if routes.iter().any(is_same) {
             return self
                 .warn(fault("Conflict", format!("an older rule serves {host}{path}: remove one of them")));
         }
-        table::insert(routes, route);
+        table::insert(routes, Route { when, rule });
     }
 
-    fn route(&mut self, when: Match, backend: &IngressBackend) -> Route {
+    /// A path that cannot be matched as it was meant still gets a route, so that its access rule covers all it could mean.
+    fn matcher(&mut self, host: &str, path: &str, path_type: &str) -> Match {
+        let (is_specific, has_operator) =
+            (path_type == "ImplementationSpecific", pattern::has_operator(path));
+        let loose = path::loose(if has_operator { pattern::stem(path) } else { path });
+        let as_given = Match { path: path.to_owned(), loose: loose.clone(), ..Match::default() };
+        let plain = Match::of_path(path, path_type);
+        let problem = if has_operator && self.annotations.uses_regex {
+            match self.compile(host, path) {
+                Ok(pattern) => return Match { pattern: Some(pattern), ..as_given },
+                Err(problem) => Some(problem),
+            }
+        } else if plain.is_none() {
+            Some("has a dot segment or a wrong escape")
+        } else {
+            (has_operator && is_specific).then_some("is a plain prefix here, not a pattern")
+        };
+        if let Some(problem) = problem {
+            self.warn(fault("UnsupportedValue", format!("the path {path:.900} {problem}")));
+        }
+        let when = plain.unwrap_or(as_given);
+        if has_operator {
+            return Match { loose, is_open_ended: true, ..when };
+        }
+        // To nginx, such a path is a prefix of characters: `/admin` covers `/admin.php`.
+        Match { is_open_ended: (is_specific || self.annotations.uses_regex) && !path.ends_with('/'), ..when }
+    }
+
+    fn compile(&self, host: &str, path: &str) -> Result<Pattern, &'static str> {
+        let routes = self.merged.routes.get(&host::of_ingress(host)).into_iter().flatten();
+        if routes.filter(|route| route.when.pattern.is_some()).count() >= PATTERNS_PER_HOST {
+            return Err("is not matched, since its host has too many regular expressions");
+        }
+        Pattern::compile(path)
+    }
+
+    fn rule(&mut self, host: &str, backend: &IngressBackend) -> Rule {
         let endpoints = match &backend.service {
             Some(service) => reference::endpoints(
                 &self.input.world,
@@ -103,9 +176,39 @@ impl Merge<'_> {
         };
         let endpoints = endpoints.map_err(|fault| self.warn(fault)).or(Err(StatusCode::SERVICE_UNAVAILABLE));
         let backends = vec![Backend { weight: 1, endpoints, edits: Edits::default() }];
-        let https_port =
-            (annotation(self.ingress, SSL_REDIRECT) == Some("true")).then_some(self.input.https_port);
-        Route { when, rule: Arc::new(Rule { backends, https_port, ..Rule::default() }) }
+        let redirects = match self.annotations.https {
+            Https::Never => false,
+            Https::IfHostHasTls => self.has_tls(host),
+            Https::Always => true,
+        };
+        Rule {
+            access: self.access(host),
+            backends,
+            https_port: redirects.then_some(self.input.https_port),
+            body_bytes: self.annotations.body_bytes,
+            ..Rule::default()
+        }
+    }
+
+    fn has_tls(&self, host: &str) -> bool {
+        let is_many_hosts = host.is_empty() || host.starts_with('*');
+        let mut own = self.spec.tls.iter().flatten();
+        own.any(|tls| is_many_hosts || tls.hosts.as_ref().is_none_or(Vec::is_empty))
+            || host::patterns(host).iter().any(|pattern| self.hosts.with_tls.contains(pattern))
+    }
+
+    fn access(&mut self, host: &str) -> Option<Arc<Access>> {
+        let own = ObjectKey::of(self.ingress);
+        match self.hosts.not_served.get(&(own.namespace, host.to_owned())) {
+            Some(other) if *other != own.name => {
+                let message = format!(
+                    "the host {host:?} answers 503, since annotations of the Ingress {other} restrict all of it: see its events"
+                );
+                self.warn(fault("NotServed", message));
+                Some(not_served())
+            }
+            _ => self.annotations.access.clone(),
+        }
     }
 
     /// An entry without hosts serves every name that has no certificate. One without a Secret relies on such an entry.
@@ -125,17 +228,6 @@ impl Merge<'_> {
                     ));
                 }
             }
-        }
-    }
-
-    /// Those of other controllers may ask for authentication, so their author must learn that they do nothing.
-    fn check_annotations(&mut self) {
-        let names = self.ingress.metadata.annotations.iter().flatten().map(|(name, _)| name.as_str());
-        let foreign: Vec<&str> = names.filter(|name| name.contains("ingress.kubernetes.io/")).collect();
-        if !foreign.is_empty() {
-            let message =
-                format!("annotations of other controllers have no effect: {:.900}", foreign.join(", "));
-            self.warn(fault("UnsupportedValue", message));
         }
     }
 

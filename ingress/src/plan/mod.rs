@@ -1,6 +1,8 @@
 //! Turns the objects into a routing table and the statuses that differ, without I/O.
 
+mod annotations;
 mod condition;
+mod foreign;
 mod gateway;
 mod ingress;
 mod listener;
@@ -12,6 +14,7 @@ mod rule;
 
 use jiff::Timestamp;
 
+pub use self::annotations::needs_users;
 use crate::report::Report;
 use crate::roster::Roster;
 use crate::table::Table;

@@ -72,7 +72,8 @@ fn ask(table: &Table, line: &str) -> String {
     }
     let (head, ()) = request.body(()).unwrap().into_parts();
     let Some(port) = table.get(&head.uri.port_u16().unwrap_or(80)) else { return "closed".to_owned() };
-    let Some(route) = port.route(head.uri.host().unwrap(), head.uri.path(), &head) else {
+    let mut routes = port.routes(head.uri.host().unwrap()).into_iter();
+    let Some(route) = routes.find(|route| route.when.accepts(head.uri.path(), &head)) else {
         return "404".to_owned();
     };
     let show = |draw: u32| match route.rule.backend(draw.into()).map(|backend| &backend.endpoints) {
@@ -100,7 +101,7 @@ Ingress a/first:
         - {path: /x/y, pathType: Exact, backend: {service: {name: web, port: {number: 2}}}}
     - {host: '*.test', http: {paths: [{path: /, backend: {service: {name: web, port: {number: 3}}}}]}}
 Ingress b/second:
-  metadata: {annotations: {kubernetes.io/ingress.class: balsa, nginx.ingress.kubernetes.io/auth-type: basic}}
+  metadata: {annotations: {kubernetes.io/ingress.class: balsa, nginx.ingress.kubernetes.io/affinity: cookie}}
   spec:
     tls: [{secretName: broken}]
     rules: [{host: a.test, http: {paths: [{path: /x, backend: {}}, {path: /z, backend: {service: {name: web}}}]}}]";
@@ -118,7 +119,7 @@ Ingress b/second:
         &requests,
         expect![[r#"
         second: an older rule serves a.test/x: remove one of them
-        second: annotations of other controllers have no effect: nginx.ingress.kubernetes.io/auth-type
+        second: annotations of other controllers have no effect: nginx.ingress.kubernetes.io/affinity
         second: port 443 on m2 is taken
         second: resource backends are not supported: name a Service
         second: the Secret b/broken cannot be used: it is missing, or its type is not kubernetes.io/tls

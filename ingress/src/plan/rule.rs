@@ -14,6 +14,7 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::ServiceBackendPort;
 
 use super::{Fault, fault, reference};
+use crate::access::Access;
 use crate::gateway_api::{
     Field, Filter, HeaderModifier, HttpRoute, PathModifier, Reference, RouteMatch, RouteRule, Timeouts,
 };
@@ -54,7 +55,10 @@ impl Rules {
         let all = given.matches.is_empty().then(RouteMatch::default);
         let matches = given.matches.iter().chain(&all).map(matcher).collect::<Supported<Vec<_>>>()?;
         let outcome = self.rule(world, route, given).map(Arc::new);
-        let rule = outcome.clone().unwrap_or_default();
+        let rule = outcome.clone().unwrap_or_else(|_| {
+            let access = Some(Arc::new(Access::NotServed(StatusCode::INTERNAL_SERVER_ERROR)));
+            Arc::new(Rule { access, ..Rule::default() })
+        });
         self.routes.extend(matches.into_iter().map(|when| Route { when, rule: rule.clone() }));
         outcome.map(drop)
     }

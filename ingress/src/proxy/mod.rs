@@ -1,35 +1,46 @@
 //! The data path. hyper speaks HTTP on both sides and rustls TLS; bodies are streamed and never collected.
 
+#[cfg(test)]
+mod annotation_test;
+mod authorize;
 mod body;
 mod connection;
 mod exchange;
 mod headers;
 mod idle;
+mod share;
 mod target;
 mod tls;
 #[cfg(test)]
 mod traffic_test;
 mod upstream;
+mod verbatim;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use tokio::sync::Semaphore;
+use balsa_proto::listener::{Connections, Limits};
 use tokio_util::task::TaskTracker;
 
 pub use connection::accept;
 pub use headers::HOP_BY_HOP;
 
 use crate::Args;
+use crate::limits::FIRST_REQUEST_TIMEOUT;
 use crate::table::Table;
+use authorize::Authorizer;
+use share::Shares;
 use upstream::Upstream;
 
 pub struct Proxy {
     table: ArcSwap<Table>,
     upstream: Upstream,
-    connections: Arc<Semaphore>,
-    requests: Arc<Semaphore>,
+    authorizer: Authorizer,
+    /// Bounds the connections that have sent no request yet. The others count in `connections`.
+    accepted: Connections,
+    connections: Arc<Shares>,
+    requests: Arc<Shares>,
     response_timeout: Duration,
     idle_timeout: Duration,
     tasks: TaskTracker,
@@ -37,10 +48,14 @@ pub struct Proxy {
 
 impl Proxy {
     pub fn new(args: &Args) -> Self {
-        let seats = || Arc::new(Semaphore::new(args.max_connections as usize));
+        let seats = || Shares::new(args.max_connections);
+        let limits =
+            Limits { first_request: FIRST_REQUEST_TIMEOUT, identified: usize::MAX, ..Limits::MANY_CLIENTS };
         Self {
             table: ArcSwap::default(),
             upstream: Upstream::new(),
+            authorizer: Authorizer::new(),
+            accepted: Connections::new(limits),
             connections: seats(),
             requests: seats(),
             response_timeout: args.response_timeout,

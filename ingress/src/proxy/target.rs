@@ -9,6 +9,7 @@ use super::connection::Connection;
 use crate::gateway_api::{PathModifier, Redirect};
 use crate::limits::HOST_BYTES;
 use crate::path;
+use crate::pattern::Template;
 use crate::table::Route;
 
 pub struct Target {
@@ -16,14 +17,15 @@ pub struct Target {
     pub authority: Authority,
     /// In lower case, without the port and a final dot.
     pub host: String,
+    /// As the client wrote it.
     pub path: String,
-    /// With its question mark, or empty.
-    query: String,
+    pub canonical_path: String,
+    query: Option<String>,
 }
 
 impl Target {
-    /// `None` for a request that is malformed or ambiguous. Source: RFC 9112 §3.2.
-    pub fn of(request: &Parts, connection: &Connection) -> Option<Self> {
+    /// `None` for a request that is malformed or ambiguous. `sent` is its path and query. Source: RFC 9112 §3.2.
+    pub fn of(request: &Parts, sent: &str, connection: &Connection) -> Option<Self> {
         let mut hosts = request.headers.get_all(HOST).iter();
         let authority: Authority = match (request.uri.authority(), hosts.next(), hosts.next()) {
             (Some(authority), _, None) => authority.clone(),
@@ -40,20 +42,45 @@ impl Target {
         if !is_plain || !has_valid_port || !(1..=HOST_BYTES).contains(&host.len()) {
             return None;
         }
-        let query = request.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-        Some(Self { authority, host, path: path::canonical(request.uri.path())?, query })
+        let (path, query) = sent.split_once('?').map_or((sent, None), |(path, query)| (path, Some(query)));
+        let path = if path.is_empty() { request.uri.path() } else { path };
+        let (canonical_path, query) = (path::canonical(path)?, query.map(str::to_owned));
+        Some(Self { authority, host, path: path.to_owned(), canonical_path, query })
     }
 
-    pub fn path_and_query(&self, route: &Route, modifier: &PathModifier) -> String {
+    /// The path and query for the backend. `None` if a rewrite made a dot segment, as `/app(.*)` does with `/app..`.
+    pub fn forwarded(&self, route: &Route) -> Option<String> {
+        match &route.rule.rewrite_target {
+            Some(template) => Some(self.fill(route, template))
+                .filter(|filled| filled.split('?').next().and_then(path::canonical).is_some()),
+            None => Some(self.path_and_query(route, &route.rule.rewrite.path)),
+        }
+    }
+
+    /// The location, if the route's `rewrite-target` is a URL.
+    pub fn rewritten_url(&self, route: &Route) -> Option<String> {
+        route
+            .rule
+            .rewrite_target
+            .as_ref()
+            .filter(|template| template.is_url())
+            .map(|url| self.fill(route, url))
+    }
+
+    fn fill(&self, route: &Route, template: &Template) -> String {
+        template.fill(route.when.pattern.as_ref(), &self.canonical_path, self.query.as_deref())
+    }
+
+    fn path_and_query(&self, route: &Route, modifier: &PathModifier) -> String {
         let path = match (&modifier.replace_full_path, &modifier.replace_prefix_match) {
             (Some(full), _) => full.clone(),
             (None, Some(prefix)) => {
-                [prefix.trim_end_matches('/'), path::below(&route.when.path, &self.path).unwrap_or_default()]
-                    .concat()
+                [prefix.trim_end_matches('/'), path::rest_after(&route.when.path, &self.path)].concat()
             }
             (None, None) => self.path.clone(),
         };
-        [if path.is_empty() { "/" } else { &path }, &self.query].concat()
+        let query = self.query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
+        [if path.is_empty() { "/" } else { &path }, &query].concat()
     }
 
     /// The status and location, if the route redirects this request.

@@ -1,9 +1,11 @@
 //! Real requests through the proxy to a backend of the test, over loopback.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use expect_test::expect;
 use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
@@ -48,7 +50,7 @@ HTTPRoute a/route:
       - {type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: c, value: set}]}}
 ";
 
-struct Site {
+pub(super) struct Site {
     proxy: Arc<Proxy>,
     front: SocketAddr,
     live: SocketAddr,
@@ -57,7 +59,7 @@ struct Site {
 }
 
 impl Site {
-    async fn start(flags: &str) -> Self {
+    pub(super) async fn start(flags: &str) -> Self {
         let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let (front, back) = (TcpListener::bind(any).await.unwrap(), TcpListener::bind(any).await.unwrap());
         let (proxy, dead) = (Arc::new(Proxy::new(&fixture::args(flags))), TcpSocket::new_v4().unwrap());
@@ -77,8 +79,9 @@ impl Site {
         site
     }
 
-    fn install(&self, gateway: &str) {
-        let mut yaml = [OBJECTS, gateway].concat();
+    /// Returns the messages of the events.
+    pub(super) fn install(&self, objects: &str) -> BTreeSet<String> {
+        let mut yaml = [OBJECTS, objects].concat();
         for (name, address) in
             [("FRONT", self.front), ("LIVE", self.live), ("DEAD", self.dead.local_addr().unwrap())]
         {
@@ -89,17 +92,21 @@ impl Site {
             ready: vec![[127, 0, 0, 1].into()],
             ..Slice::of(slice)
         };
-        self.proxy.install(plan::plan(&fixture::input(&fixture::objects(&yaml), on_loopback)).table);
+        let mut input = fixture::input(&fixture::objects(&yaml), on_loopback);
+        input.http_port = self.front.port();
+        let plan = plan::plan(&input);
+        self.proxy.install(plan.table);
+        plan.report.events.into_values().filter_map(|event| event.message).collect()
     }
 
-    async fn send(&self, line: &str, headers: &str) -> TcpStream {
+    pub(super) async fn send(&self, line: &str, headers: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.front).await.unwrap();
         let text = format!("{line} HTTP/1.1\nHost: a.test\n{headers}\n").replace('\n', "\r\n");
         stream.write_all(text.as_bytes()).await.unwrap();
         stream
     }
 
-    async fn get(&self, path: &str, headers: &str) -> String {
+    pub(super) async fn get(&self, path: &str, headers: &str) -> String {
         let mut text = String::new();
         let mut stream = self.send(&format!("GET {path}"), &format!("Connection: close\n{headers}")).await;
         stream.read_to_string(&mut text).await.unwrap();
@@ -109,10 +116,14 @@ impl Site {
     }
 }
 
-/// Echoes websockets and the bodies of POSTs, and describes other requests.
+/// Echoes websockets and the bodies of POSTs, reads those of PUTs, and describes other requests.
 async fn backend(request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
     if request.uri() == "/never" {
         return std::future::pending().await;
+    }
+    if request.method() == "PUT" {
+        let received = request.into_body().collect().await.is_ok();
+        return Ok(Response::new(format!("received: {received}").map_err(BoxError::from).boxed()));
     }
     if request.method() == "POST" {
         return Ok(Response::new(request.into_body().map_err(BoxError::from).boxed()));
@@ -134,7 +145,7 @@ async fn backend(request: Request<Incoming>) -> Result<Response<Body>, Infallibl
     Ok(Response::new(text.map_err(BoxError::from).boxed()))
 }
 
-async fn read_until(stream: &mut TcpStream, end: &str) -> String {
+pub(super) async fn read_until(stream: &mut TcpStream, end: &str) -> String {
     let mut text = String::new();
     while !text.ends_with(end) {
         text.push(stream.read_u8().await.expect(&text).into());
@@ -170,6 +181,7 @@ async fn each_case_has_its_answer() {
     let site = Site::start("").await;
     for (path, headers, expected) in [
         ("/h2c", "", "http://a.test/h2c HTTP/2.0"),
+        ("/h2c?a=\"", "", "http://a.test/h2c?a=%22 HTTP/2.0"),
         ("/moved/x?q", "", "location: https://a.test/x?q"),
         ("/x/%2e%2e/old", "", "400 Bad Request"),
         ("/", "Host: b.test\n", "400 Bad Request"),
@@ -184,6 +196,76 @@ async fn each_case_has_its_answer() {
         let answer = site.get(path, headers).await;
         assert!(answer.contains(expected), "{path}: {answer}");
     }
+}
+
+#[tokio::test]
+async fn a_refused_connection_loses_no_body() {
+    let site = Site::start("").await;
+    for _ in 0..20 {
+        let mut stream = site.send("POST /half", "Content-Length: 3\n").await;
+        stream.write_all(b"a=1").await.unwrap();
+        let head = read_until(&mut stream, "\r\n\r\n").await;
+        assert!(head.starts_with("HTTP/1.1 200"), "{head}");
+        assert_eq!(read_until(&mut stream, "1").await, "a=1");
+    }
+}
+
+/// The backend reads bytes, since hyper would refuse some of these targets.
+#[tokio::test]
+async fn the_backend_gets_the_target_as_it_was_sent() {
+    let (mut site, backend) = (Site::start("").await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    site.live = backend.local_addr().unwrap();
+    site.install("Gateway a/gate: {spec: {listeners: [{port: FRONT, protocol: HTTP}]}}");
+    let mut client = TcpStream::connect(site.front).await.unwrap();
+    for (sent, expected) in [
+        ("/uri/https://a.example/b", None),
+        ("//%61/%7e%2f?", None),
+        (r#"/uri?ids=["a"]"#, None),
+        (r#"/half/<`>?a="_"&b=%22"#, None),
+        (r#"http://a.test/x?""#, Some(r#"/x?""#)),
+        (r#"/old/a//%62?""#, Some(r#"/new/a//%62?""#)),
+    ] {
+        let request = format!("POST {sent} HTTP/1.1\r\nHost: a.test\r\nContent-Length: 5\r\n\r\na \"b.");
+        client.write_all(request.as_bytes()).await.unwrap();
+        let mut stream = tokio::select! {
+            accepted = backend.accept() => accepted.unwrap().0,
+            _ = client.read_u8() => panic!("{sent} did not reach the backend"),
+        };
+        assert_eq!(
+            read_until(&mut stream, "\r\n").await,
+            format!("POST {} HTTP/1.1\r\n", expected.unwrap_or(sent))
+        );
+        read_until(&mut stream, "\r\n\r\n").await;
+        assert_eq!(read_until(&mut stream, ".").await, "a \"b.");
+        stream.write_all(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n").await.unwrap();
+        assert!(read_until(&mut client, "\r\n\r\n").await.starts_with("HTTP/1.1 204"));
+    }
+}
+
+#[tokio::test]
+async fn silent_connections_keep_nobody_out_and_are_closed() {
+    let site = Site::start("--max-connections=1").await;
+    let mut silent = TcpStream::connect(site.front).await.unwrap();
+    silent.write_all(b"GET / HT").await.unwrap();
+    assert!(site.get("/", "").await.contains("200 OK"));
+    tokio::time::pause();
+    let began = tokio::time::Instant::now();
+    tokio::time::advance(crate::limits::FIRST_REQUEST_TIMEOUT).await;
+    tokio::time::resume();
+    assert!(silent.read_u8().await.is_err() && began.elapsed() < crate::limits::KEEP_ALIVE);
+}
+
+#[tokio::test]
+async fn a_slow_client_leaves_room_for_others() {
+    let site = Site::start("--max-connections=2").await;
+    let mut slow = site.send("POST /", "Content-Length: 9\n").await;
+    read_until(&mut slow, "\r\n\r\n").await;
+    assert!(site.send("GET /", "").await.read_u8().await.is_err());
+    let other = TcpSocket::new_v4().unwrap();
+    other.bind("127.0.0.2:0".parse().unwrap()).unwrap();
+    let mut other = other.connect(site.front).await.unwrap();
+    other.write_all(b"GET / HTTP/1.0\r\n\r\n").await.unwrap();
+    assert!(read_until(&mut other, "\r\n").await.contains("200 OK"));
 }
 
 #[tokio::test]
@@ -241,4 +323,35 @@ async fn the_server_name_chooses_certificate_and_listener() {
     assert_eq!(ask("c.test", "https://c.test/").await, Some(StatusCode::OK));
     assert_eq!(ask("a.test", "https://c.test/").await, Some(StatusCode::MISDIRECTED_REQUEST));
     assert_eq!(ask("other.example", "https://a.test/").await, None);
+}
+
+#[tokio::test]
+async fn certificates_of_version_1_and_of_authorities_are_served() {
+    let site = Site::start("").await;
+    let (key, other_key) = (rcgen::KeyPair::generate().unwrap(), rcgen::KeyPair::generate().unwrap());
+    let mut params = rcgen::CertificateParams::default();
+    let mut version_1 = params.self_signed(&key).unwrap().der().to_vec();
+    let version = version_1.windows(5).position(|field| field == [0xa0, 3, 2, 1, 2]).unwrap();
+    version_1[version + 4] = 0;
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let authority = params.self_signed(&key).unwrap().der().to_vec();
+    let config =
+        balsa_proto::unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+    let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
+    for (der, key, is_served) in
+        [(&version_1, &key, true), (&authority, &key, true), (&version_1, &other_key, false)]
+    {
+        let chain = format!(
+            "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
+            BASE64_STANDARD.encode(der)
+        );
+        let [chain, key] = [chain, key.serialize_pem()].map(|pem| ByteString(pem.into()));
+        site.install(&format!(
+            "Gateway a/gate: {{spec: {{listeners: [{{port: FRONT, protocol: HTTPS, tls: {{certificateRefs: [{{name: old}}]}}}}]}}}}\n\
+            Secret a/old: {}",
+            json!({ "data": { "tls.crt": chain, "tls.key": key } })
+        ));
+        let stream = TcpStream::connect(site.front).await.unwrap();
+        assert_eq!(connector.connect("a.test".try_into().unwrap(), stream).await.is_ok(), is_served);
+    }
 }

@@ -11,13 +11,15 @@ use http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING, UPGRADE};
 use http::request::Parts;
 use http::{HeaderValue, Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
+use hyper::client::conn::http1;
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::net::TcpStream;
 
-use super::body::{Body, BoxError};
+use super::body::{Body, BoxError, Unsent};
+use super::verbatim::{self, Unmasking, Verbatim};
 use crate::limits::{
     BACKEND_PING, BACKEND_WINDOW_BYTES, CONNECT_ATTEMPTS, CONNECT_TIMEOUT, HEAD_BYTES, POOL_IDLE,
     POOL_PER_ENDPOINT, WINDOW_BYTES,
@@ -41,6 +43,10 @@ struct Failure {
 impl Failure {
     fn last(cause: impl Into<BoxError>) -> Self {
         Self { cause: cause.into(), may_retry: false }
+    }
+
+    fn unreachable(cause: impl Into<BoxError>) -> Self {
+        Self { cause: cause.into(), may_retry: true }
     }
 }
 
@@ -74,17 +80,18 @@ impl Upstream {
         &self,
         endpoints: &Endpoints,
         head: Parts,
-        mut body: Option<Body>,
+        body: Option<Body>,
     ) -> Result<Response<Incoming>, StatusCode> {
         if endpoints.ready.is_empty() {
             return Err(StatusCode::SERVICE_UNAVAILABLE);
         }
+        let (has_body, body) = (body.is_some(), Unsent::new(body));
         let (later, first) = endpoints.ready.split_at(rand::random_range(0..endpoints.ready.len()));
         for address in first.iter().chain(later).take(CONNECT_ATTEMPTS) {
             let outcome = if endpoints.is_h2c && !head.headers.contains_key(UPGRADE) {
-                self.send_h2c(*address, head.clone(), &mut body).await
+                self.send_h2c(*address, head.clone(), body.offer()).await
             } else {
-                self.send_http1(*address, head.clone(), body.take()).await
+                self.send_http1(*address, head.clone(), has_body.then(|| body.offer())).await
             };
             let Failure { cause, may_retry } = match outcome {
                 Ok(response) => return Ok(response),
@@ -105,21 +112,24 @@ impl Upstream {
         body: Option<Body>,
     ) -> Result<Response<Incoming>, Failure> {
         head.version = Version::HTTP_11;
-        head.uri = format!("http://{address}{}", head.uri).parse().map_err(Failure::last)?;
-        let has_body = body.is_some();
         // hyper would drop the body of a GET whose length is unknown.
-        if has_body && !head.headers.contains_key(CONTENT_LENGTH) {
+        if body.is_some() && !head.headers.contains_key(CONTENT_LENGTH) {
             head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         }
-        let response = self.http1.request(Request::from_parts(head, body.unwrap_or_default())).await;
-        response.map_err(|error| Failure { may_retry: error.is_connect() && !has_body, cause: error.into() })
+        let mut request = Request::from_parts(head, body.unwrap_or_default());
+        if let Some(Verbatim(target)) = request.extensions_mut().remove::<Verbatim>() {
+            return send_verbatim(address, request, &target).await;
+        }
+        *request.uri_mut() = format!("http://{address}{}", request.uri()).parse().map_err(Failure::last)?;
+        let response = self.http1.request(request).await;
+        response.map_err(|error| Failure { may_retry: error.is_connect(), cause: error.into() })
     }
 
     async fn send_h2c(
         &self,
         address: SocketAddr,
         mut head: Parts,
-        body: &mut Option<Body>,
+        body: Body,
     ) -> Result<Response<Incoming>, Failure> {
         let host = head.headers.remove(HOST).and_then(|host| host.to_str().map(str::to_owned).ok());
         head.version = Version::HTTP_2;
@@ -127,13 +137,8 @@ impl Upstream {
             .parse()
             .map_err(Failure::last)?;
         let sender = tokio::time::timeout(CONNECT_TIMEOUT, self.connect_h2c(address)).await;
-        let mut sender = sender
-            .unwrap_or_else(|late| Err(late.into()))
-            .map_err(|cause| Failure { cause, may_retry: true })?;
-        sender
-            .send_request(Request::from_parts(head, body.take().unwrap_or_default()))
-            .await
-            .map_err(Failure::last)
+        let mut sender = sender.unwrap_or_else(|late| Err(late.into())).map_err(Failure::unreachable)?;
+        sender.send_request(Request::from_parts(head, body)).await.map_err(Failure::last)
     }
 
     async fn connect_h2c(&self, address: SocketAddr) -> Result<SendRequest<Body>, BoxError> {
@@ -156,4 +161,24 @@ impl Upstream {
         tokio::spawn(connection);
         Ok(shared.insert(sender).clone())
     }
+}
+
+/// Uses a connection of its own, on which the request line is certain to come first.
+async fn send_verbatim(
+    address: SocketAddr,
+    mut request: Request<Body>,
+    target: &str,
+) -> Result<Response<Incoming>, Failure> {
+    *request.uri_mut() = verbatim::masked(target).parse().map_err(Failure::last)?;
+    let target = target.split('#').next().unwrap_or_default();
+    let start = format!("{} {target}", request.method()).into();
+    let stream = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
+    let stream = stream.map_err(Failure::unreachable)?.map_err(Failure::unreachable)?;
+    stream.set_nodelay(true).map_err(Failure::unreachable)?;
+    let mut builder = http1::Builder::new();
+    let handshake =
+        builder.max_buf_size(HEAD_BYTES as usize).handshake(TokioIo::new(Unmasking { stream, start }));
+    let (mut sender, connection) = handshake.await.map_err(Failure::unreachable)?;
+    tokio::spawn(connection.with_upgrades());
+    sender.send_request(request).await.map_err(Failure::last)
 }
