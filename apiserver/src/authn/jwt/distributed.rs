@@ -33,8 +33,11 @@ impl DistributedClaims {
         if payload.contains_key(&self.claim) {
             return Ok(());
         }
-        let Some(name) = payload.get("_claim_names").and_then(|names| names[&self.claim].as_str()) else {
-            return Ok(());
+        let name = match payload.get("_claim_names").map(|names| (names, &names[&self.claim])) {
+            None | Some((Value::Null | Value::Object(_), Value::Null)) => return Ok(()),
+            Some((_, name)) => {
+                name.as_str().ok_or("oidc: _claim_names must map claims to the names of sources")?
+            }
         };
         let sources = payload.get("_claim_sources").ok_or("oidc: no claim sources")?;
         let source = sources.get(name).ok_or_else(|| {

@@ -113,7 +113,7 @@ impl Issuer {
         }
         *asked = Some(Instant::now());
         let set = self.fetch(&old.url).await.map_err(|why| format!("fetching keys {why}"))?;
-        let newer = Arc::new(Keys { url: old.url.clone(), set: keys_of(&set) });
+        let newer = Arc::new(Keys { url: old.url.clone(), set: keys_of(&set)? });
         self.keys.store(Some(newer.clone()));
         Ok(Some(newer))
     }
@@ -130,7 +130,7 @@ impl Issuer {
         let url = document["jwks_uri"].as_str().unwrap_or_default();
         let url: Uri = url.parse().map_err(|_| "provider did not return JWKS URL".to_owned())?;
         let set = self.fetch(&url).await?;
-        Ok(Keys { url, set: keys_of(&set) })
+        Ok(Keys { url, set: keys_of(&set)? })
     }
 
     async fn fetch(&self, url: &Uri) -> Result<Value, String> {
@@ -158,10 +158,14 @@ pub async fn get(https: &HttpsClient, url: &Uri, token: Option<&str>) -> Result<
     }
 }
 
-/// Keys of a sort that we do not know are for others.
-fn keys_of(set: &Value) -> Vec<Jwk> {
-    let keys = set["keys"].as_array().into_iter().flatten().take(limits::ISSUER_KEYS);
-    keys.filter_map(|key| serde_json::from_value(key.clone()).ok()).collect()
+/// Keys of a sort that we do not know are for others. An answer that is no key set must not replace the keys that are known.
+fn keys_of(set: &Value) -> Result<Vec<Jwk>, String> {
+    let keys = set["keys"].as_array().ok_or("oidc: failed to decode keys: the answer has no list of keys")?;
+    Ok(keys
+        .iter()
+        .take(limits::ISSUER_KEYS)
+        .filter_map(|key| serde_json::from_value(key.clone()).ok())
+        .collect())
 }
 
 impl Keys {

@@ -91,12 +91,16 @@ fn tokens_count_for_their_audience_and_time() {
         let payload = base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(claims.to_string());
         Claims::untrusted(&format!("h.{payload}.s")).expect("a token").check(&["me".into()], now)
     };
-    assert_eq!(check(json!({"aud": ["you", "me"], "exp": 1_000_001, "nbf": 1_000_200})), Ok(()));
+    assert_eq!(check(json!({"aud": ["you", "me"], "exp": 1_000_001, "nbf": 1_000_060})), Ok(()));
     assert!(
         check(json!({"aud": "you", "exp": 1_000_001})).is_err_and(|why| why.starts_with("expected audience"))
     );
     assert!(
         check(json!({"aud": "me", "exp": 999_999})).is_err_and(|why| why.starts_with("token is expired"))
     );
-    assert!(check(json!({"aud": "me", "exp": 2_000_000, "nbf": 1_000_301})).is_err());
+    assert_eq!(check(json!({"aud": "me", "exp": "2000000", "nbf": "999999.5", "iat": null})), Ok(()));
+    for start in [json!(1_000_061), json!("1000061"), json!(1e30), json!("soon"), json!(true), json!([1])] {
+        assert!(check(json!({"aud": "me", "exp": 2_000_000, "nbf": start})).is_err(), "{start}");
+    }
+    assert!(check(json!({"aud": ["me", 7], "exp": 2_000_000})).is_err());
 }
