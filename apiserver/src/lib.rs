@@ -8,6 +8,7 @@
 pub mod error;
 pub mod request;
 pub mod serving;
+mod sharing;
 pub mod version;
 pub mod warnings;
 
@@ -52,6 +53,9 @@ pub mod registry;
 pub mod schema;
 pub mod table;
 pub mod trace;
+
+#[cfg(test)]
+mod without_store;
 
 pub use args::Args;
 pub use config::Config;

@@ -10,7 +10,22 @@ pub const REQUEST_BODY_BYTES: usize = 3 * 1024 * 1024;
 pub const GRPC_MESSAGE_BYTES: usize = REQUEST_BODY_BYTES + 64 * 1024;
 /// Largest request on a gRPC watch stream: selectors.
 pub const GRPC_WATCH_REQUEST_BYTES: usize = 64 * 1024;
-/// All request bodies that are arriving at one moment: as many of the largest as two cores need a second to read.
+/// What is read of a gRPC call before it is authorized. Only a write may be longer, and its target comes first.
+pub(crate) const GRPC_HEAD_BYTES: usize = GRPC_WATCH_REQUEST_BYTES;
+/// Memory of one identity's gRPC calls, watch streams and subscriptions: three streams that are full of subscriptions, or a
+/// hundred that are idle.
+pub(crate) const GRPC_CONSUMER_BYTES: usize = 32 * 1024 * 1024;
+/// What one subscription is charged for its task and state, besides its request.
+pub(crate) const GRPC_SUBSCRIPTION_BYTES: usize = 8 * 1024;
+/// Pause between two reads of the store's revision for one watch stream; progress requests in between share the next one.
+pub(crate) const GRPC_PROGRESS_PAUSE: Duration = Duration::from_millis(100);
+/// From this size of body and stored object on, a request leaves the async threads. Ordinary pods and nodes are smaller, and
+/// take about a millisecond.
+pub(crate) const LARGE_WORK_BYTES: usize = 32 * 1024;
+/// Longest name of a field manager; upstream's value.
+pub(crate) const FIELD_MANAGER_BYTES: usize = 128;
+/// All request bodies that are arriving at one moment: as many of the largest as two cores need a second to read. One tenant gets
+/// a quarter.
 pub const ARRIVING_BODIES_BYTES: usize = 64 * REQUEST_BODY_BYTES;
 /// What is read of the body of a refused request, so that the refusal arrives: twice the largest body.
 pub const DRAINED_BODY_BYTES: usize = 2 * REQUEST_BODY_BYTES;
@@ -99,11 +114,11 @@ pub const REVIEW_TIMEOUT: Duration = Duration::from_secs(30);
 /// Attempts of a call whose failure may pass by itself, and the first pause between them, which grows; stock values.
 pub const WEBHOOK_ATTEMPTS: usize = 5;
 pub const WEBHOOK_RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// Reviews that one webhook is sent at the same time; more of them wait for their turn.
+/// Reviews that one webhook is sent at the same time, and half as many for one identity; more of them wait for their turn.
 pub const WEBHOOK_CALLS: usize = 256;
 /// Connections to one webhook or token issuer that wait for the next call.
 pub const REMOTE_IDLE_CONNECTIONS: usize = 32;
-/// Answers of one webhook that are kept; stock value.
+/// Answers of one webhook that are kept, and as many refusals; stock value.
 pub const KEPT_ANSWERS: usize = 8192;
 /// How long the yes and the no of an authorization webhook count, unless configured; stock values.
 pub const AUTHORIZED_TTL: Duration = Duration::from_secs(300);
@@ -114,6 +129,8 @@ pub const KEPT_REQUEST_BYTES: usize = 10_000;
 pub const WAITING_EXPRESSIONS: usize = 64;
 /// How often files that are read again are looked at.
 pub const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Tokens stay valid this long after the `deletionTimestamp` of an object that they are bound to; upstream's value.
+pub(crate) const TOKEN_DELETION_LEEWAY: Duration = Duration::from_secs(60);
 /// A token issuer must answer within this; stock value.
 pub const ISSUER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Discovery documents, key sets and distributed claims.
@@ -184,10 +201,14 @@ pub const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 pub const SUBSCRIPTIONS_PER_STREAM: usize = 1024;
 /// Answers queued per gRPC watch stream before its subscriptions wait.
 pub const GRPC_WATCH_QUEUE: usize = 64;
+/// Their size: a few chunks. A chunk may be longer by one object.
+pub(crate) const GRPC_WATCH_QUEUE_BYTES: usize = 4 * LIST_CHUNK_BYTES;
 /// Events that may wait for an audit backend, whatever its flag says: the most that a queue can hold.
 pub const AUDIT_QUEUE_EVENTS: usize = 1 << 20;
 /// Their size, for each backend. More are dropped.
 pub const AUDIT_QUEUE_BYTES: usize = 128 * 1024 * 1024;
+/// Upper bound of what a small event is charged for its place in a queue, so that short queues stay usable.
+pub(crate) const AUDIT_QUEUE_PLACE_BYTES: usize = 64 * 1024;
 /// One event. Larger ones go without the objects in them.
 pub const AUDIT_EVENT_BYTES: usize = 16 * 1024 * 1024;
 /// Events that are written together while requests wait for them.
@@ -219,6 +240,10 @@ pub const UPSTREAM_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest page behind a proxy subresource whose links are led through the proxy; it is held in memory for that. Larger ones
 /// pass as they are.
 pub const PROXIED_PAGE_BYTES: usize = 4 * 1024 * 1024;
+/// All such pages. One tenant gets a quarter, which holds the largest page with its rewritten copy several times.
+pub(crate) const PROXIED_PAGES_BYTES: usize = 32 * PROXIED_PAGE_BYTES;
+/// Open logs, sessions and proxied requests, each of which takes a socket. One tenant gets a quarter.
+pub(crate) const UPSTREAM_CONNECTIONS: usize = 16 * 1024;
 /// What a client may send on a WebSocket that only tells it logs: control frames.
 pub const WEBSOCKET_CONTROL_BYTES: usize = 125;
 /// Between two looks at the identity lease, the storage versions and the ConfigMap of token tracking.

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::ask::{Told, ask};
 use super::backend::Backend;
 use super::legacy::resources;
+use crate::cel;
 use crate::kinds::walk::{items, text};
 use crate::openapi::{Document, part_of};
 
@@ -65,8 +66,8 @@ impl Documents {
         let mut new = self.clone();
         match ask(backend, base, "/openapi/v3", &[]).await {
             Ok(told) if told.status == StatusCode::OK => new.v3_url = v3_url(backend, &told),
-            Ok(_) => new.v3_url = None,
-            Err(_) => {}
+            Ok(told) if told.status == StatusCode::NOT_FOUND => new.v3_url = None,
+            Ok(_) | Err(_) => {}
         }
         if let Some((v2, tag)) = new.renewed_v2(backend, base).await {
             (new.v2, new.tags[1]) = (v2, tag);
@@ -103,10 +104,13 @@ impl Documents {
         let told = ask(backend, base, "/openapi/v2", &[known(&self.tags[1])]).await.ok()?;
         match told.status {
             StatusCode::OK => {
-                let whole: Value = serde_json::from_slice(&told.body).ok()?;
-                let part = part_of(whole, &format!("{}/", backend.path()));
-                let document = part.map(|part| Arc::new(Document::new(part.to_string().as_bytes())));
-                Some((document, told.etag().to_owned()))
+                // The document has megabytes.
+                cel::aside(|| {
+                    let whole: Value = serde_json::from_slice(&told.body).ok()?;
+                    let part = part_of(whole, &format!("{}/", backend.path()));
+                    let document = part.map(|part| Arc::new(Document::new(part.to_string().as_bytes())));
+                    Some((document, told.etag().to_owned()))
+                })
             }
             StatusCode::NOT_FOUND => Some((None, String::new())),
             _ => None,

@@ -15,7 +15,6 @@ use super::headers;
 use crate::error::ApiError;
 use crate::http::body::{self, Answer, BoxError};
 use crate::limits;
-use crate::metrics::LongRunning;
 use crate::pipeline::Api;
 use crate::proxy::{HOP, forget_origins, onward_headers, tunnel};
 use crate::request::{RequestInfo, User};
@@ -71,7 +70,7 @@ pub async fn forward(
     };
     if response.status() == StatusCode::SWITCHING_PROTOCOLS && is_upgrade {
         // The handle of our client's side lives in the parts of its request.
-        let open = (parts.extensions.get::<LongRunning>().cloned(), parts.extensions.get().cloned());
+        let open = parts.extensions.clone();
         let client = hyper::upgrade::on(Request::from_parts(parts, ()));
         tunnel::start(client, hyper::upgrade::on(&mut response), open);
     }

@@ -32,8 +32,9 @@ pub fn forget_client(headers: &mut HeaderMap, proxies: Option<&RequestHeaders>) 
 /// Says who asks. An error names what cannot be said: without it, the user would be another one.
 pub fn tell(headers: &mut HeaderMap, user: &User) -> Result<(), String> {
     let value = |text: &str| {
-        HeaderValue::from_bytes(text.as_bytes())
-            .map_err(|_| format!("{text:?} cannot be told to an API server"))
+        // HTTP drops white space around a value: "admin " would arrive as "admin".
+        let value = HeaderValue::from_bytes(text.as_bytes()).ok().filter(|_| text.trim_ascii() == text);
+        value.ok_or_else(|| format!("{text:?} cannot be told to an API server"))
     };
     headers.insert("x-remote-user", value(&user.name)?);
     if !user.uid.is_empty() {
@@ -108,7 +109,8 @@ mod tests {
         let mut expect: Vec<&str> = expect.lines().collect();
         expect.sort_unstable();
         assert_eq!(lines, expect);
-        let user = User { name: "a\nx-remote-group: system:masters".into(), ..User::default() };
-        assert!(tell(&mut headers, &user).is_err());
+        for name in ["a\nx-remote-group: system:masters", "admin "] {
+            assert!(tell(&mut headers, &User { name: name.into(), ..User::default() }).is_err());
+        }
     }
 }

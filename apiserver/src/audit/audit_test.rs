@@ -52,6 +52,21 @@ async fn drain(backends: Vec<Backend>) {
 }
 
 #[tokio::test]
+async fn a_flood_of_one_user_leaves_room_for_the_events_of_others() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let log = folder.path().join("audit.log");
+    let flags = ["mode=batch", "batch-buffer-size=2048", &format!("path={}", log.display())];
+    let flags = flags.map(|flag| format!("--audit-log-{flag}"));
+    let (auditor, backends) = auditor(folder.path(), "[{level: Metadata}]", &flags);
+    let jane = User { name: "jane".into(), ..User::default() };
+    for user in std::iter::repeat_n(&User::anonymous(), 2048).chain([&jane]) {
+        auditor.begin(Some(user), &creation(), &arrival()).reach(Stage::ResponseComplete).await;
+    }
+    drain(backends).await;
+    assert!(std::fs::read_to_string(&log).expect("a log").contains("jane"));
+}
+
+#[tokio::test]
 async fn a_request_leaves_an_event_for_each_stage() {
     let folder = tempfile::tempdir().expect("a folder");
     let log = folder.path().join("audit.log");

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::event::{Event, ObjectRef, ResponseStatus};
+use super::event::{AuthenticationMetadata, Event, ObjectRef, ResponseStatus};
 use super::object::{self, Head};
 use super::policy::Recording;
 use super::sink::{Delivery, Sinks};
@@ -51,6 +51,7 @@ struct Recorded {
 struct Noted {
     annotations: BTreeMap<String, String>,
     impersonated: Option<User>,
+    impersonation_constraint: Option<&'static str>,
     object: Option<ObjectRef>,
     sent: Option<Value>,
     answered: Option<Value>,
@@ -115,8 +116,14 @@ impl AuditContext {
 
     /// Whom the caller acts as.
     pub fn impersonates(&self, user: &User) {
+        self.impersonates_under(user, None);
+    }
+
+    /// `constraint` is the verb of the mode of constrained impersonation that allowed it.
+    pub(crate) fn impersonates_under(&self, user: &User, constraint: Option<&'static str>) {
         if let Some(recorded) = &self.0 {
-            recorded.noted.lock().impersonated = Some(user.clone());
+            let mut noted = recorded.noted.lock();
+            (noted.impersonated, noted.impersonation_constraint) = (Some(user.clone()), constraint);
         }
     }
 
@@ -214,6 +221,9 @@ impl Recorded {
             verb: &self.verb,
             user: self.user.as_ref(),
             impersonated_user: noted.impersonated.as_ref(),
+            authentication_metadata: noted
+                .impersonation_constraint
+                .map(|impersonation_constraint| AuthenticationMetadata { impersonation_constraint }),
             source_ips: &self.arrival.source_ips,
             user_agent: &self.arrival.user_agent,
             object_ref: noted.object.as_ref(),

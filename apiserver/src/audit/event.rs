@@ -26,6 +26,8 @@ pub struct Event<'a> {
     pub user: Option<&'a User>,
     #[serde(serialize_with = "user", skip_serializing_if = "Option::is_none")]
     pub impersonated_user: Option<&'a User>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authentication_metadata: Option<AuthenticationMetadata>,
     #[serde(rename = "sourceIPs", skip_serializing_if = "<[String]>::is_empty")]
     pub source_ips: &'a [String],
     #[serde(skip_serializing_if = "str::is_empty")]
@@ -44,6 +46,12 @@ pub struct Event<'a> {
     pub stage_timestamp: Timestamp,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: &'a BTreeMap<String, String>,
+}
+
+#[derive(Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AuthenticationMetadata {
+    pub impersonation_constraint: &'static str,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]

@@ -77,7 +77,7 @@ impl LogFile {
     fn turn_over(&mut self) -> io::Result<()> {
         let mode = self.file.metadata()?.permissions().mode();
         let mut time = Timestamp::now();
-        while self.backup_name(time).exists() {
+        while self.backup_name(time).try_exists()? {
             time += Duration::from_millis(1);
         }
         // It is not there if somebody else moved it away.

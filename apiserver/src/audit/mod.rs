@@ -41,6 +41,7 @@ use self::sink::{BackendState, Form, Sink, Sinks};
 use crate::error::ApiError;
 use crate::limits;
 use crate::request::{RequestInfo, User};
+use crate::sharing::Budget;
 
 /// Decides what is recorded. The default records nothing.
 #[derive(Clone, Default)]
@@ -121,6 +122,7 @@ fn connected(form: Form, delivery: DeliveryConfig, target: Target) -> (Sink, Bac
         most_event_bytes: delivery.most_event_bytes,
         queue: sender,
         room: Arc::new(Semaphore::new(limits::AUDIT_QUEUE_BYTES)),
+        second_half: Budget::shared("audit queue", limits::AUDIT_QUEUE_BYTES / 2),
         backend: state.clone(),
     };
     (sink, Backend { queue, batching: delivery.batching, target, state })

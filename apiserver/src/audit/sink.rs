@@ -1,7 +1,8 @@
 //! The way of events to a backend: written down, cut to size, and queued for the task that delivers them.
 //!
 //! Guaranteed: a queue holds no more events than its flag says and no more bytes than [`limits::AUDIT_QUEUE_BYTES`]; what does not
-//! fit is dropped and counted. Only the mode `blocking-strict` holds a request up for as long as its backend fails: `blocking` stops
+//! fit is dropped and counted. The second half of a queue is divided among identities, so that a flood of one cannot make the events
+//! of the others be dropped. Only the mode `blocking-strict` holds a request up for as long as its backend fails: `blocking` stops
 //! waiting for a backend that does not answer, until it does again.
 
 use std::sync::Arc;
@@ -13,7 +14,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use super::Level;
 use super::event::Event;
 use super::metrics::AuditMetrics;
+use crate::error::ApiError;
 use crate::limits;
+use crate::request::User;
+use crate::sharing::{Budget, Consumer, Share};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -49,6 +53,8 @@ pub struct Sink {
     pub most_event_bytes: Option<usize>,
     pub queue: mpsc::Sender<Queued>,
     pub room: Arc<Semaphore>,
+    /// Charged for the events that arrive while the queue is more than half full.
+    pub(super) second_half: Budget,
     pub backend: Arc<BackendState>,
 }
 
@@ -67,6 +73,7 @@ pub struct Queued {
     /// Told whether it was delivered.
     pub delivered: Option<oneshot::Sender<bool>>,
     _room: OwnedSemaphorePermit,
+    _share: Option<Share>,
 }
 
 /// What a request waits for.
@@ -102,8 +109,21 @@ impl Sink {
     fn enqueue(&self, event: &Event<'_>, delivered: Option<oneshot::Sender<bool>>) -> Option<()> {
         let text = self.written(event)?;
         let bytes = u32::try_from(text.len()).ok()?;
+        let share = self.charge(event, text.len()).ok()?;
         let room = self.room.clone().try_acquire_many_owned(bytes).ok()?;
-        self.queue.try_send(Queued { text, delivered, _room: room }).ok()
+        self.queue.try_send(Queued { text, delivered, _room: room, _share: share }).ok()
+    }
+
+    /// A small event is charged the bytes that its place in the queue stands for.
+    fn charge(&self, event: &Event<'_>, bytes: usize) -> Result<Option<Share>, ApiError> {
+        let places = self.queue.max_capacity();
+        if self.queue.capacity() > places / 2 && self.room.available_permits() > limits::AUDIT_QUEUE_BYTES / 2
+        {
+            return Ok(None);
+        }
+        let place_bytes = (limits::AUDIT_QUEUE_BYTES / places).min(limits::AUDIT_QUEUE_PLACE_BYTES);
+        let consumer = Consumer::of(event.user.unwrap_or(&User::anonymous()));
+        self.second_half.take(consumer, bytes.max(place_bytes)).map(Some)
     }
 
     /// None: it is too large, even without the objects in it.

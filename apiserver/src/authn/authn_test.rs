@@ -176,6 +176,43 @@ fn tokens_live_as_long_as_what_they_are_bound_to() {
 }
 
 #[test]
+fn a_finalizer_keeps_a_token_valid_for_a_minute_only() {
+    let pod_spec = json!({"serviceAccountName": "bot", "nodeName": "n1"});
+    let rows = [
+        ("serviceaccounts", object("ServiceAccount", "a", "bot", "uid-sa", json!({}))),
+        ("pods", object("Pod", "a", "p", "uid-pod", pod_spec)),
+        ("secrets", object("Secret", "a", "s", "uid-secret", json!({}))),
+        ("nodes", object("Node", "", "n1", "uid-node", json!({}))),
+    ];
+    for (plural, mut held) in rows {
+        let world = world();
+        world.reader.put(plural, &held);
+        let bound = json!({"apiVersion": "v1", "kind": held["kind"], "name": held["metadata"]["name"]});
+        let spec = if plural == "serviceaccounts" { json!({}) } else { json!({"boundObjectRef": bound}) };
+        let token = token(&world, spec).expect("token");
+        for (age_seconds, is_valid) in [(-3600, true), (0, true), (62, false)] {
+            let deleted = Timestamp::from_second(Timestamp::now().as_second() - age_seconds).expect("a time");
+            held["metadata"]["deletionTimestamp"] = deleted.to_string().into();
+            world.reader.put(plural, &held);
+            assert_eq!(with_token(&world, &token).is_some(), is_valid, "{plural} {age_seconds}");
+        }
+    }
+}
+
+#[test]
+fn a_bearer_token_that_is_not_ascii_is_not_anonymous() {
+    let world = world();
+    for token in ["Bearer schlüssel".as_bytes(), b"Bearer schl\xfcssel"] {
+        let mut headers = HeaderMap::new();
+        headers.insert("authorization", HeaderValue::from_bytes(token).expect("a value"));
+        assert_eq!(
+            now(world.authenticator.authenticate(&[], &headers, "/livez")).expect_err("401").code(),
+            401
+        );
+    }
+}
+
+#[test]
 fn tokens_for_others_expired_or_forged_are_refused() {
     let world = world();
     let vault = token(&world, json!({"audiences": ["vault"]})).expect("token");

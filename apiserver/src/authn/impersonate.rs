@@ -1,124 +1,69 @@
-//! Impersonation (`kubectl --as`): the caller acts as somebody else, if it may `impersonate` every part.
+//! Impersonation (`kubectl --as`): the caller acts as another user.
 //!
-//! Each asked user, group, uid and extra value is one authorization check; the first refusal is the answer.
+//! The verb `impersonate` on the user, and on each group, uid and extra value, allows any request as that user. Constrained
+//! impersonation needs two rights instead: `impersonate:<mode>` on the same parts, and `impersonate-on:<mode>:<verb>` on the
+//! request. The modes are tried in the order of [`Mode`], and the first refusal is the answer if none allows it. No decision is
+//! cached, so a revoked right is gone at once.
+//! Source: KEP-5284 and k8s.io/apiserver `endpoints/filters/impersonation` (behaviour and texts).
 
-use std::collections::BTreeMap;
+mod check;
+mod mode;
+mod wanted;
+
+#[cfg(test)]
+mod impersonate_test;
+
+use std::time::Instant;
 
 use http::HeaderMap;
 
-use super::add_authenticated;
-use super::token::service_account_groups;
+use self::check::Check;
+use self::mode::Mode;
 use crate::authz::Authorizer;
 use crate::error::ApiError;
-use crate::request::{ANONYMOUS, GROUP_AUTHENTICATED, GROUP_UNAUTHENTICATED, RequestInfo, User};
-
-const USER_HEADER: &str = "impersonate-user";
-const GROUP_HEADER: &str = "impersonate-group";
-const UID_HEADER: &str = "impersonate-uid";
-const EXTRA_PREFIX: &str = "impersonate-extra-";
-const AUTHENTICATION_GROUP: &str = "authentication.k8s.io";
+use crate::metrics::ImpersonationMetrics;
+use crate::request::{RequestInfo, User};
 
 pub fn is_impersonation(headers: &HeaderMap) -> bool {
-    headers.keys().any(|name| name.as_str().starts_with("impersonate-"))
+    wanted::is_named(headers)
 }
 
-/// The user to go on with: `caller` itself if nobody else is asked for.
+/// The user to go on with, by the verb `impersonate` alone: `caller` itself if the headers name no other.
 pub async fn impersonate(
     authorizer: &Authorizer,
     caller: User,
     headers: &HeaderMap,
 ) -> Result<User, ApiError> {
-    if !is_impersonation(headers) {
-        return Ok(caller);
-    }
-    let asked = asked_user(headers)?;
-    check(authorizer, &caller, &asked).await?;
-    Ok(completed(asked))
+    let Some(wanted) = wanted::from_headers(headers)? else { return Ok(caller) };
+    Check { authorizer, metrics: None, mode: Mode::Legacy, caller: &caller }.identity(&wanted).await?;
+    Ok(Mode::Legacy.completed(wanted))
 }
 
-fn asked_user(headers: &HeaderMap) -> Result<User, ApiError> {
-    let first =
-        |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
-    let name = first(USER_HEADER);
-    if name.is_empty() {
-        return Err(ApiError::internal(
-            "requested impersonation of groups, a uid or extra without impersonating a user",
-        ));
-    }
-    let groups =
-        headers.get_all(GROUP_HEADER).iter().filter_map(|value| value.to_str().ok()).map(str::to_owned);
-    let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (header, value) in headers {
-        if let (Some(key), Ok(value)) = (header.as_str().strip_prefix(EXTRA_PREFIX), value.to_str()) {
-            extra.entry(percent_decoded(key).to_lowercase()).or_default().push(value.to_owned());
+/// The user to go on with for `request`, and the verb of the constrained mode that allowed it, if one did.
+pub(crate) async fn impersonate_for(
+    authorizer: &Authorizer,
+    metrics: &ImpersonationMetrics,
+    caller: User,
+    headers: &HeaderMap,
+    request: &RequestInfo,
+) -> Result<(User, Option<&'static str>), ApiError> {
+    let Some(wanted) = wanted::from_headers(headers)? else { return Ok((caller, None)) };
+    let began = Instant::now();
+    let mut refusal = None;
+    for mode in Mode::ALL {
+        if !mode.applies(&caller, &wanted) {
+            continue;
+        }
+        let seen = mode.caller_as_authorized(&caller);
+        let check = Check { authorizer, metrics: Some(metrics), mode, caller: &seen };
+        match check.request_as(&wanted, request).await {
+            Ok(()) => {
+                metrics.attempt(mode.name(), true, began.elapsed());
+                return Ok((mode.completed(wanted), mode.is_constrained().then(|| mode.verb())));
+            }
+            Err(error) => refusal = refusal.or(Some(error)),
         }
     }
-    Ok(User { name, uid: first(UID_HEADER), groups: groups.collect(), extra })
-}
-
-async fn check(authorizer: &Authorizer, caller: &User, asked: &User) -> Result<(), ApiError> {
-    authorizer.require(caller, &user_request(&asked.name)).await?;
-    for group in &asked.groups {
-        authorizer.require(caller, &request("", "groups", "", group)).await?;
-    }
-    if !asked.uid.is_empty() {
-        authorizer.require(caller, &request(AUTHENTICATION_GROUP, "uids", "", &asked.uid)).await?;
-    }
-    for (key, values) in &asked.extra {
-        for value in values {
-            authorizer.require(caller, &request(AUTHENTICATION_GROUP, "userextras", key, value)).await?;
-        }
-    }
-    Ok(())
-}
-
-fn user_request(name: &str) -> RequestInfo {
-    match service_account(name) {
-        Some((namespace, account)) => {
-            RequestInfo { namespace: namespace.to_owned(), ..request("", "serviceaccounts", "", account) }
-        }
-        None => request("", "users", "", name),
-    }
-}
-
-fn request(group: &str, resource: &str, subresource: &str, name: &str) -> RequestInfo {
-    RequestInfo {
-        is_resource_request: true,
-        verb: "impersonate".to_owned(),
-        api_group: group.to_owned(),
-        api_version: "v1".to_owned(),
-        resource: resource.to_owned(),
-        subresource: subresource.to_owned(),
-        name: name.to_owned(),
-        ..RequestInfo::default()
-    }
-}
-
-/// Adds the groups that the impersonated user would have had by itself.
-fn completed(mut user: User) -> User {
-    if user.groups.is_empty()
-        && let Some((namespace, _)) = service_account(&user.name)
-    {
-        user.groups = service_account_groups(namespace);
-        return user;
-    }
-    let is_classified = user.in_group(GROUP_AUTHENTICATED) || user.in_group(GROUP_UNAUTHENTICATED);
-    if is_classified {
-        return user;
-    }
-    if user.name == ANONYMOUS {
-        user.groups.push(GROUP_UNAUTHENTICATED.to_owned());
-    } else {
-        add_authenticated(&mut user.groups);
-    }
-    user
-}
-
-fn service_account(user_name: &str) -> Option<(&str, &str)> {
-    user_name.strip_prefix("system:serviceaccount:")?.split_once(':')
-}
-
-/// Clients percent-encode the keys of extras. An invalid escape stays as it is, and so does a key that is not UTF-8.
-fn percent_decoded(text: &str) -> String {
-    percent_encoding::percent_decode_str(text).decode_utf8().map_or_else(|_| text.to_owned(), String::from)
+    metrics.attempt("", false, began.elapsed());
+    Err(refusal.expect("the legacy mode applies to every user"))
 }

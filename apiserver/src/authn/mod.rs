@@ -39,6 +39,7 @@ use rustls::pki_types::CertificateDer;
 
 pub use self::flags::{AuthnArgs, AuthnConfig, Identities};
 pub use self::follow::AuthnFiles;
+pub(crate) use self::impersonate::impersonate_for;
 pub use self::impersonate::{impersonate, is_impersonation};
 pub use self::issuer::JWKS_CONTENT_TYPE;
 pub use self::keys::{KeyError, TokenKeys};
@@ -130,14 +131,14 @@ impl Authenticator {
         path: &str,
     ) -> Result<User, ApiError> {
         if let Some(proxies) = &self.inner.proxies
-            && let Some(user) = proxies.user_of(peer, headers)
+            && let Some(user) = proxies.user_of(peer, headers)?
         {
             return Ok(user);
         }
         if let Some(user) = self.inner.certificates.load().user_of(peer) {
             return Ok(user);
         }
-        if let Some(token) = bearer_token(headers) {
+        if let Some(token) = bearer_token(headers)? {
             return self.user_of(token).await;
         }
         if let Some(token) = websocket_token::of(headers) {
@@ -231,11 +232,15 @@ impl AnonymousConfig {
     }
 }
 
-fn bearer_token(headers: &HeaderMap) -> Option<&str> {
-    let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
-    let (scheme, token) = value.trim().split_once(' ')?;
-    let token = token.trim();
-    (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then_some(token)
+/// A token that is not UTF-8 is a 401: it must not pass for no token at all.
+fn bearer_token(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
+    let value = headers.get(AUTHORIZATION).map_or(&b""[..], |value| value.as_bytes().trim_ascii());
+    match value.split_at_checked("bearer ".len()) {
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case(b"bearer ") => {
+            std::str::from_utf8(token.trim_ascii()).map(Some).map_err(|_| ApiError::unauthorized())
+        }
+        _ => Ok(None),
+    }
 }
 
 /// Everybody who proved an identity is in `system:authenticated`.

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 use rustls::pki_types::CertificateDer;
 
 use super::add_authenticated;
 use super::x509::{CaError, CertificateVerifier};
+use crate::error::ApiError;
 use crate::http::query::decode;
 use crate::request::User;
 
@@ -36,43 +37,64 @@ impl RequestHeaderAuthenticator {
         Ok(RequestHeaderAuthenticator { proxies: CertificateVerifier::new(&headers.ca_pem)?, headers })
     }
 
-    /// None: the peer is no such proxy, or names no user.
-    pub(super) fn user_of(&self, peer: &[CertificateDer<'static>], headers: &HeaderMap) -> Option<User> {
+    /// None: the peer is no such proxy, or names no user. A part that is not UTF-8 is a 401, since the user would be a different
+    /// one without it.
+    pub(super) fn user_of(
+        &self,
+        peer: &[CertificateDer<'static>],
+        headers: &HeaderMap,
+    ) -> Result<Option<User>, ApiError> {
         // Most requests end here, before a signature is checked.
-        let name = first(headers, &self.headers.username)?;
-        let proxy = self.proxies.user_of(peer)?;
+        let Some(name) = first(headers, &self.headers.username) else { return Ok(None) };
+        let Some(proxy) = self.proxies.user_of(peer) else { return Ok(None) };
         let allowed = &self.headers.allowed_names;
         if !allowed.is_empty() && !allowed.contains(&proxy.name) {
             tracing::warn!(name = proxy.name, "a proxy of that name may not say who asks");
-            return None;
+            return Ok(None);
         }
-        Some(self.headers.user(name, headers))
+        self.headers.user(name, headers).map(Some)
     }
 }
 
 impl RequestHeaders {
-    fn user(&self, name: &str, headers: &HeaderMap) -> User {
+    fn user(&self, name: &HeaderValue, headers: &HeaderMap) -> Result<User, ApiError> {
         let all = self.group.iter().flat_map(|name| headers.get_all(name.as_str()));
-        let mut groups: Vec<String> = all.filter_map(text).map(str::to_owned).collect();
+        let mut groups = all.filter(|value| !value.is_empty()).map(text).collect::<Result<Vec<_>, _>>()?;
         add_authenticated(&mut groups);
         let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for prefix in self.extra_prefixes.iter().map(|prefix| prefix.to_ascii_lowercase()) {
             for (name, value) in headers {
                 if let Some(key) = name.as_str().strip_prefix(&prefix) {
-                    let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
-                    extra.entry(decode(key, false)).or_default().push(value);
+                    extra.entry(decode(key, false)).or_default().push(text(value)?);
                 }
             }
         }
-        let uid = first(headers, &self.uid).unwrap_or_default().to_owned();
-        User { name: name.to_owned(), uid, groups, extra }
+        let uid = first(headers, &self.uid).map(text).transpose()?.unwrap_or_default();
+        Ok(User { name: text(name)?, uid, groups, extra })
     }
 }
 
-fn first<'h>(headers: &'h HeaderMap, names: &[String]) -> Option<&'h str> {
-    names.iter().find_map(|name| headers.get(name.as_str()).and_then(text))
+fn first<'h>(headers: &'h HeaderMap, names: &[String]) -> Option<&'h HeaderValue> {
+    names.iter().find_map(|name| headers.get(name.as_str()).filter(|value| !value.is_empty()))
 }
 
-fn text(value: &http::HeaderValue) -> Option<&str> {
-    std::str::from_utf8(value.as_bytes()).ok().filter(|text| !text.is_empty())
+fn text(value: &HeaderValue) -> Result<String, ApiError> {
+    String::from_utf8(value.as_bytes().to_vec()).map_err(|_| ApiError::unauthorized())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_is_utf8_or_the_request_is_refused() {
+        let known = RequestHeaders { group: vec!["X-Group".into()], ..RequestHeaders::default() };
+        let groups = |group: &[u8]| {
+            let mut headers = HeaderMap::new();
+            headers.insert("x-group", HeaderValue::from_bytes(group).expect("a value"));
+            known.user(&HeaderValue::from_static("jane"), &headers).map(|user| user.groups)
+        };
+        assert_eq!(groups("büro".as_bytes()).expect("a user"), ["büro", "system:authenticated"]);
+        assert_eq!(groups(b"b\xfcro").expect_err("Latin-1").code(), 401);
+    }
 }

@@ -2,20 +2,22 @@
 //!
 //! A token counts while its signature, issuer, audience and times are right *and* what it is bound to still
 //! exists with the same uid: the service account always, and the pod, secret or node it names. So a deleted pod's
-//! token is dead at the revision that deleted the pod.
+//! token is dead at the revision that deleted the pod, or a minute after its `deletionTimestamp` if a finalizer holds it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use jiff::Timestamp;
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde::{Deserialize, Serialize};
 
 use super::keys::TokenKeys;
 use super::{CREDENTIAL_ID, Identity, add_authenticated};
 use crate::authz::service_account_user;
-use crate::cache::Reader;
+use crate::cache::{CachedObject, Reader};
 use crate::kinds;
+use crate::limits;
 use crate::request::User;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -107,8 +109,21 @@ impl TokenVerifier {
     fn exists(&self, plural: &str, namespace: &str, reference: &Reference) -> bool {
         kinds::lookup("", "v1", plural)
             .and_then(|kind| self.reader.get(kind, namespace, &reference.name))
-            .is_some_and(|object| object.uid == reference.uid)
+            .is_some_and(|object| object.uid == reference.uid && !is_deleted(&object, Timestamp::now()))
     }
+}
+
+/// A timestamp that cannot be read counts as past.
+fn is_deleted(object: &CachedObject, now: Timestamp) -> bool {
+    #[derive(Deserialize)]
+    struct Metadata {
+        #[serde(rename = "deletionTimestamp")]
+        deleted: Option<String>,
+    }
+    let is_recent =
+        |time: String| time.parse().is_ok_and(|time: Timestamp| time >= now - limits::TOKEN_DELETION_LEEWAY);
+    let metadata = serde_json::from_str::<Metadata>(object.metadata_text());
+    !metadata.is_ok_and(|metadata| metadata.deleted.is_none_or(is_recent))
 }
 
 fn user_of(claims: &Claims) -> User {

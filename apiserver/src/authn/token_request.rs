@@ -12,9 +12,8 @@ use serde_json::{Value, json};
 use super::Authenticator;
 use super::token::{Claims, KubernetesClaims, Reference};
 use crate::authz::service_account_user;
-use crate::cache::Reader;
+use crate::cache::{Reader, core_object};
 use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds;
 
 const DEFAULT_EXPIRATION_SECONDS: i64 = 3600;
 const MIN_EXPIRATION_SECONDS: i64 = 600;
@@ -119,14 +118,14 @@ fn bind(reader: &dyn Reader, namespace: &str, account: &str, wanted: &Value) -> 
     match (text("apiVersion"), text("kind")) {
         ("v1", "Pod") => {
             let uid = bound_uid(reader, "pods", namespace, name, text("uid"))?;
-            let pod = read(reader, "pods", namespace, name)?;
+            let pod = core_object(reader, "pods", namespace, name)?.value();
             if pod["spec"]["serviceAccountName"].as_str().unwrap_or_default() != account {
                 return Err(ApiError::bad_request(format!(
                     "cannot bind token for serviceaccount {account:?} to pod running with different serviceaccount name."
                 )));
             }
             bound.pod = Some(Reference { name: name.to_owned(), uid });
-            bound.node = node_of(reader, &pod);
+            bound.node = node_of(reader, &pod)?;
         }
         ("v1", "Secret") => {
             let uid = bound_uid(reader, "secrets", namespace, name, text("uid"))?;
@@ -146,11 +145,16 @@ fn bind(reader: &dyn Reader, namespace: &str, account: &str, wanted: &Value) -> 
     Ok(bound)
 }
 
-/// The node that a bound pod runs on, if it is known.
-fn node_of(reader: &dyn Reader, pod: &Value) -> Option<Reference> {
-    let name = pod["spec"]["nodeName"].as_str().filter(|name| !name.is_empty())?;
-    let uid = uid_of(reader, "nodes", "", name).unwrap_or_default();
-    Some(Reference { name: name.to_owned(), uid })
+/// The node that a bound pod runs on; without a uid if there is no such Node.
+fn node_of(reader: &dyn Reader, pod: &Value) -> Result<Option<Reference>, ApiError> {
+    let Some(name) = pod["spec"]["nodeName"].as_str().filter(|name| !name.is_empty()) else {
+        return Ok(None);
+    };
+    let uid = match uid_of(reader, "nodes", "", name) {
+        Err(error) if error.is_not_found() => String::new(),
+        found => found?,
+    };
+    Ok(Some(Reference { name: name.to_owned(), uid }))
 }
 
 fn bound_uid(
@@ -171,17 +175,7 @@ fn bound_uid(
 }
 
 fn uid_of(reader: &dyn Reader, plural: &str, namespace: &str, name: &str) -> Result<String, ApiError> {
-    kinds::lookup("", "v1", plural)
-        .and_then(|kind| reader.get(kind, namespace, name))
-        .map(|object| object.uid.to_string())
-        .ok_or_else(|| ApiError::not_found(&GroupResource::new("", plural), name))
-}
-
-fn read(reader: &dyn Reader, plural: &str, namespace: &str, name: &str) -> Result<Value, ApiError> {
-    kinds::lookup("", "v1", plural)
-        .and_then(|kind| reader.get(kind, namespace, name))
-        .map(|object| object.value())
-        .ok_or_else(|| ApiError::not_found(&GroupResource::new("", plural), name))
+    core_object(reader, plural, namespace, name).map(|object| object.uid.to_string())
 }
 
 /// Whole seconds, as `metav1.Time` prints them.

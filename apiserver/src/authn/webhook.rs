@@ -77,7 +77,10 @@ impl TokenWebhook {
             return Err(answer.status.error);
         }
         let answered = answer.status.into_identity(audiences, own);
-        self.answers.keep(key, answered.clone(), self.lifetime);
+        match answered {
+            Some(_) => self.answers.keep(key, answered.clone(), self.lifetime),
+            None => self.answers.keep_refusal(key, None, self.lifetime),
+        }
         Ok(answered)
     }
 }

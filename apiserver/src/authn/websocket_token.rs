@@ -15,30 +15,36 @@ pub fn of(headers: &HeaderMap) -> Option<String> {
     if !upgrade.eq_ignore_ascii_case("websocket") || others(headers).next().is_none() {
         return None;
     }
-    let mut tokens = offered(headers).filter_map(|protocol| protocol.strip_prefix(PREFIX));
+    let mut tokens = offered(headers).filter_map(|protocol| protocol.strip_prefix(PREFIX.as_bytes()));
     let (token, None) = (tokens.next()?, tokens.next()) else { return None };
+    let token = std::str::from_utf8(token).ok()?;
     String::from_utf8(URL_SAFE_NO_PAD.decode(token.trim_end_matches('=')).ok()?).ok()
 }
 
 /// Before the headers go on to anybody else.
 pub fn forget_token(headers: &mut HeaderMap) {
-    if !offered(headers).any(|protocol| protocol.starts_with(PREFIX)) {
+    if !offered(headers).any(is_token) {
         return;
     }
-    let rest = others(headers).collect::<Vec<_>>().join(", ");
+    let rest = others(headers).collect::<Vec<_>>().join(&b", "[..]);
     headers.remove(SEC_WEBSOCKET_PROTOCOL);
-    if let Ok(rest) = HeaderValue::from_str(&rest) {
+    if let Ok(rest) = HeaderValue::from_bytes(&rest) {
         headers.insert(SEC_WEBSOCKET_PROTOCOL, rest);
     }
 }
 
-fn offered(headers: &HeaderMap) -> impl Iterator<Item = &str> {
-    let values = headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(str::trim)
+/// As bytes, so that a protocol that is not ASCII hides no token beside it.
+fn offered(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+    let values = headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter();
+    values.flat_map(|value| value.as_bytes().split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
 }
 
-fn others(headers: &HeaderMap) -> impl Iterator<Item = &str> {
-    offered(headers).filter(|protocol| !protocol.starts_with(PREFIX))
+fn others(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+    offered(headers).filter(|protocol| !is_token(protocol))
+}
+
+fn is_token(protocol: &[u8]) -> bool {
+    protocol.starts_with(PREFIX.as_bytes())
 }
 
 #[cfg(test)]
@@ -58,5 +64,8 @@ mod tests {
         forget_token(&mut both);
         assert_eq!(both[SEC_WEBSOCKET_PROTOCOL], "v5.channel.k8s.io");
         assert_eq!((of(&both), of(&headers(&format!("{PREFIX}c2VjcmV0")))), (None, None));
+        let mut odd = headers(&format!("ü, {PREFIX}c2VjcmV0"));
+        forget_token(&mut odd);
+        assert_eq!(odd[SEC_WEBSOCKET_PROTOCOL], "ü");
     }
 }

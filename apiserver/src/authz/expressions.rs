@@ -14,6 +14,7 @@ use crate::authn::service_account_groups;
 use crate::cel::{self, Answer, Question};
 use crate::limits;
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
+use crate::sharing::Consumer;
 
 impl Authorizer {
     /// Answers about `user`, or about the service accounts that an expression names. Evaluate it inside of [`cel::aside`].
@@ -67,7 +68,7 @@ impl Asker {
             Progress::Decided(decision) => return decision,
             Progress::Waits(at, opinions) => (at, opinions),
         };
-        let Ok(_place) = authorizer.waiting.try_acquire() else {
+        let Ok(_place) = authorizer.waiting.take(Consumer::of(&self.user), 1) else {
             return Decision::failed("too many expressions wait for an authorization webhook");
         };
         let Some(runtime) = Handle::try_current()

@@ -35,7 +35,6 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
-use tokio::sync::Semaphore;
 
 pub use self::escalation::check_escalation;
 pub use self::flags::{AuthzArgs, AuthzConfig, ConfigFile};
@@ -51,6 +50,7 @@ use crate::cache::Reader;
 use crate::error::ApiError;
 use crate::limits;
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
+use crate::sharing::Budget;
 
 /// `reason` says which binding allowed, or why nothing did; often empty for a no.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,7 +97,7 @@ pub struct Authorizer {
     index: Arc<Index>,
     chain: Arc<ArcSwap<Chain>>,
     /// Threads that may wait for webhooks on behalf of expressions.
-    waiting: Arc<Semaphore>,
+    waiting: Budget,
 }
 
 impl Authorizer {
@@ -111,7 +111,10 @@ impl Authorizer {
             reader,
             index: Arc::new(Index::new()),
             chain: Arc::new(ArcSwap::from_pointee(chain)),
-            waiting: Arc::new(Semaphore::new(limits::WAITING_EXPRESSIONS)),
+            waiting: Budget::shared(
+                "threads that wait for authorization webhooks",
+                limits::WAITING_EXPRESSIONS,
+            ),
         }
     }
 
@@ -137,7 +140,12 @@ impl Authorizer {
         self.require_noted(user, request, None).await
     }
 
-    /// The same, with the decision in the request's audit events.
+    /// The 403 for a request that `user` may not make.
+    pub(crate) fn refusal(user: &User, request: &RequestInfo, reason: &str) -> ApiError {
+        text::forbidden(user, request, reason)
+    }
+
+    /// As `require`, with the decision in the request's audit events.
     pub async fn require_noted(
         &self,
         user: &User,

@@ -15,6 +15,7 @@ use super::match_conditions::MatchConditions;
 use crate::limits;
 use crate::remote::{Answers, RemoteWebhook};
 use crate::request::{RequestInfo, User};
+use crate::sharing::Consumer;
 
 pub struct Webhook {
     pub remote: RemoteWebhook,
@@ -67,7 +68,7 @@ impl Webhook {
         if let Some(known) = self.answers.get(&key) {
             return known;
         }
-        let decision = match self.remote.ask(&self.review(spec)).await {
+        let decision = match self.remote.ask_for(&Consumer::of(user), &self.review(spec)).await {
             Ok(answer) => match Answer::deserialize(&answer) {
                 Ok(Answer { kind, status }) if kind == "SubjectAccessReview" => status.into_decision(),
                 Ok(Answer { kind, .. }) => {
@@ -78,8 +79,10 @@ impl Webhook {
             Err(why) => return self.failure(why.to_string()),
         };
         if has_usual_size(request) {
-            let lifetime = if decision.allowed { self.authorized_ttl } else { self.unauthorized_ttl };
-            self.answers.keep(key, decision.clone(), lifetime);
+            match decision.allowed {
+                true => self.answers.keep(key, decision.clone(), self.authorized_ttl),
+                false => self.answers.keep_refusal(key, decision.clone(), self.unauthorized_ttl),
+            }
         }
         decision
     }

@@ -56,6 +56,21 @@ pub trait Reader: Send + Sync {
     }
 }
 
+/// An object of the core group. NotFound means that it is absent: while an object of the resource cannot be read, a miss is a 500.
+pub(crate) fn core_object(
+    reader: &dyn Reader,
+    plural: &str,
+    namespace: &str,
+    name: &str,
+) -> Result<Arc<CachedObject>, ApiError> {
+    let kind = crate::kinds::lookup("", "v1", plural).ok_or_else(ApiError::unknown_resource)?;
+    if let Some(object) = reader.get(kind, namespace, name) {
+        return Ok(object);
+    }
+    reader.complete(kind)?;
+    Err(ApiError::not_found(&crate::error::GroupResource::new("", plural), name))
+}
+
 /// By storage prefix (`pods`, `services/specs`).
 type Resources = HashMap<SmolStr, Arc<ResourceCache>>;
 

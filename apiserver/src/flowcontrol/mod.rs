@@ -51,6 +51,7 @@ use crate::error::{ApiError, GroupResource};
 use crate::kinds::Kind;
 use crate::limits;
 use crate::request::{RequestInfo, User};
+use crate::sharing::Capacity;
 use in_flight::{InFlight, Permit};
 use levels::{Configuration, Levels};
 
@@ -66,6 +67,7 @@ struct Inner {
     /// In place of priority levels.
     in_flight: Option<InFlight>,
     watchers: Watchers,
+    capacity: Capacity,
     /// For the keeper, which takes them.
     levels: Mutex<Option<Levels>>,
 }
@@ -116,9 +118,15 @@ impl FlowControl {
             configuration: ArcSwap::from_pointee(levels.configure(Vec::new(), Vec::new())),
             in_flight: (!config.is_fair).then(|| InFlight::new(config.reading, config.writing)),
             watchers: Watchers::default(),
+            capacity: Capacity::default(),
             levels: Mutex::new(config.is_fair.then_some(levels)),
         };
         FlowControl { inner: Arc::new(inner) }
+    }
+
+    /// What requests share besides seats.
+    pub(crate) fn capacity(&self) -> &Capacity {
+        &self.inner.capacity
     }
 
     fn replace(&self, configuration: Arc<Configuration>) {

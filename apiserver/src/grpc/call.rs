@@ -1,74 +1,125 @@
-//! One message as a request of its own: who sends it, and what its audit events show.
+//! One message as a request of its own: its sender, its authorization, and its audit events.
 
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use http_body_util::BodyExt;
+use http::{Extensions, HeaderMap};
 use jiff::Timestamp;
 use tonic::{Request, Status};
 
-use super::{to_status, user_of};
-use crate::audit::{Arrival, AuditContext, Auditor, Level, Stage};
+use super::{WATCH_PATH, to_status};
+use crate::audit::{Arrival, AuditContext, Level, Stage};
 use crate::error::ApiError;
-use crate::http::lists;
+use crate::http::access::Access;
 use crate::http::negotiate::{Encoding, META_V1, View, Wanted};
-use crate::http::writing::product_of;
-use crate::pipeline::{Target, Writer};
+use crate::http::resource::user_agent;
+use crate::http::writing::{check_manager, product_of};
+use crate::http::{audited, lists};
+use crate::pipeline::{Api, Target, Writer};
 use crate::request::{RequestInfo, User};
+use crate::sharing::Consumer;
 use crate::verbs::list::Listed;
 use crate::warnings::Warnings;
 
 pub struct Call {
-    pub user: User,
-    /// The product that the client's user agent names.
-    agent: String,
+    sender: Arc<Sender>,
+    /// A message on a watch stream, whose credential may have expired or been revoked since the stream was opened.
+    is_on_stream: bool,
     /// None where nothing is audited.
     arrival: Option<Arc<Arrival>>,
     audit: OnceLock<AuditContext>,
+    /// What was authorized, and for which user.
+    granted: OnceLock<(RequestInfo, User)>,
+}
+
+/// What all messages of one HTTP request have in common.
+struct Sender {
+    caller: User,
+    headers: HeaderMap,
+    access: Access,
 }
 
 impl Call {
-    pub fn of<M>(request: &Request<M>) -> Result<Call, Status> {
-        let user = user_of(request).map_err(|error| to_status(&error))?;
-        let agent = request.metadata().get("user-agent").and_then(|value| value.to_str().ok());
-        let agent = product_of(agent.unwrap_or_default());
-        let arrival = request.extensions().get::<Arc<Arrival>>().cloned();
-        Ok(Call { user, agent, arrival, audit: OnceLock::new() })
+    /// Takes the authenticated caller from the extensions.
+    pub fn new(extensions: &Extensions, headers: HeaderMap) -> Result<Call, ApiError> {
+        let caller = extensions.get::<User>().cloned().ok_or_else(ApiError::unauthorized)?;
+        let access = extensions.get::<Access>().cloned().unwrap_or_default();
+        Ok(Call {
+            sender: Arc::new(Sender { caller, headers, access }),
+            is_on_stream: false,
+            arrival: extensions.get::<Arc<Arrival>>().cloned(),
+            audit: OnceLock::new(),
+            granted: OnceLock::new(),
+        })
+    }
+
+    /// The call of a large message has begun before the message was complete.
+    pub fn of<M>(request: Request<M>) -> Result<(Arc<Call>, M), Status> {
+        let (metadata, mut extensions, message) = request.into_parts();
+        if let Some(begun) = extensions.remove::<Arc<Call>>() {
+            return Ok((begun, message));
+        }
+        let call = Call::new(&extensions, metadata.into_headers()).map_err(|error| to_status(&error))?;
+        Ok((Arc::new(call), message))
     }
 
     /// Another message of the same stream.
     pub fn next(&self) -> Call {
         let anew = |arrival: &Arc<Arrival>| {
-            let audit_id = uuid::Uuid::new_v4().to_string();
-            Arc::new(Arrival { audit_id, received: Timestamp::now(), ..Arrival::clone(arrival) })
+            let (audit_id, received) = (uuid::Uuid::new_v4().to_string(), Timestamp::now());
+            Arc::new(Arrival { audit_id, received, caller: OnceLock::new(), ..Arrival::clone(arrival) })
         };
-        let arrival = self.arrival.as_ref().map(anew);
-        Call { user: self.user.clone(), agent: self.agent.clone(), arrival, audit: OnceLock::new() }
+        Call {
+            sender: self.sender.clone(),
+            is_on_stream: true,
+            arrival: self.arrival.as_ref().map(anew),
+            audit: OnceLock::new(),
+            granted: OnceLock::new(),
+        }
     }
 
-    pub fn writer(&self, field_manager: String, dry_run: bool) -> Writer {
+    /// The identity that pays for the call's memory, which is known before authorization.
+    pub fn consumer(&self) -> Consumer {
+        Consumer::of(&self.sender.caller)
+    }
+
+    /// Begins the audit events, and returns the user that the message acts as.
+    pub async fn authorize(&self, api: &Api, info: &RequestInfo) -> Result<User, ApiError> {
+        match self.granted.get() {
+            Some((granted, user)) if granted == info => return Ok(user.clone()),
+            Some(_) => return Err(ApiError::bad_request("the message names more than one target")),
+            None => {}
+        }
+        let Sender { caller, headers, access } = &*self.sender;
+        let caller = if self.is_on_stream {
+            let info = RequestInfo { path: WATCH_PATH.to_owned(), ..info.clone() };
+            Box::pin(access.authenticate(api, headers, &info, self.arrival.as_ref())).await?
+        } else {
+            caller.clone()
+        };
+        if let Some(arrival) = &self.arrival {
+            let caller = arrival.caller.get_or_init(|| caller.clone());
+            let audit = api.auditor.begin_for(Some(caller), info, arrival).await?;
+            audited::annotate_credential(self.audit.get_or_init(|| audit));
+        }
+        let user = access.authorize(api, caller, headers, info, self.audit.get()).await?;
+        Ok(self.granted.get_or_init(|| (info.clone(), user)).1.clone())
+    }
+
+    pub fn writer(&self, field_manager: String, dry_run: bool) -> Result<Writer, ApiError> {
+        let (info, user) = self.granted.get().expect("a call is authorized before it writes");
+        check_manager(&info.verb, &field_manager)?;
         let is_named = !field_manager.is_empty();
-        Writer {
-            user: self.user.clone(),
-            manager: if is_named { field_manager } else { self.agent.clone() },
+        Ok(Writer {
+            user: user.clone(),
+            manager: if is_named { field_manager } else { product_of(user_agent(&self.sender.headers)) },
             is_named,
             validation: "",
             dry_run,
             warnings: Warnings::default(),
             audit: self.audit(),
             is_own: false,
-        }
-    }
-
-    /// Begins its audit events. An error if the first one had to be written and could not be.
-    pub async fn begin(&self, auditor: &Auditor, info: &RequestInfo) -> Result<(), ApiError> {
-        let Some(arrival) = &self.arrival else { return Ok(()) };
-        let caller = arrival.caller.get();
-        let audit = auditor.begin_for(caller, info, arrival).await?;
-        if caller != Some(&self.user) {
-            audit.impersonates(&self.user);
-        }
-        self.audit.set(audit).map_err(|_| ApiError::internal("a message is about one thing"))
+        })
     }
 
     pub fn audit(&self) -> AuditContext {
@@ -82,19 +133,16 @@ impl Call {
         };
         let view = if is_metadata { View::Metadata } else { View::Object };
         let wanted = Wanted { encoding: Encoding::Json, view, meta_version: META_V1 };
-        if let Ok(answer) = lists::answer(&target.kind, wanted, listed.clone(), false)
-            && let Ok(body) = answer.into_body().collect().await
-        {
-            audit.answers(&body.to_bytes(), "json");
+        if let Ok(answer) = lists::answer(&target.kind, wanted, listed.clone(), false) {
+            audited::read(audit, &target.info("list"), answer).await;
         }
     }
 
-    /// Notes that the answer has begun. Its events end when nobody holds the context any more.
-    pub async fn starts(self) -> AuditContext {
-        let audit = self.audit.into_inner().unwrap_or_default();
+    /// Notes that the answer has begun. Its events end when the call is dropped.
+    pub async fn starts(&self) {
+        let Some(audit) = self.audit.get() else { return };
         audit.answers_code(200);
         audit.reach(Stage::ResponseStarted).await;
-        audit
     }
 
     /// Notes the outcome, and ends the events.

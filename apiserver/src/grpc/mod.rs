@@ -1,9 +1,10 @@
 //! The gRPC door: `balsa.resources.v1.Resources`, for our own components, on the same port as REST.
 //!
-//! The same authentication (in the front), authorization (here, per message), admission and verbs as REST.
+//! The same authentication, admission and verbs as REST. Impersonation, authorization and audit events are per message.
 //! Errors carry the `metav1.Status` as JSON in the gRPC status details.
 
 mod call;
+mod entry;
 mod pod_addresses;
 mod resources;
 mod watch;
@@ -13,15 +14,19 @@ use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
 
+pub(crate) use self::entry::Entry;
+
 use self::call::Call;
 use crate::error::ApiError;
 use crate::flowcontrol::{Asked, Listing, Place};
 use crate::http::front::describe;
-use crate::http::resource::{is_connect, kind_of};
+use crate::http::resource::{is_connect, served_kind};
 use crate::metrics::{Manner, Subject};
 use crate::pipeline::{Api, SharedApi, Target};
 use crate::request::{RequestInfo, User};
 use crate::serving;
+
+const WATCH_PATH: &str = "/balsa.resources.v1.Resources/Watch";
 
 pub type GrpcService = ResourcesServer<Door>;
 
@@ -40,7 +45,12 @@ pub fn service(api: SharedApi, shutdown: CancellationToken, most_request_bytes: 
 
 /// The one call whose requests do not end with the first message.
 pub fn is_watch(path: &str) -> bool {
-    path.strip_prefix('/').and_then(|path| path.strip_suffix("/Watch")) == Some(SERVICE_NAME)
+    path == WATCH_PATH
+}
+
+/// None for a path outside of the service.
+pub(crate) fn method_of(path: &str) -> Option<&str> {
+    path.strip_prefix('/')?.strip_prefix(SERVICE_NAME)?.strip_prefix('/')
 }
 
 /// One table from HTTP codes to gRPC codes; the details hold the truth.
@@ -62,35 +72,18 @@ pub fn to_status(error: &ApiError) -> tonic::Status {
     tonic::Status::with_details(code, error.to_string(), Bytes::from(error.status().to_json()))
 }
 
-/// The caller that the front has put into the request.
-fn user_of<M>(request: &tonic::Request<M>) -> Result<User, ApiError> {
-    request.extensions().get::<User>().cloned().ok_or_else(ApiError::unauthorized)
-}
-
-/// Resolves and authorizes a target for a verb, and waits for the request's turn.
-async fn admitted(
-    door: &Door,
-    call: &Call,
-    verb: &str,
-    target: Option<balsa_proto::resources::Target>,
-) -> Result<(Target, Place), ApiError> {
-    let target = selected(door, call, verb, target, Selectors::default()).await?;
-    let place = placed(&door.api, &call.user, verb, &target, Listing::default()).await?;
-    Ok((target, place))
+/// An authorized message.
+struct Selected {
+    user: User,
+    /// As it was authorized.
+    info: RequestInfo,
+    target: Target,
 }
 
 /// Each message is a request of its own, with a place of its own.
-async fn placed(
-    api: &Api,
-    user: &User,
-    verb: &str,
-    target: &Target,
-    listing: Listing,
-) -> Result<Place, ApiError> {
-    let info = target.info(verb);
-    serving::is_about(Subject::of(&info, Some(&target.kind), Manner::default()));
-    let asked = Asked { user, info: &info, kind: Some(&target.kind), listing };
-    Ok(api.flow.enter(&asked).await?)
+async fn placed(api: &Api, selected: &Selected, listing: Listing) -> Result<Place, ApiError> {
+    let Selected { user, info, target } = selected;
+    Ok(api.flow.enter(&Asked { user, info, kind: Some(&target.kind), listing }).await?)
 }
 
 #[derive(Clone, Copy, Default)]
@@ -99,45 +92,45 @@ struct Selectors<'a> {
     label: &'a str,
 }
 
-/// As `admitted`, for lists and watches. The target's name, given or pinned by the selector, is what the user may see:
+/// Authorizes and resolves a target for a verb. The target's name, given or pinned by the selector, is what the user may see:
 /// `Selection::parse` keeps to it.
 async fn selected(
-    door: &Door,
+    api: &Api,
     call: &Call,
     verb: &str,
     target: Option<balsa_proto::resources::Target>,
     selectors: Selectors<'_>,
-) -> Result<Target, ApiError> {
+) -> Result<Selected, ApiError> {
     let target = target.ok_or_else(|| ApiError::bad_request("the request names no target"))?;
     let shows_addresses = verb == "watch" && pod_addresses::is_meant(&target);
     let mut info = info_of(verb, target);
     info.select(selectors.field, selectors.label);
     describe(&tracing::Span::current(), &info);
-    call.begin(&door.api.auditor, &info).await?;
-    door.api.authorizer.require_noted(&call.user, &info, Some(&call.audit())).await?;
+    let authorized = call.authorize(api, &info).await;
     if shows_addresses {
-        // A selector would tell of fields that are not shown.
-        if !selectors.field.is_empty() {
-            return Err(ApiError::bad_request("podaddresses take no field selector"));
-        }
         (info.api_prefix, info.api_group, info.resource) = ("api".into(), String::new(), "pods".into());
+    }
+    let registry = api.registry.load();
+    let kind = registry.kinds.lookup(&info.api_group, &info.api_version, &info.resource);
+    serving::is_about(Subject::of(&info, kind.map(|kind| &**kind), Manner::default()));
+    let user = authorized?;
+    // A selector would tell of fields that are not shown.
+    if shows_addresses && !selectors.field.is_empty() {
+        return Err(ApiError::bad_request("podaddresses take no field selector"));
     }
     // Both become parts of a key.
     if info.namespace.contains('/') || info.name.contains('/') {
         return Err(ApiError::bad_request("a namespace or name in the target holds a slash"));
     }
-    let registry = door.api.registry.load();
     // Not a 404: to a component that would mean that the object is gone.
-    let kind = registry.kinds.lookup(&info.api_group, &info.api_version, &info.resource);
-    let is_namespaced = kind.is_some_and(|kind| kind.namespaced);
-    if is_namespaced && info.is_named && !info.is_below_namespace {
+    if kind.is_some_and(|kind| kind.namespaced) && info.is_named && !info.is_below_namespace {
         return Err(ApiError::bad_request("the target names an object and no namespace"));
     }
-    let kind = kind_of(&registry, &info)?;
+    let kind = served_kind(api, &info)?;
     if is_connect(&info.subresource) {
         return Err(ApiError::method_not_allowed());
     }
-    Ok(Target::from_info(kind.clone(), &info))
+    Ok(Selected { user, target: Target::from_info(kind, &info), info })
 }
 
 fn info_of(verb: &str, target: balsa_proto::resources::Target) -> RequestInfo {

@@ -5,28 +5,36 @@ use std::pin::Pin;
 use balsa_proto::resources as pb;
 use balsa_proto::resources::resources_server::Resources;
 use bytes::Bytes;
-use futures::Stream;
+use futures::future::BoxFuture;
+use futures::{FutureExt, Stream};
 use serde_json::Value;
 use tonic::{Request, Response, Status};
 
 use super::call::Call;
-use super::{Door, Selectors, admitted, placed, selected, to_status, watch};
+use super::{Door, Selected, Selectors, placed, selected, to_status, watch};
 use crate::cache::{CachedObject, encode};
 use crate::error::ApiError;
 use crate::flowcontrol::{Asked, Listing};
+use crate::http::access::starting;
 use crate::http::negotiate::META_V1;
 use crate::http::render;
+use crate::http::resource::{kind_warnings, note_deprecation};
+use crate::http::weight::{Format, is_large};
+use crate::http::writing::{PATCH_TYPES, force_without_apply};
 use crate::limits;
+use crate::metrics::{Manner, Subject};
 use crate::pipeline::body::{self, Decoded};
-use crate::pipeline::{Target, Writer, reviews};
+use crate::pipeline::{Target, Writer, Written, reviews};
 use crate::request::RequestInfo;
 use crate::schema::FieldValidation;
 use crate::schema::managed_fields::apply_body;
+use crate::serving;
 use crate::verbs::delete::DeleteOptions;
 use crate::verbs::list::{ListOptions, Listed};
 use crate::verbs::patch::{Patch, PatchType};
 use crate::verbs::select::Selection;
 use crate::verbs::{apply, binding, create, delete, eviction, finalize, get, list, patch, scale, update};
+use crate::warnings::fitting;
 
 type Answer = Result<Response<pb::Object>, Status>;
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -40,13 +48,13 @@ impl Resources for Door {
         &self,
         request: Request<tonic::Streaming<pb::WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let session = watch::Session::new(self.api.clone(), Call::of(&request)?, self.shutdown.clone());
-        Ok(Response::new(Box::pin(session.run(request.into_inner()))))
+        let (call, requests) = Call::of(request)?;
+        let answers = watch::start(self.api.clone(), call, requests, self.shutdown.clone());
+        Ok(Response::new(Box::pin(answers.map_err(|error| to_status(&error))?)))
     }
 
     async fn list(&self, request: Request<pb::ListRequest>) -> Result<Response<Self::ListStream>, Status> {
-        let call = Call::of(&request)?;
-        let message = request.into_inner();
+        let (call, message) = Call::of(request)?;
         let is_metadata = message.projection() == pb::Projection::Metadata;
         let (target, listed) = match self.listed(&call, &message).await {
             Ok(listed) => listed,
@@ -61,42 +69,139 @@ impl Resources for Door {
     }
 
     async fn get(&self, request: Request<pb::GetRequest>) -> Answer {
-        let call = Call::of(&request)?;
-        answered(&call, 200, self.get_object(&call, request.into_inner()).await).await
+        let (call, mut message) = Call::of(request)?;
+        let head =
+            Head { verb: "get", target: message.target.take(), body: Bytes::new(), format: Format::Plain };
+        self.unary(&call, head, |target| self.get_object(target, message).boxed()).await
     }
 
     async fn create(&self, request: Request<pb::CreateRequest>) -> Answer {
-        let call = Call::of(&request)?;
-        answered(&call, 201, self.create_object(&call, request.into_inner()).await).await
+        let (call, mut message) = Call::of(request)?;
+        let (target, body) = (message.target.take(), message.json.clone());
+        let head = Head { verb: "create", target, body, format: Format::Plain };
+        self.unary(&call, head, |target| self.create_object(&call, target, message).boxed()).await
     }
 
     async fn update(&self, request: Request<pb::UpdateRequest>) -> Answer {
-        let call = Call::of(&request)?;
-        answered(&call, 200, self.update_object(&call, request.into_inner()).await).await
+        let (call, mut message) = Call::of(request)?;
+        let (target, body) = (message.target.take(), message.json.clone());
+        let head = Head { verb: "update", target, body, format: Format::Plain };
+        self.unary(&call, head, |target| self.update_object(&call, target, message).boxed()).await
     }
 
     async fn patch(&self, request: Request<pb::PatchRequest>) -> Answer {
-        let call = Call::of(&request)?;
-        answered(&call, 200, self.patch_object(&call, request.into_inner()).await).await
+        let (call, mut message) = Call::of(request)?;
+        let format = match message.r#type() {
+            pb::patch_request::Type::Json => Format::JsonPatch,
+            pb::patch_request::Type::Apply => Format::Yaml,
+            pb::patch_request::Type::Merge | pb::patch_request::Type::Strategic => Format::Plain,
+        };
+        let head = Head { verb: "patch", target: message.target.take(), body: message.body.clone(), format };
+        self.unary(&call, head, |target| self.patch_object(&call, target, message).boxed()).await
     }
 
     async fn delete(&self, request: Request<pb::DeleteRequest>) -> Answer {
-        let call = Call::of(&request)?;
-        answered(&call, 200, self.delete_object(&call, request.into_inner()).await).await
+        let (call, mut message) = Call::of(request)?;
+        let (target, body) = (message.target.take(), message.options.clone());
+        let head = Head { verb: "delete", target, body, format: Format::Plain };
+        self.unary(&call, head, |target| self.delete_object(&call, target, message).boxed()).await
     }
 
     async fn discover(
         &self,
         request: Request<pb::DiscoverRequest>,
     ) -> Result<Response<pb::DiscoverResponse>, Status> {
-        let call = Call::of(&request)?;
-        // As over REST.
+        let (call, pb::DiscoverRequest {}) = Call::of(request)?;
+        let discovered = self.discovered(&call).await;
+        call.ends(200, discovered.as_ref().map(|_| &NOTHING)).await;
+        discovered.map(Response::new).map_err(|error| to_status(&error))
+    }
+}
+
+/// What is not told of an answer.
+static NOTHING: Bytes = Bytes::new();
+
+/// What a call about one object is authorized and scheduled by.
+struct Head {
+    verb: &'static str,
+    target: Option<pb::Target>,
+    body: Bytes,
+    format: Format,
+}
+
+/// The answer to a call about one object.
+struct Made {
+    /// What REST would answer, for the audit log.
+    code: u16,
+    json: Bytes,
+    warnings: Vec<String>,
+}
+
+impl Made {
+    fn ok(json: Bytes) -> Made {
+        Made { code: 200, json, warnings: Vec::new() }
+    }
+
+    fn created(json: Bytes) -> Made {
+        Made { code: 201, ..Made::ok(json) }
+    }
+
+    fn written(target: &Target, written: &Written) -> Made {
+        let json = json_of(target, &written.object);
+        if written.created { Made::created(json) } else { Made::ok(json) }
+    }
+
+    /// Adds the warnings about the body, then those about what was done with it.
+    fn warned(self, of_body: &[String], writer: &Writer) -> Made {
+        Made { warnings: [fitting(of_body), writer.warnings.take()].concat(), ..self }
+    }
+}
+
+fn json_of(target: &Target, object: &CachedObject) -> Bytes {
+    render::object_json(&target.kind, object)
+}
+
+impl Door {
+    /// Authorizes the call, waits for its seat, serves it, and audits the outcome.
+    async fn unary<'c>(
+        &self,
+        call: &Call,
+        head: Head,
+        serve: impl FnOnce(Target) -> BoxFuture<'c, Result<Made, ApiError>> + Send,
+    ) -> Answer {
+        let api = &self.api;
+        let served = async {
+            let found = selected(api, call, head.verb, head.target, Selectors::default()).await?;
+            let _place = placed(api, &found, Listing::default()).await?;
+            let Selected { user, info, target } = found;
+            let is_large = is_large(api, &target.kind, &info, &head.body, head.format);
+            let of_kind = kind_warnings(&target, head.verb, &call.audit());
+            let mut made = api.flow.capacity().large_work.run_if(is_large, &user, serve(target)).await?;
+            made.warnings.extend(of_kind);
+            Ok::<_, ApiError>(made)
+        };
+        match served.await {
+            Ok(Made { code, json, warnings }) => {
+                call.ends(code, Ok(&json)).await;
+                Ok(Response::new(pb::Object { json, warnings }))
+            }
+            Err(error) => {
+                call.ends(0, Err(&error)).await;
+                Err(to_status(&error))
+            }
+        }
+    }
+
+    /// Takes the same right as `GET /apis`.
+    async fn discovered(&self, call: &Call) -> Result<pb::DiscoverResponse, ApiError> {
         let info = RequestInfo::parse("GET", "/apis", "");
-        call.begin(&self.api.auditor, &info).await.map_err(|error| to_status(&error))?;
-        let asked = Asked { user: &call.user, info: &info, kind: None, listing: Listing::default() };
-        let entered: Result<_, ApiError> = self.api.flow.enter(&asked).await.map_err(Into::into);
-        call.ends(200, entered.as_ref().map(|_| &NOTHING)).await;
-        let _place = entered.map_err(|error| to_status(&error))?;
+        serving::is_about(Subject::of(&info, None, Manner::default()));
+        let user = call.authorize(&self.api, &info).await?;
+        let asked = Asked { user: &user, info: &info, kind: None, listing: Listing::default() };
+        let _place = self.api.flow.enter(&asked).await?;
+        if !self.api.registry.has_definitions() {
+            return Err(starting());
+        }
         // Each resource once: in the version of its group that is preferred.
         let registry = self.api.registry.load();
         let kinds = &registry.kinds;
@@ -113,56 +218,40 @@ impl Resources for Door {
             namespaced: kind.namespaced,
             verbs: kind.verbs.iter().map(|verb| (*verb).to_owned()).collect(),
         });
-        Ok(Response::new(pb::DiscoverResponse { resources: resources.collect() }))
+        Ok(pb::DiscoverResponse { resources: resources.collect() })
     }
-}
 
-/// What is not told of an answer.
-static NOTHING: Bytes = Bytes::new();
-
-/// JSON and warnings of an answer.
-type Made = (Bytes, Vec<String>);
-
-async fn answered(call: &Call, code: u16, outcome: Result<Made, ApiError>) -> Answer {
-    call.ends(code, outcome.as_ref().map(|(json, _)| json)).await;
-    match outcome {
-        Ok((json, warnings)) => Ok(Response::new(pb::Object { json, warnings })),
-        Err(error) => Err(to_status(&error)),
-    }
-}
-
-fn json_of(target: &Target, object: &CachedObject) -> Bytes {
-    render::object_json(&target.kind, object)
-}
-
-impl Door {
     async fn listed(&self, call: &Call, message: &pb::ListRequest) -> Result<(Target, Listed), ApiError> {
         let selectors = Selectors { field: &message.field_selector, label: &message.label_selector };
-        let target = selected(self, call, "list", message.target.clone(), selectors).await?;
-        let selection = Selection::parse(&target, &message.label_selector, &message.field_selector)?;
+        let found = selected(&self.api, call, "list", message.target.clone(), selectors).await?;
+        let selection = Selection::parse(&found.target, &message.label_selector, &message.field_selector)?;
         let listing = Listing { has_selector: !selection.takes_all(), ..Listing::default() };
-        let _place = placed(&self.api, &call.user, "list", &target, listing).await?;
-        let listed = list::list(&self.api, &target, &selection, &ListOptions::default()).await?;
-        Ok((target, listed))
+        let _place = placed(&self.api, &found, listing).await?;
+        let listed = list::list(&self.api, &found.target, &selection, &ListOptions::default()).await?;
+        note_deprecation(&found.target, &call.audit());
+        Ok((found.target, listed))
     }
 
-    async fn get_object(&self, call: &Call, message: pb::GetRequest) -> Result<Made, ApiError> {
-        let is_metadata = message.projection() == pb::Projection::Metadata;
-        let (target, _place) = admitted(self, call, "get", message.target).await?;
+    async fn get_object(&self, target: Target, message: pb::GetRequest) -> Result<Made, ApiError> {
         if target.subresource == "scale" {
-            return Ok((encode::served(&scale::get(&self.api, &target).await?), Vec::new()));
+            return Ok(Made::ok(encode::served(&scale::get(&self.api, &target).await?)));
         }
         let object = get::get(&self.api, &target, None).await?;
-        let json =
-            if is_metadata { render::metadata_json(META_V1, &object) } else { json_of(&target, &object) };
-        Ok((json, Vec::new()))
+        Ok(Made::ok(match message.projection() {
+            pb::Projection::Metadata => render::metadata_json(META_V1, &object),
+            pb::Projection::Full => json_of(&target, &object),
+        }))
     }
 
-    async fn create_object(&self, call: &Call, message: pb::CreateRequest) -> Result<Made, ApiError> {
-        let (target, _place) = admitted(self, call, "create", message.target).await?;
+    async fn create_object(
+        &self,
+        call: &Call,
+        target: Target,
+        message: pb::CreateRequest,
+    ) -> Result<Made, ApiError> {
         call.audit().sends(&message.json, "json");
-        let writer = call.writer(message.field_manager, message.dry_run);
-        let value = match target.subresource.as_str() {
+        let writer = call.writer(message.field_manager, message.dry_run)?;
+        let json = match target.subresource.as_str() {
             "" => return self.create_main(&target, &writer, &message.json).await,
             "binding" => {
                 let binding = body::plain(&message.json, "json", "Binding")?;
@@ -180,78 +269,89 @@ impl Door {
             }
             _ => return Err(ApiError::method_not_allowed()),
         };
-        Ok((value, Vec::new()))
+        Ok(Made::created(json).warned(&[], &writer))
     }
 
     async fn create_main(&self, target: &Target, writer: &Writer, json: &[u8]) -> Result<Made, ApiError> {
         let Decoded { object, warnings } = body::decode(&target.kind, json, "json", FieldValidation::Warn)?;
         if target.kind.prefix().is_none() {
             let (_, value) = reviews::answer(&self.api, target, writer, object).await?;
-            return Ok((encode::served(&value), warnings));
+            return Ok(Made::created(encode::served(&value)).warned(&warnings, writer));
         }
         let made = create::create(&self.api, target, writer, object).await?;
-        Ok((json_of(target, &made), all(warnings, writer)))
+        Ok(Made::created(json_of(target, &made)).warned(&warnings, writer))
     }
 
-    async fn update_object(&self, call: &Call, message: pb::UpdateRequest) -> Result<Made, ApiError> {
-        let (target, _place) = admitted(self, call, "update", message.target).await?;
+    async fn update_object(
+        &self,
+        call: &Call,
+        target: Target,
+        message: pb::UpdateRequest,
+    ) -> Result<Made, ApiError> {
         call.audit().sends(&message.json, "json");
-        let writer = call.writer(message.field_manager, message.dry_run);
+        let writer = call.writer(message.field_manager, message.dry_run)?;
         if target.subresource == "scale" {
             let wish = body::plain(&message.json, "json", "Scale")?;
             let value: Value = scale::update(&self.api, &target, &writer, &wish).await?;
-            return Ok((encode::served(&value), Vec::new()));
+            return Ok(Made::ok(encode::served(&value)).warned(&[], &writer));
         }
         let Decoded { object, warnings } =
             body::decode(&target.kind, &message.json, "json", FieldValidation::Warn)?;
-        let object = if target.subresource == "finalize" {
-            finalize::finalize(&self.api, &target, &writer, &object).await?
+        let made = if target.subresource == "finalize" {
+            let object = finalize::finalize(&self.api, &target, &writer, &object).await?;
+            Made::ok(json_of(&target, &object))
         } else {
-            update::update(&self.api, &target, &writer, object).await?.object
+            Made::written(&target, &update::update(&self.api, &target, &writer, object).await?)
         };
-        Ok((json_of(&target, &object), all(warnings, &writer)))
+        Ok(made.warned(&warnings, &writer))
     }
 
-    async fn patch_object(&self, call: &Call, message: pb::PatchRequest) -> Result<Made, ApiError> {
-        let patch_type = match message.r#type() {
-            pb::patch_request::Type::Json => Some(PatchType::Json),
-            pb::patch_request::Type::Merge => Some(PatchType::Merge),
-            pb::patch_request::Type::Strategic => Some(PatchType::Strategic),
-            pb::patch_request::Type::Apply => None,
+    async fn patch_object(
+        &self,
+        call: &Call,
+        target: Target,
+        message: pb::PatchRequest,
+    ) -> Result<Made, ApiError> {
+        let patch_type = match pb::patch_request::Type::try_from(message.r#type) {
+            Ok(pb::patch_request::Type::Json) => Some(PatchType::Json),
+            Ok(pb::patch_request::Type::Merge) => Some(PatchType::Merge),
+            Ok(pb::patch_request::Type::Strategic) => Some(PatchType::Strategic),
+            Ok(pb::patch_request::Type::Apply) => None,
+            Err(_) => return Err(ApiError::unsupported_media_type(PATCH_TYPES)),
         };
-        let (target, _place) = admitted(self, call, "patch", message.target).await?;
         call.audit().sends_patch(&message.body, "yaml");
-        let writer = call.writer(message.field_manager, message.dry_run);
+        let writer = call.writer(message.field_manager, message.dry_run)?;
         let Some(patch_type) = patch_type else {
             let (object, mut warnings) = apply_body(&message.body, FieldValidation::Warn)?;
             warnings.extend((target.kind.hooks.warnings)(&object));
             let wish = apply::Apply { object, force: message.force };
             let written = apply::apply(&self.api, &target, &writer, wish).await?;
-            return Ok((json_of(&target, &written.object), all(warnings, &writer)));
+            return Ok(Made::written(&target, &written).warned(&warnings, &writer));
         };
+        if message.force {
+            return Err(force_without_apply());
+        }
         let patch = Patch { patch_type, body: &message.body, validation: FieldValidation::Warn };
         if target.subresource == "scale" {
             let value = scale::patch(&self.api, &target, &writer, &patch).await?;
-            return Ok((encode::served(&value), Vec::new()));
+            return Ok(Made::ok(encode::served(&value)).warned(&[], &writer));
         }
         let (object, warnings) = patch::patch(&self.api, &target, &writer, &patch).await?;
-        Ok((json_of(&target, &object), all(warnings, &writer)))
+        Ok(Made::ok(json_of(&target, &object)).warned(&warnings, &writer))
     }
 
-    async fn delete_object(&self, call: &Call, message: pb::DeleteRequest) -> Result<Made, ApiError> {
-        let (target, _place) = admitted(self, call, "delete", message.target).await?;
+    async fn delete_object(
+        &self,
+        call: &Call,
+        target: Target,
+        message: pb::DeleteRequest,
+    ) -> Result<Made, ApiError> {
         call.audit().sends(&message.options, "json");
         let options = DeleteOptions::parse(&message.options)?;
-        let writer = call.writer(String::new(), !options.dry_run.is_empty());
+        let writer = call.writer(String::new(), !options.dry_run.is_empty())?;
         let deleted = delete::delete(&self.api, &target, &writer, &options).await?;
-        Ok((json_of(&target, &deleted.object), Vec::new()))
+        Ok(Made::ok(json_of(&target, &deleted.object)).warned(&[], &writer))
     }
-}
-
-/// Warnings about the body, then those of what was done with it.
-fn all(mut warnings: Vec<String>, writer: &Writer) -> Vec<String> {
-    warnings.extend(writer.warnings.take());
-    warnings
 }
 
 fn success() -> Bytes {

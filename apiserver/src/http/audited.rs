@@ -18,6 +18,7 @@ use super::front::is_grpc;
 use super::resource;
 use super::serve::PeerCertificates;
 use crate::audit::{Arrival, AuditContext, Auditor, Level, Stage};
+use crate::cel;
 use crate::error::{ApiError, Status};
 use crate::limits;
 use crate::request::{RequestInfo, User};
@@ -67,10 +68,20 @@ pub async fn unauthenticated<B>(
     peer: &PeerCertificates,
 ) {
     let Some(arrival) = request.extensions().get::<Arc<Arrival>>() else { return };
+    failed_authentication(auditor, info, arrival, request.headers(), peer).await;
+}
+
+pub(crate) async fn failed_authentication(
+    auditor: &Auditor,
+    info: &RequestInfo,
+    arrival: &Arc<Arrival>,
+    headers: &HeaderMap,
+    peer: &PeerCertificates,
+) {
     let audit = auditor.begin(None, info, arrival);
     annotate_credential(&audit);
-    let scheme =
-        request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let scheme = headers.get(AUTHORIZATION).map(|value| String::from_utf8_lossy(value.as_bytes()));
+    let scheme = scheme.unwrap_or_default();
     let scheme = scheme.split_once(' ').map_or("", |(scheme, _)| scheme).to_lowercase();
     let mut attempted: Vec<&str> = ["basic", "bearer"].into_iter().filter(|known| *known == scheme).collect();
     if !peer.is_empty() {
@@ -103,7 +114,7 @@ pub async fn begin<B>(
     audit.set(begun).map_err(|_| ApiError::internal("a request has one sender"))
 }
 
-fn annotate_credential(audit: &AuditContext) {
+pub(crate) fn annotate_credential(audit: &AuditContext) {
     serving::take_annotations().into_iter().for_each(|(key, value)| audit.annotate(key, value));
 }
 
@@ -130,14 +141,7 @@ pub async fn answered(audit: AuditContext, info: &RequestInfo, answer: Answer) -
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
             return answer;
         }
-        // Dropped with the body.
-        return answer.map(|body| {
-            let held = move |frame| {
-                let _audit = &audit;
-                frame
-            };
-            body.map_frame(held).boxed_unsync()
-        });
+        return body::holding(answer, audit);
     }
     let answer = read(&audit, info, answer).await;
     audit.reach(Stage::ResponseComplete).await;
@@ -150,7 +154,7 @@ fn lasts_long(info: &RequestInfo) -> bool {
 }
 
 /// Looks into a body that is there as a whole, for what it says of the outcome; into any if objects are recorded.
-async fn read(audit: &AuditContext, info: &RequestInfo, answer: Answer) -> Answer {
+pub(crate) async fn read(audit: &AuditContext, info: &RequestInfo, answer: Answer) -> Answer {
     let is_whole = answer.body().size_hint().exact().is_some_and(|bytes| bytes > 0);
     let holds_status = is_whole && !matches!(info.verb.as_str(), "get" | "list");
     if !info.is_resource_request || !(holds_status || audit.records(Level::RequestResponse)) {
@@ -181,7 +185,12 @@ async fn read(audit: &AuditContext, info: &RequestInfo, answer: Answer) -> Answe
     {
         audit.answers_status(&Status { code: parts.status.as_u16(), ..status });
     }
-    audit.answers(&plain, content_type(&parts.headers));
+    let note = || audit.answers(&plain, content_type(&parts.headers));
+    if plain.len() >= limits::LARGE_WORK_BYTES && audit.records(Level::RequestResponse) {
+        cel::aside(note);
+    } else {
+        note();
+    }
     Answer::from_parts(parts, body::full(read))
 }
 

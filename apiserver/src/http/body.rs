@@ -1,6 +1,9 @@
 //! Bodies and responses: one body type for all answers, and the request body with its limit.
 
 use std::io::Write;
+use std::marker::PhantomData;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 
 use bytes::{Bytes, BytesMut};
 use flate2::Compression;
@@ -8,13 +11,13 @@ use flate2::write::GzEncoder;
 use futures::{Stream, StreamExt, TryStreamExt};
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, VARY};
 use http::{Response, StatusCode};
-use http_body::Frame;
+use http_body::{Frame, SizeHint};
 use http_body_util::{BodyExt, Full, Limited, StreamBody, combinators::UnsyncBoxBody};
-use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::error::ApiError;
-use crate::flowcontrol;
 use crate::limits;
+use crate::request::User;
+use crate::sharing::{Budget, Consumer, Share};
 
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 pub type Body = UnsyncBoxBody<Bytes, BoxError>;
@@ -46,20 +49,51 @@ pub fn text(code: StatusCode, bytes: impl Into<Bytes>) -> Answer {
     respond(code, "text/plain; charset=utf-8", bytes)
 }
 
-/// Memory for the request bodies that are arriving, shared by all of a server's requests.
+/// Keeps `held` until the body has been sent or dropped.
+pub(crate) fn holding(answer: Answer, held: impl Send + Unpin + 'static) -> Answer {
+    answer.map(|body| Holding { body, _held: held }.boxed_unsync())
+}
+
+struct Holding<T> {
+    body: Body,
+    _held: T,
+}
+
+impl<T: Unpin> http_body::Body for Holding<T> {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// Memory for the request bodies that are arriving, shared by all of a server's authorized requests.
 ///
-/// A body takes what has arrived of it, and gives it back when its request is served or refused. One that never arrives holds
-/// nothing, and is given up after a while.
+/// A body takes what has arrived of it from its sender's share, and gives it back when its request is served or refused. One that
+/// never ends is given up after a while.
 pub struct Arriving {
-    /// A permit is a byte.
-    room: Semaphore,
+    budget: Budget,
+    sender: Consumer,
 }
 
 /// A complete body. It takes up room until the request has its place among those that are served.
 #[derive(Debug)]
 pub struct Arrived<'r> {
     bytes: Bytes,
-    _room: SemaphorePermit<'r>,
+    _share: Share,
+    _of: PhantomData<&'r Arriving>,
 }
 
 impl Arrived<'_> {
@@ -75,16 +109,18 @@ impl Arrived<'_> {
 
 impl Default for Arriving {
     fn default() -> Self {
-        Arriving::with_room(limits::ARRIVING_BODIES_BYTES)
+        let budget = Budget::shared("memory for request bodies", limits::ARRIVING_BODIES_BYTES);
+        Arriving { budget, sender: Consumer::of(&User::apiserver()) }
     }
 }
 
 impl Arriving {
-    fn with_room(bytes: usize) -> Arriving {
-        Arriving { room: Semaphore::new(bytes) }
+    /// The same memory, charged to `user`.
+    pub(crate) fn sent_by(&self, user: &User) -> Arriving {
+        Arriving { budget: self.budget.clone(), sender: Consumer::of(user) }
     }
 
-    /// The whole request body; 413 beyond the limit of one, 429 beyond that of all.
+    /// The whole request body; 413 beyond the limit of one, 429 beyond the sender's share.
     pub async fn read<B>(&self, body: B) -> Result<Arrived<'_>, ApiError>
     where
         B: http_body::Body<Data = Bytes>,
@@ -99,50 +135,57 @@ impl Arriving {
         B::Error: Into<BoxError>,
     {
         let mut body = std::pin::pin!(body);
-        let read = tokio::time::timeout(limits::REQUEST_TIMEOUT, self.collect(most_bytes, body.as_mut()));
-        match read.await {
-            Ok(Ok(arrived)) => Ok(arrived),
-            Ok(Err(error)) => {
-                // Refused, not broken off: the client is still sending.
-                if error.reason() != "BadRequest" {
-                    drain(body).await;
-                }
-                Err(error)
-            }
-            Err(_) => Err(ApiError::timeout("request did not complete within the allotted timeout")),
+        let share = self.budget.open(self.sender.clone());
+        let (bytes, share) = read_head(body.as_mut(), most_bytes, share).await?;
+        if bytes.len() > most_bytes {
+            drop((bytes, share));
+            drain(body).await;
+            return Err(ApiError::request_entity_too_large(most_bytes));
         }
+        Ok(Arrived { bytes, _share: share, _of: PhantomData })
     }
+}
 
-    async fn collect<B>(
-        &self,
-        most_bytes: usize,
-        mut body: std::pin::Pin<&mut B>,
-    ) -> Result<Arrived<'_>, ApiError>
-    where
-        B: http_body::Body<Data = Bytes>,
-        B::Error: Into<BoxError>,
-    {
-        let mut held = self.room.try_acquire_many(0).map_err(|_| no_room())?;
+/// Reads to the end of the body, or until more than `most_bytes` have arrived. Charges each byte to `share`.
+pub(crate) async fn read_head<B>(
+    mut body: Pin<&mut B>,
+    most_bytes: usize,
+    mut share: Share,
+) -> Result<(Bytes, Share), ApiError>
+where
+    B: http_body::Body<Data = Bytes>,
+    B::Error: Into<BoxError>,
+{
+    let collect = async {
         let mut collected = BytesMut::new();
-        while let Some(frame) = body.frame().await {
+        while collected.len() <= most_bytes {
+            let Some(frame) = body.frame().await else { break };
             let frame = frame.map_err(|error| {
                 let error: BoxError = error.into();
                 ApiError::bad_request(format!("cannot read the request body: {error}"))
             })?;
             let Ok(data) = frame.into_data() else { continue };
-            if collected.len() + data.len() > most_bytes {
-                return Err(ApiError::request_entity_too_large(most_bytes));
-            }
-            let more = u32::try_from(data.len()).map_err(|_| no_room())?;
-            held.merge(self.room.try_acquire_many(more).map_err(|_| no_room())?);
+            share.grow(data.len())?;
             collected.extend_from_slice(&data);
         }
-        Ok(Arrived { bytes: collected.freeze(), _room: held })
+        Ok::<_, ApiError>(collected.freeze())
+    };
+    let collected = tokio::time::timeout(limits::REQUEST_TIMEOUT, collect).await;
+    match collected.map_err(|_| timed_out())? {
+        Ok(bytes) => Ok((bytes, share)),
+        Err(error) => {
+            drop(share);
+            // Refused, not broken off: the client is still sending.
+            if error.code() == 429 {
+                drain(body).await;
+            }
+            Err(error)
+        }
     }
 }
 
-fn no_room() -> ApiError {
-    ApiError::too_many_requests(flowcontrol::TOO_MANY, 1)
+pub(crate) fn timed_out() -> ApiError {
+    ApiError::timeout("request did not complete within the allotted timeout")
 }
 
 /// Reads and forgets what a client still sends, within bounds. An answer that overtakes an unread body resets the
@@ -241,17 +284,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn all_bodies_together_have_a_limit() {
-        let arriving = Arriving::with_room(limits::REQUEST_BODY_BYTES);
-        let mut waiting = Box::pin(arriving.read(stalled(1)));
-        assert!(futures::poll!(&mut waiting).is_pending());
-        assert_eq!(arriving.read(sent(limits::REQUEST_BODY_BYTES)).await.expect_err("no room").code(), 429);
+    async fn stalled_bodies_use_up_only_their_senders_share() {
+        let all = Arriving::default();
+        let [jane, joe] =
+            ["jane", "joe"].map(|name| all.sent_by(&User { name: name.into(), ..User::default() }));
+        let largest = limits::REQUEST_BODY_BYTES;
+        let mut waiting: Vec<_> = (0..64).map(|_| Box::pin(jane.read(stalled(largest)))).collect();
+        for read in &mut waiting {
+            assert!(futures::poll!(read).is_pending());
+        }
+        assert_eq!(jane.read(sent(1024)).await.expect_err("no room").code(), 429);
+        joe.read(sent(largest)).await.expect("another user has room");
         drop(waiting);
-        let arrived = arriving.read(sent(limits::REQUEST_BODY_BYTES)).await.expect("room again");
-        // It waits for its turn to be served.
-        assert_eq!(arriving.read(sent(1024)).await.expect_err("no room").code(), 429);
-        drop(arrived);
-        let too_large = arriving.read(sent(limits::REQUEST_BODY_BYTES + 1024)).await.expect_err("too large");
-        assert_eq!(too_large.code(), 413);
+        jane.read(sent(largest)).await.expect("room again");
+        assert_eq!(jane.read(sent(largest + 1024)).await.expect_err("too large").code(), 413);
     }
 }

@@ -7,27 +7,26 @@ use std::time::SystemTime;
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue, IF_NONE_MATCH, RETRY_AFTER};
 use http::{HeaderMap, Method, Request, StatusCode};
-use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
 
+use super::access::{Access, starting};
 use super::audited::{self, Begun};
-use super::body::{self, Answer, BoxError};
+use super::body::{self, Answer};
 use super::extension::{self, Call, Extension};
 use super::measure::{self, Measure};
 use super::negotiate::{self, Encoding, accepts_gzip};
 use super::query::{Query, decode};
 use super::serve::PeerCertificates;
-use super::{health, indent, reading, render, resource, writing};
+use super::{health, indent, reading, render, resource, weight, writing};
 use crate::aggregation;
 use crate::authn;
 use crate::error::ApiError;
 use crate::flowcontrol::{Asked, Class, Listing, TOO_MANY, TooMany};
-use crate::grpc::{self, GrpcService};
-use crate::limits;
+use crate::grpc;
+use crate::kinds::Kind;
 use crate::openapi;
 use crate::pipeline::SharedApi;
 use crate::protobuf;
@@ -47,8 +46,7 @@ static CACHE_CONTROL: HeaderValue = HeaderValue::from_static("no-cache, private"
 
 pub struct Front {
     api: SharedApi,
-    grpc_calls: GrpcService,
-    grpc_watches: GrpcService,
+    grpc: grpc::Entry,
     arriving: body::Arriving,
     shutdown: CancellationToken,
     advertised: String,
@@ -58,10 +56,8 @@ pub struct Front {
 impl Front {
     /// `advertised` is `host:port`, as the token issuer's configuration names it.
     pub fn new(api: SharedApi, advertised: String, shutdown: CancellationToken) -> Front {
-        let service = |most_bytes| grpc::service(api.clone(), shutdown.clone(), most_bytes);
         Front {
-            grpc_calls: service(limits::GRPC_MESSAGE_BYTES),
-            grpc_watches: service(limits::GRPC_WATCH_REQUEST_BYTES),
+            grpc: grpc::Entry::new(api.clone(), &shutdown),
             api,
             arriving: body::Arriving::default(),
             shutdown,
@@ -141,8 +137,8 @@ impl Front {
         query: Query,
         (class, audit): (&OnceLock<Arc<Class>>, &Begun),
     ) -> Result<Answer, ApiError> {
-        let registry = self.api.registry.load();
-        let user = match self.admit(&registry, &request, &peer, info, audit).await {
+        let access = Access { peer, extension: self.extension.clone() };
+        let user = match self.admit(&request, &access, info, audit).await {
             Ok(user) => user,
             Err(error) => {
                 Box::pin(body::drain(request.into_body())).await;
@@ -156,12 +152,10 @@ impl Front {
             serving::begin_span(span);
         }
         if is_grpc(&request) {
-            // Its clients find errors in other places than those of REST.
-            let answered = Box::pin(self.grpc(request, user)).await;
-            let refusal =
-                |error| grpc::to_status(&error).into_http::<()>().map(|()| body::full(Bytes::new()));
-            return Ok(answered.unwrap_or_else(refusal));
+            request.extensions_mut().insert(access);
+            return Ok(Box::pin(self.grpc.answer(request, user, &self.arriving)).await);
         }
+        let registry = self.api.registry.load();
         if let Some(audit) = audit.get() {
             // What is tunnelled ends its events.
             request.extensions_mut().insert(audit.clone());
@@ -195,19 +189,19 @@ impl Front {
             };
         }
         let kind = resource::kind_of(&registry, info)?.clone();
-        let (mut parts, incoming) = request.into_parts();
+        let (parts, incoming) = request.into_parts();
         // Before it takes a place: what a client never sends must not keep others out.
-        let arrived = self.arriving.read(incoming).await?;
+        let arriving = self.arriving.sent_by(&user);
+        let arrived = arriving.read(incoming).await?;
         let asked = Asked { user: &user, info, kind: Some(&kind), listing: reading::listing(info, &query) };
         let place = match self.api.flow.enter_class(class, &asked).await {
             Ok(place) => Arc::new(place),
             Err(refusal) => return Ok(too_many(refusal)),
         };
-        let body = arrived.into_bytes();
         let request = resource::Request {
             info: info.clone(),
             query,
-            body: protobuf_to_json(&mut parts.headers, body)?,
+            body: arrived.into_bytes(),
             headers: parts.headers,
             user,
             warnings: Warnings::default(),
@@ -215,80 +209,45 @@ impl Front {
             audit: audit.get().cloned().unwrap_or_default(),
             shutdown: self.shutdown.clone(),
         };
-        let served = resource::serve(&self.api, kind, &request);
-        tokio::time::timeout(self.api.timing.request_timeout, served)
-            .await
-            .map_err(|_| ApiError::timeout("request did not complete within the allotted timeout"))?
+        let served = self.serve_resource(kind, request);
+        tokio::time::timeout(self.api.timing.request_timeout, served).await.map_err(|_| body::timed_out())?
     }
 
-    /// What needs no body: who asks, may he, and is there such a thing. gRPC authorizes each message by itself.
+    async fn serve_resource(
+        &self,
+        kind: Arc<Kind>,
+        mut request: resource::Request,
+    ) -> Result<Answer, ApiError> {
+        let large_work = &self.api.flow.capacity().large_work;
+        let is_large = weight::is_large_request(&self.api, &kind, &request);
+        let converted = async { protobuf_to_json(&mut request.headers, request.body.clone()) };
+        request.body = large_work.run_if(is_large, &request.user, converted).await?;
+        large_work.run_if(is_large, &request.user, resource::serve(&self.api, kind, &request)).await
+    }
+
+    /// Does what needs no body: authenticates, authorizes, and looks for the resource. For gRPC it only authenticates, because
+    /// each message is authorized by itself.
     async fn admit(
         &self,
-        registry: &Registry,
         request: &Request<Incoming>,
-        peer: &PeerCertificates,
+        access: &Access,
         info: &RequestInfo,
         audit: &Begun,
     ) -> Result<User, ApiError> {
-        let user = self.authenticate(request, peer, info, audit).await?;
-        if let Some(extension) = &self.extension {
-            extension.admit(&user)?;
+        let (api, headers) = (&self.api, request.headers());
+        let caller = access.authenticate(api, headers, info, request.extensions().get()).await?;
+        super::serve::identify_connection(request, &caller);
+        if api.auditor.is_on() {
+            Box::pin(audited::begin(&api.auditor, &caller, info, request, audit)).await?;
         }
         if is_grpc(request) {
-            return Ok(user);
-        }
-        self.api.authorizer.require_noted(&user, info, audit.get()).await?;
-        if info.is_resource_request && registry.aggregated.answers(&info.path).is_none() {
-            resource::kind_of(registry, info)?;
-        }
-        Ok(user)
-    }
-
-    async fn authenticate(
-        &self,
-        request: &Request<Incoming>,
-        peer: &PeerCertificates,
-        info: &RequestInfo,
-        audit: &Begun,
-    ) -> Result<User, ApiError> {
-        let found = self.api.authenticator.authenticate(peer, request.headers(), &info.path).await;
-        let caller = match found {
-            Ok(caller) => caller,
-            Err(error) => {
-                Box::pin(audited::unauthenticated(&self.api.auditor, info, request, peer)).await;
-                return Err(error);
-            }
-        };
-        super::serve::identify_connection(request, &caller);
-        if self.api.auditor.is_on() {
-            Box::pin(audited::begin(&self.api.auditor, &caller, info, request, audit)).await?;
-        }
-        if !authn::is_impersonation(request.headers()) {
             return Ok(caller);
         }
-        let user = Box::pin(authn::impersonate(&self.api.authorizer, caller, request.headers())).await?;
-        if let Some(audit) = audit.get() {
-            audit.impersonates(&user);
+        let user = access.authorize(api, caller, headers, info, audit.get()).await?;
+        if info.is_resource_request && api.registry.load().aggregated.answers(&info.path).is_none() {
+            resource::served_kind(api, info)?;
         }
         Ok(user)
-    }
-
-    /// gRPC authorizes each message by what it is about, and then waits for its place, as a request of REST does. The body of a
-    /// call has arrived before, and takes up room until the call is answered.
-    async fn grpc(&self, mut request: Request<Incoming>, user: User) -> Result<Answer, ApiError> {
-        request.extensions_mut().insert(user);
-        let response = if grpc::is_watch(request.uri().path()) {
-            self.grpc_watches.clone().oneshot(request).await.map_err(ApiError::internal)?
-        } else {
-            let (parts, incoming) = request.into_parts();
-            let arrived = self.arriving.read_up_to(limits::GRPC_MESSAGE_BYTES, incoming).await?;
-            let request = Request::from_parts(parts, Full::new(arrived.bytes()));
-            let called = self.grpc_calls.clone().oneshot(request);
-            let answer = tokio::time::timeout(self.api.timing.request_timeout, called).await;
-            let late = |_| ApiError::timeout("request did not complete within the allotted timeout");
-            answer.map_err(late)?.map_err(ApiError::internal)?
-        };
-        Ok(response.map(|body| body.map_err(BoxError::from).boxed_unsync()))
     }
 
     async fn call_extension(
@@ -298,7 +257,8 @@ impl Front {
         user: User,
         request: Request<Incoming>,
     ) -> Result<Answer, ApiError> {
-        let body = self.arriving.read_up_to(extension::BODY_BYTES, request.into_body()).await?.into_bytes();
+        let arriving = self.arriving.sent_by(&user);
+        let body = arriving.read_up_to(extension::BODY_BYTES, request.into_body()).await?.into_bytes();
         let answer = extension.answer(Call { route: route.to_owned(), user, body });
         let answered = self.shutdown.run_until_cancelled(answer).await;
         answered.unwrap_or_else(|| Err(ApiError::too_many_requests("the server is shutting down", 1)))
@@ -320,6 +280,8 @@ impl Front {
         }
         let headers = request.headers();
         match path {
+            // Controllers delete a namespace whose discovered resources are empty, so the list must be complete.
+            path if path.starts_with("/api") && !self.api.registry.has_definitions() => Err(starting()),
             path if path.starts_with(FLOW_PAGES) => {
                 let page = self
                     .api
@@ -341,7 +303,7 @@ impl Front {
             path if path.starts_with("/openapi/") => {
                 openapi::respond(&registry.openapi, path, query, headers)
             }
-            path if path.starts_with("/api") => discovered(registry, path, headers),
+            path if path.starts_with("/api") => discovered(&self.api.registry.load(), path, headers),
             _ => Ok(not_found()),
         }
     }
@@ -488,9 +450,11 @@ fn too_many(refusal: TooMany) -> Answer {
     answer
 }
 
+/// On any other path the content type changes nothing: the request is authorized and audited as REST.
 pub(super) fn is_grpc<B>(request: &Request<B>) -> bool {
-    let content_type = request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    content_type.is_some_and(|value| value.starts_with("application/grpc"))
+    let content_type = request.headers().get(CONTENT_TYPE);
+    content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"))
+        && grpc::method_of(request.uri().path()).is_some()
 }
 
 /// Kept if the client sent one, else new.

@@ -48,11 +48,16 @@ fn live_checks() -> Vec<Check> {
 }
 
 async fn ready_checks(api: &Api) -> Vec<Check> {
-    let answers = async |timeout| api.store.check_health_within(timeout).await.is_ok();
-    let (etcd, ready) = tokio::join!(
-        answers(api.timing.etcd_healthcheck_timeout),
-        answers(api.timing.etcd_readycheck_timeout)
-    );
+    let (store, timing) = (api.store.clone(), api.timing);
+    let ask = async move {
+        let (etcd, ready) = tokio::join!(
+            store.check_health_within(timing.etcd_healthcheck_timeout),
+            store.check_health_within(timing.etcd_readycheck_timeout)
+        );
+        (etcd.is_ok(), ready.is_ok())
+    };
+    // Probes need no credentials and take no seat, so a flood of them must not reach the store.
+    let (etcd, ready) = api.flow.capacity().store_health.run(ask).await;
     let mut checks = vec![
         Check { name: "etcd", passes: etcd },
         Check { name: "etcd-readiness", passes: ready },

@@ -3,6 +3,7 @@
 //! `serve` accepts connections; `front` takes each request through authentication and authorization and sends it
 //! to the right place; `resource` turns REST on kinds into calls of verbs; the rest is content negotiation and bodies.
 
+pub(crate) mod access;
 pub mod audited;
 pub mod body;
 pub mod events;
@@ -20,4 +21,5 @@ pub mod resource;
 pub mod serve;
 pub mod tls;
 pub mod watching;
+pub(crate) mod weight;
 pub mod writing;

@@ -9,6 +9,7 @@ use super::query::Query;
 use super::render;
 use super::resource::Request;
 use super::watching::{self, invalid_options, parse_version};
+use super::weight::is_large_answer;
 use crate::error::{ApiError, FieldError};
 use crate::flowcontrol::Listing;
 use crate::pipeline::{Api, Target};
@@ -22,14 +23,18 @@ pub async fn get(api: &Api, target: &Target, request: &Request) -> Result<Answer
     let wanted = request.wanted(&target.kind)?;
     let version = parse_version(request.query.text("resourceVersion"))?;
     let object = get::get(api, target, version).await?;
-    render::answer(StatusCode::OK, &target.kind, wanted, &object)
+    let is_large = is_large_answer(wanted, std::slice::from_ref(&object));
+    let answer = async { render::answer(StatusCode::OK, &target.kind, wanted, &object) };
+    api.flow.capacity().large_work.run_if(is_large, &request.user, answer).await
 }
 
 pub async fn list(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
     let wanted = request.wanted(&target.kind)?;
     let selection = selection(target, &request.query)?;
     let listed = list::list(api, target, &selection, &list_options(&request.query)?).await?;
-    lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))
+    let is_large = is_large_answer(wanted, &listed.items);
+    let answer = async { lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers)) };
+    api.flow.capacity().large_work.run_if(is_large, &request.user, answer).await
 }
 
 pub async fn watch(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {

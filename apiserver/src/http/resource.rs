@@ -7,6 +7,7 @@ use futures::future::{BoxFuture, FutureExt};
 use http::HeaderMap;
 use tokio_util::sync::CancellationToken;
 
+use super::access::starting;
 use super::body::Answer;
 use super::negotiate::Wanted;
 use super::query::Query;
@@ -42,13 +43,28 @@ impl Request {
     }
 
     pub fn user_agent(&self) -> &str {
-        self.headers.get(http::header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default()
+        user_agent(&self.headers)
     }
+}
+
+pub(crate) fn user_agent(headers: &HeaderMap) -> &str {
+    let agent = headers.get(http::header::USER_AGENT);
+    agent.and_then(|value| std::str::from_utf8(value.as_bytes()).ok()).unwrap_or_default()
 }
 
 /// Subresources whose requests are tunnelled or streamed instead of answered here.
 pub fn is_connect(subresource: &str) -> bool {
     matches!(subresource, "log" | "exec" | "attach" | "portforward" | "proxy")
+}
+
+/// As [`kind_of`], but 503 for a resource whose definition may not be loaded yet: to a client, 404 means that the object is gone.
+pub(crate) fn served_kind(api: &Api, info: &RequestInfo) -> Result<Arc<Kind>, ApiError> {
+    let is_complete = api.is_bootstrapped();
+    let registry = api.registry.load();
+    if !is_complete && registry.kinds.lookup(&info.api_group, &info.api_version, &info.resource).is_none() {
+        return Err(starting());
+    }
+    kind_of(&registry, info).cloned()
 }
 
 /// The kind that a path names, if there is such a path and the verb fits it.
@@ -98,19 +114,27 @@ fn names_fit(info: &RequestInfo) -> bool {
 
 pub async fn serve(api: &Api, kind: Arc<Kind>, request: &Request) -> Result<Answer, ApiError> {
     let target = Target::from_info(kind, &request.info);
-    let kind = &target.kind;
     audited::sent(request);
     let mut answer = dispatch(api, &target, request).await?;
-    request.warnings.take().iter().for_each(|text| writing::warn(&mut answer, text));
-    if let Some(text) = &kind.deprecation {
-        request.audit.annotate("k8s.io/deprecated", "true");
-        writing::warn(&mut answer, text);
-    }
-    let writes = matches!(request.info.verb.as_str(), "create" | "update" | "patch");
-    if let Some(text) = kind.idle_warning().filter(|_| writes && target.subresource != "status") {
-        writing::warn(&mut answer, &text);
-    }
+    let of_kind = kind_warnings(&target, &request.info.verb, &request.audit);
+    request.warnings.take().iter().chain(&of_kind).for_each(|text| writing::warn(&mut answer, text));
     Ok(answer)
+}
+
+/// Warns about a kind that is deprecated or that nothing acts on. A deprecation is also noted for the audit log.
+pub(crate) fn kind_warnings(target: &Target, verb: &str, audit: &AuditContext) -> Vec<String> {
+    note_deprecation(target, audit);
+    let mut warnings: Vec<String> = target.kind.deprecation.iter().map(ToString::to_string).collect();
+    if matches!(verb, "create" | "update" | "patch") && target.subresource != "status" {
+        warnings.extend(target.kind.idle_warning());
+    }
+    warnings
+}
+
+pub(crate) fn note_deprecation(target: &Target, audit: &AuditContext) {
+    if target.kind.deprecation.is_some() {
+        audit.annotate("k8s.io/deprecated", "true");
+    }
 }
 
 /// Boxed, because a future is as large as its largest branch, and is copied by each layer around it.

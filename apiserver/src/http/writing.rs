@@ -13,6 +13,7 @@ use super::{lists, reading, render};
 use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError, GroupKind, Status, StatusDetails};
 use crate::kinds::Kind;
+use crate::limits;
 use crate::pipeline::body::{Decoded, plain};
 use crate::pipeline::{Api, Target, Writer, reviews};
 use crate::schema::FieldValidation;
@@ -24,7 +25,7 @@ use crate::verbs::{
 };
 use crate::warnings::fitting;
 
-const PATCH_TYPES: &[&str] = &[
+pub(crate) const PATCH_TYPES: &[&str] = &[
     "application/json-patch+json",
     "application/merge-patch+json",
     "application/strategic-merge-patch+json",
@@ -130,8 +131,7 @@ pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answ
         return Box::pin(apply_patch(api, target, &mut writer, request, wanted)).await;
     }
     if request.query.find("force").is_some() {
-        let error = FieldError::forbidden("force", "may not be specified for non-apply patch");
-        return Err(ApiError::invalid(&GroupKind::new("meta.k8s.io", "PatchOptions"), "", vec![error]));
+        return Err(force_without_apply());
     }
     let patch_type = match content_type {
         "application/json-patch+json" => PatchType::Json,
@@ -146,6 +146,11 @@ pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answ
     }
     let (object, warnings) = patch::patch(api, target, &writer, &patch).await?;
     Ok(warned(render::answer(StatusCode::OK, &target.kind, wanted, &object)?, &warnings))
+}
+
+pub(crate) fn force_without_apply() -> ApiError {
+    let error = FieldError::forbidden("force", "may not be specified for non-apply patch");
+    ApiError::invalid(&GroupKind::new("meta.k8s.io", "PatchOptions"), "", vec![error])
 }
 
 async fn apply_patch(
@@ -232,6 +237,7 @@ fn writer(request: &Request) -> Result<Writer, ApiError> {
         dry_run = true;
     }
     let named = request.query.text("fieldManager");
+    check_manager(&request.info.verb, named)?;
     let manager = if named.is_empty() { product_of(request.user_agent()) } else { named.to_owned() };
     let sent = request.query.text("fieldValidation");
     Ok(Writer {
@@ -246,10 +252,36 @@ fn writer(request: &Request) -> Result<Writer, ApiError> {
     })
 }
 
+/// The name is stored in the object's managed fields.
+pub(crate) fn check_manager(verb: &str, name: &str) -> Result<(), ApiError> {
+    let options = match verb {
+        "create" => "CreateOptions",
+        "update" => "UpdateOptions",
+        "patch" => "PatchOptions",
+        _ => return Ok(()),
+    };
+    let error = if name.len() > limits::FIELD_MANAGER_BYTES {
+        FieldError::too_long("fieldManager", limits::FIELD_MANAGER_BYTES)
+    } else if let Some((at, letter)) = name.char_indices().find(|(_, letter)| letter.is_control()) {
+        let why = format!("invalid character U+{:04X} (at position {at})", u32::from(letter));
+        FieldError::invalid("fieldManager", name, why)
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::invalid(&GroupKind::new("meta.k8s.io", options), "", vec![error]))
+}
+
 /// `kubectl` of `kubectl/v1.32.0 (linux/amd64) …`; what managedFields names without `fieldManager`.
 pub fn product_of(user_agent: &str) -> String {
     let product = user_agent.split('/').next().unwrap_or_default();
-    if product.is_empty() { "unknown".to_owned() } else { product.chars().take(128).collect() }
+    let mut name = String::new();
+    for letter in product.chars().filter(|letter| !letter.is_control()) {
+        if name.len() + letter.len_utf8() > limits::FIELD_MANAGER_BYTES {
+            break;
+        }
+        name.push(letter);
+    }
+    if name.is_empty() { "unknown".to_owned() } else { name }
 }
 
 fn decoded(kind: &Kind, request: &Request) -> Result<Decoded, ApiError> {

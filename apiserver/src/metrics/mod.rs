@@ -6,6 +6,7 @@
 mod admission;
 mod buckets;
 mod health;
+mod impersonation;
 mod objects;
 mod peak;
 mod process;
@@ -22,6 +23,7 @@ use prometheus_client::registry::Registry;
 pub use admission::{AdmissionMetrics, Rejection, Step, WebhookCall};
 pub use buckets::Buckets;
 pub use health::HealthMetrics;
+pub(crate) use impersonation::ImpersonationMetrics;
 pub use peak::InFlight;
 pub use requests::{LongRunning, Manner, Outcome, Requests, Subject};
 pub use store::{Operation, StoreMetrics};
@@ -41,6 +43,7 @@ pub struct Metrics {
     pub admission: AdmissionMetrics,
     pub flow: FlowMetrics,
     pub health: HealthMetrics,
+    pub(crate) impersonation: ImpersonationMetrics,
     storage_bytes: Gauge,
 }
 
@@ -81,6 +84,7 @@ impl Metrics {
             admission: AdmissionMetrics::new(&mut registry),
             flow: FlowMetrics::new(&mut registry),
             health,
+            impersonation: ImpersonationMetrics::new(&mut registry),
             storage_bytes: storage.get_or_create_owned(&[("storage_cluster_id", "etcd-0")]),
             registry,
             slis,

@@ -28,6 +28,7 @@ use crate::http::query::{Query, decode};
 use crate::kinds::Kind;
 use crate::pipeline::{Api, Target};
 use crate::request::{RequestInfo, User};
+use crate::sharing::Consumer;
 
 use links::Links;
 pub use links::forget_origins;
@@ -35,7 +36,23 @@ pub use probe::healthz;
 pub(crate) use upstream::{HOP, onward_headers};
 pub use upstream::{Kubelets, KubeletsError};
 
+/// Takes no seat of flow control, because it lasts. It is charged for its connection instead.
 pub async fn connect(
+    api: &Api,
+    kind: Arc<Kind>,
+    mut request: Request<Incoming>,
+    info: &RequestInfo,
+    query: &Query,
+    user: User,
+) -> Result<Answer, ApiError> {
+    let connection = Arc::new(api.flow.capacity().upstreams.take(Consumer::of(&user), 1)?);
+    // A tunnel outlasts the answer, and keeps the extensions.
+    request.extensions_mut().insert(connection.clone());
+    let answer = open(api, kind, request, info, query, user).await?;
+    Ok(body::holding(answer, connection))
+}
+
+async fn open(
     api: &Api,
     kind: Arc<Kind>,
     request: Request<Incoming>,
@@ -43,7 +60,7 @@ pub async fn connect(
     query: &Query,
     user: User,
 ) -> Result<Answer, ApiError> {
-    let place = Target::from_info(kind, info);
+    let (place, consumer) = (Target::from_info(kind, info), Consumer::of(&user));
     // To read logs is no connection.
     let options = match info.subresource.as_str() {
         "log" => Value::Null,
@@ -64,7 +81,7 @@ pub async fn connect(
         ("pods", "exec") => target::exec(api, &place, &options, "exec").await?,
         ("pods", "attach") => target::exec(api, &place, &options, "attach").await?,
         ("pods", "portforward") => target::port_forward(api, &place, &options).await?,
-        (_, "proxy") => return proxied(api, &place, request, info).await,
+        (_, "proxy") => return proxied(api, &place, request, info, consumer).await,
         _ => return Err(ApiError::unknown_resource()),
     };
     upstream::forward(&api.kubelets, &upstream, request).await
@@ -75,6 +92,7 @@ async fn proxied(
     place: &Target,
     request: Request<Incoming>,
     info: &RequestInfo,
+    consumer: Consumer,
 ) -> Result<Answer, ApiError> {
     let (prefix, path) = split_path(request.uri().path(), info)?;
     let query = request.uri().query().map_or_else(String::new, |query| format!("?{query}"));
@@ -93,7 +111,8 @@ async fn proxied(
     let asked = request.headers().get(HOST).and_then(|host| host.to_str().ok()).map(str::to_owned);
     let asked = asked.or_else(|| request.uri().authority().map(ToString::to_string)).unwrap_or_default();
     let links = Links { prefix: prefix.to_owned(), target: upstream.authority(), asked };
-    upstream::forward_page(&api.kubelets, &upstream, request, &links).await
+    let memory = api.flow.capacity().pages.open(consumer);
+    upstream::forward_page(&api.kubelets, &upstream, request, &links, memory).await
 }
 
 fn moved(location: &str) -> Result<Answer, ApiError> {

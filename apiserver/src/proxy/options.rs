@@ -18,7 +18,7 @@ pub(super) async fn admitted(
     user: User,
     audit: AuditContext,
 ) -> Result<Value, ApiError> {
-    let options = of(place, info, query);
+    let options = of(place, info, query)?;
     let writer = Writer { user, audit, is_own: false, ..Writer::apiserver() };
     let mut context = api.admission_context(Operation::Connect, place, &writer);
     context.options = crate::admission::Options::Connect;
@@ -32,7 +32,7 @@ pub(super) async fn admitted(
 }
 
 /// What is false or empty is not there.
-fn of(place: &Target, info: &RequestInfo, query: &Query) -> Value {
+fn of(place: &Target, info: &RequestInfo, query: &Query) -> Result<Value, ApiError> {
     let mut options = Map::new();
     let kind = place.kind.subresource(&place.subresource).map_or("", |below| below.kind_of(&place.kind));
     options.insert("kind".into(), kind.into());
@@ -42,7 +42,12 @@ fn of(place: &Target, info: &RequestInfo, query: &Query) -> Value {
             options.insert("path".into(), info.rest.as_str().into());
         }
         "portforward" => {
-            let ports: Vec<i64> = query.all("ports").filter_map(|port| port.parse().ok()).collect();
+            let number = |port: &str| {
+                port.parse::<u16>()
+                    .map_err(|_| ApiError::bad_request(format!("ports: {port:?} is not a port number")))
+            };
+            let ports = query.all("ports").flat_map(|list| list.split(',')).map(number);
+            let ports = ports.collect::<Result<Vec<_>, _>>()?;
             if !ports.is_empty() {
                 options.insert("ports".into(), ports.into());
             }
@@ -61,5 +66,5 @@ fn of(place: &Target, info: &RequestInfo, query: &Query) -> Value {
         }
         _ => {}
     }
-    Value::Object(options)
+    Ok(Value::Object(options))
 }

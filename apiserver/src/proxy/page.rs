@@ -9,36 +9,59 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use http_body_util::BodyExt;
 
 use super::links::Links;
+use crate::cel;
 use crate::error::ApiError;
 use crate::http::body::{self, Answer};
 use crate::limits;
+use crate::sharing::Share;
 
-/// Anything but HTML passes as it comes; so do pages that are too large, or compressed in a way that is not known.
-pub async fn with_links(answer: Answer, links: &Links) -> Result<Answer, ApiError> {
+/// Anything but HTML passes as it comes; so do pages that are too large, or compressed in a way that is not known. What is held
+/// is charged to `memory` until it has been sent; 429 beyond that share.
+pub async fn with_links(answer: Answer, links: &Links, mut memory: Share) -> Result<Answer, ApiError> {
     let Some(packing) = packing(answer.headers()) else { return Ok(answer) };
     let (mut parts, incoming) = answer.into_parts();
     let mut rest = incoming.into_data_stream();
     let mut page = BytesMut::new();
     while page.len() <= limits::PROXIED_PAGE_BYTES {
         match rest.next().await {
-            Some(Ok(chunk)) => page.extend_from_slice(&chunk),
+            Some(Ok(chunk)) => {
+                memory.grow(chunk.len())?;
+                page.extend_from_slice(&chunk);
+            }
             Some(Err(error)) => {
                 let why = format!("error trying to reach service: {error}");
                 return Err(ApiError::service_unavailable(why));
             }
             None => {
                 let page = page.freeze();
-                let Some(plain) = unpacked(packing, &page) else {
-                    return Ok(Answer::from_parts(parts, body::full(page)));
+                let rewritten =
+                    cel::aside(|| unpacked(packing, &page).map(|plain| links.rewrite_page(&plain)));
+                let Some(rewritten) = rewritten else {
+                    return Ok(Answer::from_parts(parts, body::full(charged(page, memory))));
                 };
+                memory.grow(rewritten.len().saturating_sub(page.len()))?;
                 parts.headers.remove(CONTENT_LENGTH);
                 parts.headers.remove(CONTENT_ENCODING);
-                return Ok(Answer::from_parts(parts, body::full(links.rewrite_page(&plain))));
+                return Ok(Answer::from_parts(parts, body::full(charged(rewritten.into(), memory))));
             }
         }
     }
-    let begun = stream::once(std::future::ready(Ok(page.freeze())));
+    let begun = stream::once(std::future::ready(Ok(charged(page.freeze(), memory))));
     Ok(Answer::from_parts(parts, body::stream(begun.chain(rest))))
+}
+
+/// The share goes with the bytes, which the connection keeps for a client that does not read.
+fn charged(bytes: Bytes, share: Share) -> Bytes {
+    struct Charged {
+        bytes: Bytes,
+        _share: Share,
+    }
+    impl AsRef<[u8]> for Charged {
+        fn as_ref(&self) -> &[u8] {
+            &self.bytes
+        }
+    }
+    Bytes::from_owner(Charged { bytes, _share: share })
 }
 
 #[derive(Clone, Copy)]
@@ -68,5 +91,28 @@ fn unpacked(packing: Packing, page: &Bytes) -> Option<Bytes> {
             flate2::read::GzDecoder::new(page.as_ref()).take(most + 1).read_to_end(&mut plain).ok()?;
             (plain.len() <= limits::PROXIED_PAGE_BYTES).then(|| Bytes::from(plain))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http::StatusCode;
+
+    use super::*;
+    use crate::sharing::{Budget, Consumer};
+
+    #[tokio::test]
+    async fn a_page_is_charged_until_it_has_been_sent() {
+        let budget = Budget::shared("bytes", 4000);
+        let links = Links { prefix: "/p".into(), target: "pod".into(), asked: "api".into() };
+        let page = |user: &str| {
+            let answer = body::respond(StatusCode::OK, "text/html", vec![b'a'; 600]);
+            with_links(answer, &links, budget.open(Consumer::named(user)))
+        };
+        let unread = page("jane").await.expect("a page");
+        assert_eq!(page("jane").await.expect_err("her share is used up").code(), 429);
+        page("joe").await.expect("another user has room");
+        drop(unread);
+        page("jane").await.expect("room again");
     }
 }

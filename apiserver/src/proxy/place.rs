@@ -10,8 +10,8 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::target::{Scheme, Upstream, kubelet};
-use crate::cache::Reader;
-use crate::error::{ApiError, GroupResource};
+use crate::cache::{Reader, core_object};
+use crate::error::ApiError;
 use crate::kinds::{self, Kind};
 use crate::pipeline::{Api, Target};
 
@@ -74,9 +74,8 @@ pub async fn pod(api: &Api, target: &Target, path: String) -> Result<Upstream, A
 /// To one of the pods behind the service.
 pub fn service(api: &Api, target: &Target, path: String) -> Result<Upstream, ApiError> {
     let named = Named::parse(&target.name, "service")?;
-    let find = |plural: &str, name: &str| -> Result<Value, ApiError> {
-        let found = api.cache.get(core(plural)?, &target.namespace, name);
-        Ok(found.ok_or_else(|| ApiError::not_found(&GroupResource::new("", plural), name))?.value())
+    let find = |plural: &str, name: &str| {
+        core_object(&api.cache, plural, &target.namespace, name).map(|object| object.value())
     };
     let port_name = match named.port.parse::<u64>() {
         Ok(number) => name_of_port(&find("services", named.name)?, named.name, number)?,

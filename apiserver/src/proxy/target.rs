@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
+use crate::cache::core_object;
 use crate::error::ApiError;
 use crate::http::query::{Query, encode};
-use crate::kinds;
 use crate::kinds::walk::{items, text};
 use crate::pipeline::{Api, Target};
 
@@ -84,12 +84,7 @@ pub async fn port_forward(api: &Api, target: &Target, wish: &Value) -> Result<Up
 
 /// The address that the node says; a node is trusted with its own pods, not with what people send through it (`place`).
 pub(super) fn kubelet(api: &Api, node: &str, path_and_query: String) -> Result<Upstream, ApiError> {
-    use crate::cache::Reader;
-    let kind = kinds::lookup("", "v1", "nodes").ok_or_else(ApiError::unknown_resource)?;
-    let found = api.cache.get(kind, "", node);
-    let node_value = found
-        .ok_or_else(|| ApiError::not_found(&crate::error::GroupResource::new("", "nodes"), node))?
-        .value();
+    let node_value = core_object(&api.cache, "nodes", "", node)?.value();
     let status = &node_value["status"];
     let host = api
         .kubelets

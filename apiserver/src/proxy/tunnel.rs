@@ -1,16 +1,15 @@
 //! Copies bytes both ways between two upgraded connections until both sides are done.
 
+use http::Extensions;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tracing::Instrument;
 
-use crate::audit::AuditContext;
 use crate::limits;
-use crate::metrics::LongRunning;
 
-/// Returns at once; the copying starts when both sides have switched protocols. `open` is dropped when it ends: what counts the
-/// request, and its audit events.
-pub fn start(client: OnUpgrade, backend: OnUpgrade, open: (Option<LongRunning>, Option<AuditContext>)) {
+/// Returns at once; the copying starts when both sides have switched protocols. `open` is dropped when it ends: the request's
+/// extensions, which hold its metric, its audit events and its share of the connections.
+pub fn start(client: OnUpgrade, backend: OnUpgrade, open: Extensions) {
     let copying = async move {
         let _open = open;
         let (client, backend) = match tokio::try_join!(client, backend) {

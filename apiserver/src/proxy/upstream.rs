@@ -29,9 +29,9 @@ use super::{page, tunnel};
 use crate::error::ApiError;
 use crate::http::body::{Answer, BoxError};
 use crate::limits;
-use crate::metrics::LongRunning;
 use crate::pki::ServingFiles;
 use crate::serving;
+use crate::sharing::Share;
 
 /// How we present ourselves to kubelets, and which of a node's addresses we use.
 #[derive(Clone)]
@@ -119,6 +119,7 @@ pub async fn forward_page<B>(
     upstream: &Upstream,
     request: Request<B>,
     links: &Links,
+    memory: Share,
 ) -> Result<Answer, ApiError>
 where
     B: http_body::Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
@@ -136,7 +137,7 @@ where
         return Ok(answer);
     }
     links.rewrite_headers(answer.headers_mut());
-    page::with_links(answer, links).await
+    page::with_links(answer, links, memory).await
 }
 
 static FORWARDED_URI: HeaderName = HeaderName::from_static("x-forwarded-uri");
@@ -159,7 +160,7 @@ where
     let mut response = open(kubelets, upstream, onward).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS && parts.headers.contains_key(UPGRADE) {
         // The handle of our client's side lives in the parts of its request.
-        let open = (parts.extensions.get::<LongRunning>().cloned(), parts.extensions.get().cloned());
+        let open = parts.extensions.clone();
         let client = hyper::upgrade::on(Request::from_parts(parts, ()));
         tunnel::start(client, hyper::upgrade::on(&mut response), open);
     }
@@ -236,6 +237,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::sharing::{Budget, Consumer};
 
     /// What the server behind the proxy is asked, and what the client gets for its answer.
     async fn ask(answer: &'static str) -> (String, Answer) {
@@ -263,7 +265,8 @@ mod tests {
         let links = Links { prefix: "/p/proxy".into(), target: upstream.authority(), asked: "api".into() };
         let request = Request::get("/p/proxy/a?b=c").header(AUTHORIZATION, "Bearer x");
         let request = request.body(Full::<Bytes>::default()).expect("a request");
-        let answer = forward_page(&kubelets, &upstream, request, &links).await.expect("an answer");
+        let memory = Budget::shared("bytes", limits::PROXIED_PAGES_BYTES).open(Consumer::named("jane"));
+        let answer = forward_page(&kubelets, &upstream, request, &links, memory).await.expect("an answer");
         (asked.await.expect("the server ends"), answer)
     }
 

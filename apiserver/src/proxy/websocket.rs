@@ -20,7 +20,6 @@ use tokio::sync::mpsc;
 
 use super::target::Upstream;
 use super::upstream::{self, Kubelets};
-use crate::audit::AuditContext;
 use crate::error::ApiError;
 use crate::http::body::{self, Answer, BoxError};
 use crate::limits;
@@ -83,10 +82,10 @@ pub async fn logs(
         headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(protocol));
     }
     let opcode = if protocol == Some(BASE64) { TEXT } else { BINARY };
-    let audit = request.extensions().get::<AuditContext>().cloned();
+    let open = request.extensions().clone();
     tokio::spawn(async move {
-        // The request's events end with it.
-        let _audit = audit;
+        // The request's audit events and its share of the connections end with it.
+        let _open = open;
         if let Err(error) = send(hyper::upgrade::on(request), answered.into_body(), opcode).await {
             tracing::debug!(error, "logs over WebSocket ended");
         }

@@ -99,6 +99,7 @@ impl Keeper {
             loop {
                 news.mark_unchanged();
                 let Progress { is_loaded, is_settled } = self.reconcile(&resource).await;
+                self.api.registry.note_definitions();
                 if is_loaded && let Some(synced) = synced.take() {
                     // Fails only if nobody waits for the start any more.
                     let _ = synced.send(());

@@ -8,6 +8,7 @@ mod emptying;
 mod keeper;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
@@ -79,15 +80,29 @@ impl Registry {
 pub struct Current {
     registry: ArcSwap<Registry>,
     news: watch::Sender<()>,
+    has_definitions: AtomicBool,
 }
 
 impl Current {
     pub fn new(registry: Registry) -> Current {
-        Current { registry: ArcSwap::from_pointee(registry), news: watch::channel(()).0 }
+        Current {
+            registry: ArcSwap::from_pointee(registry),
+            news: watch::channel(()).0,
+            has_definitions: AtomicBool::new(false),
+        }
     }
 
     pub fn load(&self) -> Arc<Registry> {
         self.registry.load_full()
+    }
+
+    /// Whether the stored definitions and API services have been looked at since the server started.
+    pub(crate) fn has_definitions(&self) -> bool {
+        self.has_definitions.load(Ordering::Acquire)
+    }
+
+    fn note_definitions(&self) {
+        self.has_definitions.store(true, Ordering::Release);
     }
 
     /// Told of each other registry.

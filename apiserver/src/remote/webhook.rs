@@ -12,18 +12,19 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT}
 use http::{HeaderValue, Request, Response, StatusCode, Uri};
 use http_body_util::Full;
 use serde_json::Value;
-use tokio::sync::Semaphore;
 
 use super::https::Schemes;
 use super::kubeconfig::{Connection, KubeconfigError};
 use crate::limits;
+use crate::request::User;
+use crate::sharing::{Consumer, Slots};
 
 pub struct RemoteWebhook {
     connection: Connection,
     url: Uri,
     timeout: Duration,
     /// One that hangs must not use up the connections of this process.
-    calls: Semaphore,
+    calls: Slots,
 }
 
 /// Why there is no answer.
@@ -47,7 +48,7 @@ impl RemoteWebhook {
 
     fn of(connection: Connection, timeout: Duration) -> RemoteWebhook {
         let url = with_timeout(&connection.server, timeout);
-        RemoteWebhook { connection, url, timeout, calls: Semaphore::new(limits::WEBHOOK_CALLS) }
+        RemoteWebhook { connection, url, timeout, calls: Slots::new(limits::WEBHOOK_CALLS) }
     }
 
     /// Posts a body once. Nothing is read from the answer but whether it is a success.
@@ -58,9 +59,14 @@ impl RemoteWebhook {
 
     /// Posts a value and reads the answer. What may pass by itself is tried again, with growing pauses.
     pub async fn ask(&self, body: &Value) -> Result<Value, CallError> {
+        self.ask_for(&Consumer::of(&User::anonymous()), body).await
+    }
+
+    /// As `ask`, for a known user, whose questions cannot take all connections.
+    pub(crate) async fn ask_for(&self, consumer: &Consumer, body: &Value) -> Result<Value, CallError> {
         let body = Bytes::from(body.to_string());
         let attempts = async {
-            let _place = self.calls.acquire().await;
+            let _place = self.calls.acquire(consumer).await;
             let mut pause = limits::WEBHOOK_RETRY_PAUSE;
             for _ in 1..limits::WEBHOOK_ATTEMPTS {
                 match self.attempt(body.clone()).await {

@@ -1,0 +1,214 @@
+//! One subscription of a watch stream, from its authorization to its last answer.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use balsa_proto::resources as pb;
+use balsa_proto::resources::watch_response::Response as Told;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::outbox::{Closed, Outbox};
+use super::progress::Progress;
+use crate::cache::EventKind;
+use crate::error::ApiError;
+use crate::flowcontrol::Listing;
+use crate::grpc::call::Call;
+use crate::grpc::{Selected, Selectors, placed, pod_addresses, selected, to_status};
+use crate::http::negotiate::META_V1;
+use crate::http::render;
+use crate::http::resource::note_deprecation;
+use crate::kinds::Kind;
+use crate::limits;
+use crate::metrics::{Manner, Sent, Subject};
+use crate::pipeline::SharedApi;
+use crate::serving;
+use crate::verbs::select::Selection;
+use crate::verbs::watch::{Given, Start, Watcher, watch as open};
+
+pub struct Subscription {
+    api: SharedApi,
+    call: Call,
+    create: pb::WatchCreate,
+    form: Form,
+    began: Instant,
+    out: Outbox,
+    progress: Arc<Progress>,
+    reports: watch::Receiver<u64>,
+}
+
+/// The part of each object that is sent.
+#[derive(Clone, Copy)]
+enum Form {
+    Whole,
+    Metadata,
+    PodAddresses,
+}
+
+/// Why a subscription is over.
+enum End {
+    Closed,
+    Compacted,
+    Failed(ApiError),
+}
+
+impl From<Closed> for End {
+    fn from(_: Closed) -> End {
+        End::Closed
+    }
+}
+
+impl Subscription {
+    pub fn new(
+        api: SharedApi,
+        call: Call,
+        create: pb::WatchCreate,
+        out: Outbox,
+        progress: Arc<Progress>,
+    ) -> Subscription {
+        let form = match create.projection() {
+            // The caller may see no more, whichever projection it asks for.
+            _ if create.target.as_ref().is_some_and(pod_addresses::is_meant) => Form::PodAddresses,
+            pb::Projection::Metadata => Form::Metadata,
+            pb::Projection::Full => Form::Whole,
+        };
+        Subscription {
+            api,
+            call,
+            create,
+            form,
+            began: Instant::now(),
+            out,
+            reports: progress.subscribe(),
+            progress,
+        }
+    }
+
+    /// Cancels `token` before its last answer, so that the client may use the id again as soon as it reads that.
+    pub async fn run(mut self, token: CancellationToken) {
+        let end = token.run_until_cancelled(self.serve()).await;
+        token.cancel();
+        match end {
+            None | Some(End::Closed) => {}
+            Some(End::Compacted) => {
+                let mark = pb::WatchMark { resource_version: self.api.cache.revision() };
+                let _ = self.tell(Told::Compacted(mark)).await;
+            }
+            Some(End::Failed(error)) if error.code() == 401 => self.out.fail(to_status(&error)),
+            Some(End::Failed(error)) => self.out.end(self.create.watch_id, &error).await,
+        }
+    }
+
+    async fn serve(&mut self) -> End {
+        // Boxed, so that a subscription that runs for an hour does not keep the memory of its start.
+        let opened = Box::pin(self.open()).await;
+        if let Some(subject) = serving::subject() {
+            self.api.metrics.requests.count(&subject, opened.as_ref().map_or_else(ApiError::code, |_| 200));
+        }
+        let (selected, mut watcher) = match opened {
+            Ok(opened) => opened,
+            Err(error) => {
+                self.call.ends(0, Err(&error)).await;
+                return if error.code() == 410 { End::Compacted } else { End::Failed(error) };
+            }
+        };
+        let Selected { info, target, .. } = &*selected;
+        let metrics = &self.api.metrics;
+        let _open = metrics.requests.run_long(&Subject::of(info, Some(&target.kind), Manner::default()));
+        let sent = metrics.watches.begin(&target.kind, &target.namespace, &target.name);
+        note_deprecation(target, &self.call.audit());
+        self.call.starts().await;
+        loop {
+            if let Err(end) = self.step(&target.kind, &mut watcher, &sent).await {
+                return end;
+            }
+        }
+    }
+
+    async fn open(&self) -> Result<(Arc<Selected>, Watcher), ApiError> {
+        let (api, create) = (&self.api, &self.create);
+        let selectors = Selectors { field: &create.field_selector, label: &create.label_selector };
+        let found = Arc::new(selected(api, &self.call, "watch", create.target.clone(), selectors).await?);
+        self.progress.grant(found.clone());
+        let selection = Selection::parse(&found.target, &create.label_selector, &create.field_selector)?;
+        let start = match create.resource_version {
+            0 => Start::State { at_least: None, marks_end: true },
+            revision => Start::After(revision),
+        };
+        let sends_state = matches!(start, Start::State { .. });
+        let listing = Listing { has_selector: !selection.takes_all(), sends_state, ..Listing::default() };
+        let place = placed(api, &found, listing).await?;
+        let watcher = open(api, &found.target, selection, start, Arc::new(place)).await?;
+        Ok((found, watcher))
+    }
+
+    /// Waits for events or a revision to report, and sends them.
+    async fn step(&mut self, kind: &Kind, watcher: &mut Watcher, sent: &Sent) -> Result<(), End> {
+        let report = tokio::select! {
+            () = watcher.ready() => None,
+            Ok(()) = self.reports.changed() => Some(*self.reports.borrow_and_update()),
+        };
+        while self.send_batch(kind, watcher, sent).await? {}
+        if let Some(revision) = report {
+            self.tell(Told::Progress(pb::WatchMark { resource_version: watcher.bookmark(revision) })).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns true if there may be more.
+    async fn send_batch(&self, kind: &Kind, watcher: &mut Watcher, sent: &Sent) -> Result<bool, End> {
+        let mut given = Vec::new();
+        let more = watcher.take(&mut given).map_err(|_| End::Compacted)?;
+        watcher.convert(&self.api.cache, kind, &mut given).await.map_err(End::Failed)?;
+        let (mut rest, synced) = match given.as_slice() {
+            [rest @ .., Given::InitialEnd(revision)] => (rest, Some(*revision)),
+            all => (all, None),
+        };
+        while !rest.is_empty() {
+            self.out.send(self.create.watch_id, || self.chunk(kind, &mut rest, sent)).await?;
+        }
+        if let Some(resource_version) = synced {
+            sent.state(self.began.elapsed());
+            self.tell(Told::Synced(pb::WatchMark { resource_version })).await?;
+        }
+        Ok(more)
+    }
+
+    /// Encodes events from the front of `rest` until they fill a chunk.
+    fn chunk(&self, kind: &Kind, rest: &mut &[Given], sent: &Sent) -> Told {
+        let (mut events, mut size_bytes) = (Vec::new(), 0);
+        while size_bytes < limits::LIST_CHUNK_BYTES
+            && let Some(given) = rest.split_off_first()
+        {
+            let Some(event) = self.event(kind, given) else { continue };
+            sent.event(event.json.len());
+            size_bytes += event.json.len();
+            events.push(event);
+        }
+        Told::Events(pb::WatchEvents { events })
+    }
+
+    fn event(&self, kind: &Kind, given: &Given) -> Option<pb::WatchEvent> {
+        let object = given.object()?;
+        let json = match (self.form, given) {
+            (Form::Whole, Given::Event(seen_as, event))
+                if kind.is_working_form() && *seen_as == event.kind =>
+            {
+                event.json_object()
+            }
+            (Form::Whole, _) => render::object_json(kind, &object),
+            (Form::Metadata, _) => render::metadata_json(META_V1, &object),
+            (Form::PodAddresses, _) => pod_addresses::json(&object),
+        };
+        let r#type = match given.kind() {
+            EventKind::Added => pb::watch_event::Type::Added,
+            EventKind::Modified => pb::watch_event::Type::Modified,
+            EventKind::Deleted => pb::watch_event::Type::Deleted,
+        };
+        Some(pb::WatchEvent { r#type: r#type as i32, json, resource_version: object.revision })
+    }
+
+    async fn tell(&self, told: Told) -> Result<(), Closed> {
+        self.out.send(self.create.watch_id, || told).await
+    }
+}

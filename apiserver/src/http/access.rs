@@ -1,0 +1,123 @@
+//! Decides whether a request may go on. REST asks once per request and gRPC once per message, through the same functions.
+//!
+//! Order: authentication, the first audit event, impersonation, withdrawn credentials, authorization.
+
+use std::sync::Arc;
+
+use balsa_proto::flags::kubernetes::Feature;
+use http::HeaderMap;
+use http::header::AUTHORIZATION;
+
+use super::audited;
+use super::extension::Extension;
+use super::serve::PeerCertificates;
+use crate::audit::{Arrival, AuditContext};
+use crate::authn;
+use crate::error::{ApiError, StatusDetails};
+use crate::pipeline::Api;
+use crate::request::{RequestInfo, User};
+
+/// What the decision needs besides the request.
+#[derive(Clone, Default)]
+pub(crate) struct Access {
+    pub peer: PeerCertificates,
+    pub extension: Option<Arc<dyn Extension>>,
+}
+
+impl Access {
+    /// Returns the caller. A failure is audited here, because the request gets no further.
+    pub async fn authenticate(
+        &self,
+        api: &Api,
+        headers: &HeaderMap,
+        info: &RequestInfo,
+        arrival: Option<&Arc<Arrival>>,
+    ) -> Result<User, ApiError> {
+        let error = match api.authenticator.authenticate(&self.peer, headers, &info.path).await {
+            Ok(caller) => return Ok(caller),
+            Err(error) => error,
+        };
+        if let Some(arrival) = arrival {
+            Box::pin(audited::failed_authentication(&api.auditor, info, arrival, headers, &self.peer)).await;
+        }
+        // Tokens are checked against cached accounts and Secrets.
+        let is_undecided = headers.contains_key(AUTHORIZATION) && !api.cache.is_filled();
+        Err(if is_undecided { starting() } else { error })
+    }
+
+    /// Returns the user that the request acts as.
+    pub async fn authorize(
+        &self,
+        api: &Api,
+        caller: User,
+        headers: &HeaderMap,
+        info: &RequestInfo,
+        audit: Option<&AuditContext>,
+    ) -> Result<User, ApiError> {
+        // Read first: the cache may fill between a refusal and this look at it.
+        let knows_roles = api.cache.is_filled();
+        let refusal = |error: ApiError| if error.code() == 403 && !knows_roles { starting() } else { error };
+        let mut user = caller;
+        if authn::is_impersonation(headers) {
+            self.check_withdrawn(&user)?;
+            user = Box::pin(impersonate(api, user, headers, info, audit)).await.map_err(refusal)?;
+        }
+        self.check_withdrawn(&user)?;
+        api.authorizer.require_noted(&user, info, audit).await.map_err(refusal)?;
+        Ok(user)
+    }
+
+    fn check_withdrawn(&self, user: &User) -> Result<(), ApiError> {
+        self.extension.as_ref().map_or(Ok(()), |extension| extension.admit(user))
+    }
+}
+
+async fn impersonate(
+    api: &Api,
+    caller: User,
+    headers: &HeaderMap,
+    info: &RequestInfo,
+    audit: Option<&AuditContext>,
+) -> Result<User, ApiError> {
+    let (user, constraint) = if api.features.has(Feature::ConstrainedImpersonation) {
+        let metrics = &api.metrics.impersonation;
+        authn::impersonate_for(&api.authorizer, metrics, caller, headers, info).await?
+    } else {
+        (authn::impersonate(&api.authorizer, caller, headers).await?, None)
+    };
+    if let Some(audit) = audit {
+        audit.impersonates_under(&user, constraint);
+    }
+    Ok(user)
+}
+
+/// Replaces a refusal, a 404 or a partial list that only means that the server has not read the store yet.
+pub(crate) fn starting() -> ApiError {
+    let details = StatusDetails { retry_after_seconds: Some(1), ..StatusDetails::default() };
+    let why = "the API server has not loaded its state from the store yet; try again";
+    ApiError::new(503, "ServiceUnavailable", why, Some(details))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::resource::served_kind;
+    use crate::without_store;
+
+    #[tokio::test]
+    async fn what_is_not_loaded_yet_is_neither_absent_nor_refused() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (api, access) = (without_store::api(directory.path()), Access::default());
+        let info = RequestInfo::parse("GET", "/apis/example.com/v1/widgets/w", "");
+        let mut headers = HeaderMap::new();
+        headers.insert(AUTHORIZATION, "Bearer of-an-account".parse().expect("a value"));
+        let errors = [
+            access.authenticate(&api, &headers, &info, None).await.err(),
+            access.authorize(&api, User::anonymous(), &headers, &info, None).await.err(),
+            served_kind(&api, &info).err(),
+        ];
+        assert_eq!(errors.map(|error| error.map(|error| error.code())), [Some(503); 3]);
+        api.set_bootstrapped();
+        assert_eq!(served_kind(&api, &info).err().map(|error| error.code()), Some(404));
+    }
+}

@@ -1,0 +1,30 @@
+//! A server for tests whose store never answers, so that its cache stays empty.
+
+use clap::Parser;
+
+use crate::audit::Auditor;
+use crate::cache::Cache;
+use crate::pipeline::SharedApi;
+use crate::storage::Store;
+use crate::{Args, kinds};
+
+#[derive(Parser)]
+struct Cli {
+    #[command(flatten)]
+    args: Args,
+}
+
+/// Its certificates are made in `directory`.
+pub fn api(directory: &std::path::Path) -> SharedApi {
+    let store =
+        std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("its address");
+    let words = [
+        "apiserver".to_owned(),
+        format!("--etcd-servers=http://{store}"),
+        "--bind-address=127.0.0.1".to_owned(),
+        format!("--cert-dir={}", directory.display()),
+    ];
+    let config = Cli::parse_from(words).args.into_config().expect("a configuration");
+    let store = Store::connect(&config.etcd).expect("an address");
+    crate::run::api(config, Auditor::default(), store, Cache::new(kinds::all())).expect("a server").0
+}
