@@ -6,6 +6,7 @@ mod custom;
 mod encodings;
 mod flags;
 mod flow;
+mod grpc;
 mod guards;
 mod harness;
 mod identity;

@@ -148,13 +148,18 @@ impl Cluster {
 
     /// An administrator's bare connection to the other door.
     pub fn resources(&self) -> ResourcesClient<Channel> {
-        let CertKey { cert_pem, key_pem } =
-            self.pki.issue_client("admin", &["system:masters"]).expect("a certificate");
-        let tls = ClientTlsConfig::new()
-            .ca_certificate(Certificate::from_pem(self.pki.ca_pem()))
-            .identity(Identity::from_pem(cert_pem, key_pem));
+        ResourcesClient::new(self.channel(Some(("admin", &["system:masters"]))))
+    }
+
+    /// An HTTP/2 connection for gRPC, of a user in these groups or without credentials.
+    pub fn channel(&self, user: Option<(&str, &[&str])>) -> Channel {
+        let mut tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(self.pki.ca_pem()));
+        if let Some((name, groups)) = user {
+            let CertKey { cert_pem, key_pem } = self.pki.issue_client(name, groups).expect("a certificate");
+            tls = tls.identity(Identity::from_pem(cert_pem, key_pem));
+        }
         let endpoint = Endpoint::from_shared(format!("https://localhost:{}", self.port)).expect("a URL");
-        ResourcesClient::new(endpoint.tls_config(tls).expect("a certificate").connect_lazy())
+        endpoint.tls_config(tls).expect("a certificate").connect_lazy()
     }
 
     pub fn nobody(&self) -> Client {
