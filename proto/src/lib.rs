@@ -15,6 +15,7 @@
 //! | [`certified_key`] | a certificate paired with its key | |
 //! | [`grpc_target`] | a gRPC server's address with its TLS settings | |
 //! | [`listener`] | deadlines and per-peer limits for the connections of a port | |
+//! | [`signing_request`] | the one parser of certificate signing requests | RFC 2986 |
 //! | [`reloading_cert`] | the certificate that one shows in TLS, renewed without a restart | |
 //! | [`named_certs`] | several certificates on one port | |
 //! | [`tls_choice`] | versions, cipher suites and key exchanges that a server offers | Go `crypto/tls` |
@@ -34,6 +35,7 @@ pub mod named_certs;
 pub mod quota;
 pub mod reloading_cert;
 pub mod server_cert;
+pub mod signing_request;
 pub mod tls_choice;
 pub mod unverified;
 

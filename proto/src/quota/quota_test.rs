@@ -113,3 +113,43 @@ fn scopes_choose_what_counts() {
         assert_eq!(measured.counted_by(&json!({"spec": scopes})).is_some(), expected, "{scopes} {spec}");
     }
 }
+
+#[test]
+fn resource_claims_use_devices_of_their_classes() {
+    let claim = json!({"spec": {"devices": {"requests": [
+        {"exactly": {"deviceClassName": "gpu", "count": 2}},
+        {"firstAvailable": [
+            {"deviceClassName": "gpu", "count": 1},
+            {"deviceClassName": "gpu", "count": 3},
+            {"deviceClassName": "nic", "allocationMode": "All"},
+        ]},
+    ]}}});
+    assert_eq!(
+        used(RESOURCE_CLAIMS, &claim),
+        "gpu.deviceclass.resource.k8s.io/devices=5 nic.deviceclass.resource.k8s.io/devices=32 "
+    );
+    assert!(RESOURCE_CLAIMS.uses("gpu.deviceclass.resource.k8s.io/devices"));
+    assert!(PODS.uses("requests.deviceclass.resource.kubernetes.io/gpu"));
+}
+
+#[test]
+fn a_pod_pays_for_one_claim_of_its_extended_resources() {
+    let class = json!({"metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "example.com/gpu"}});
+    let extended = ExtendedResources::of([class]);
+    let requests = json!({"requests": {"example.com/gpu": "2"}});
+    let pod = json!({"metadata": {"uid": "u"}, "spec": {"containers": [{"resources": requests}]}});
+    let claim = |uid: &str| {
+        json!({
+            "metadata": {
+                "annotations": {"resource.kubernetes.io/extended-resource-claim": "true"},
+                "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": uid, "controller": true}],
+            },
+            "spec": {"devices": {"requests": [{"exactly": {"deviceClassName": "gpu", "count": 2}}]}},
+        })
+    };
+    for (owners, expected) in [(&["u"][..], 0), (&["other"], 2), (&["u", "u", "u"], 4)] {
+        let claims: Vec<Value> = owners.iter().map(|uid| claim(uid)).collect();
+        let total = extended.used_by(&claims, |_| Some(pod.clone()), jiff::Timestamp::UNIX_EPOCH);
+        assert_eq!(amount_of(&total, "requests.example.com/gpu").value(), expected, "{owners:?}");
+    }
+}

@@ -4,6 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::amounts::{Amounts, Side, add, amounts, greater, of_container, of_pod};
+use super::devices::{DEVICES, IMPLICIT_RESOURCE, devices};
 use super::scope::Scoped;
 use crate::meta::Quantity;
 use crate::meta::json::{int, items, text};
@@ -18,7 +19,7 @@ pub struct GroupResource<'n> {
 
 /// An object as quotas see it.
 pub struct Measured {
-    usage: Amounts,
+    pub(super) usage: Amounts,
     scoped: Scoped,
 }
 
@@ -63,6 +64,7 @@ impl<'n> GroupResource<'n> {
                 let plain = name.split_once(STORAGE_CLASS).map_or(name, |(_, name)| name);
                 matches!(plain, "persistentvolumeclaims" | "requests.storage")
             }
+            ("resource.k8s.io", "resourceclaims") => name.ends_with(DEVICES),
             ("", plural) => PLAIN_COUNTS.contains(&plural) && name == plural,
             _ => false,
         }
@@ -75,6 +77,7 @@ fn is_of_pods(name: &str) -> bool {
         "cpu" | "memory" | "ephemeral-storage" => true,
         "pods" => name == "pods",
         _ if name.starts_with("limits.") => false,
+        _ if resource.starts_with(IMPLICIT_RESOURCE) => name.starts_with("requests."),
         _ => resource.starts_with("hugepages-") || (name.starts_with("requests.") && is_extended(resource)),
     }
 }
@@ -102,6 +105,10 @@ pub fn measure(resource: GroupResource<'_>, object: &Value, now: Timestamp) -> M
         ("", "persistentvolumeclaims") => {
             usage.extend(of_claim(object));
             Scoped::claim(object)
+        }
+        ("resource.k8s.io", "resourceclaims") => {
+            usage.extend(devices(object));
+            Scoped::Other
         }
         ("", plural) if PLAIN_COUNTS.contains(&plural) => {
             usage.insert(plural.to_owned(), one);

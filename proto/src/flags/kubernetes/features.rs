@@ -19,6 +19,7 @@ pub enum Feature {
     StrictIpCidrValidation,
     StorageVersionApi,
     StorageVersionMigrator,
+    DraGranularStatusAuthorization,
 }
 
 /// Each gate with its name and its default.
@@ -28,6 +29,7 @@ pub(super) const SWITCHES: &[(Feature, &str, bool)] = &[
     (Feature::ConstrainedImpersonation, "ConstrainedImpersonation", true),
     (Feature::DraDeviceTaintRules, "DRADeviceTaintRules", false),
     (Feature::DraDeviceTaints, "DRADeviceTaints", true),
+    (Feature::DraGranularStatusAuthorization, "DRAResourceClaimGranularStatusAuthorization", true),
     (Feature::DraResourcePoolStatus, "DRAResourcePoolStatus", false),
     (Feature::GangScheduling, "GangScheduling", false),
     (Feature::GenericWorkload, "GenericWorkload", false),

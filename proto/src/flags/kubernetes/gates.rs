@@ -49,7 +49,7 @@ const ABSENT: &str = "\
     ContainerStopSignals ControllerManagerReleaseLeaderElectionLockOnExit CoordinatedLeaderElection \
     CrossNamespaceVolumeDataSource \
     DRAListTypeAttributes DRANodeAllocatableResources \
-    DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization DRAWorkloadResourceClaims \
+    DRAResourceClaimDeviceStatus DRAWorkloadResourceClaims \
     DeploymentReplicaSetTerminatingReplicas DisableCPUQuotaWithExclusiveCPUs EventedPLEG GracefulNodeShutdown \
     GracefulNodeShutdownBasedOnPodPriority HPAScaleToZero HostnameOverride ImageVolumeWithDigest \
     InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingExclusiveCPUs \
