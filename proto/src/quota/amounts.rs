@@ -71,12 +71,13 @@ pub fn of_pod(pod: &Value, side: Side, of: impl Fn(&Value) -> Amounts) -> Amount
     }
     for container in items(pod, "/spec/initContainers") {
         let asked = of(container);
-        let mut together = sidecars.clone();
-        add(&mut together, &asked);
+        // Resources that only the sidecars ask for are in the total already.
+        let together: Amounts =
+            asked.iter().map(|(name, amount)| (name.clone(), amount_of(&sidecars, name) + *amount)).collect();
         raise(&mut start, &together);
         if text(container, "/restartPolicy") == "Always" {
             add(&mut total, &asked);
-            sidecars = together;
+            sidecars.extend(together);
         }
     }
     raise(&mut total, &start);

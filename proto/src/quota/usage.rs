@@ -1,5 +1,7 @@
 //! What one object uses, in the names of quotas, and which names concern it.
 
+use std::collections::BTreeMap;
+
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
@@ -153,7 +155,18 @@ fn of_running(pod: &Value) -> Amounts {
 
 /// With the overhead of the runtime, and with what the node still grants while a resize is under way.
 fn total(pod: &Value, side: Side) -> Amounts {
-    let mut total = of_pod(pod, side, |container| granted(pod, container, side));
+    let statuses =
+        ["/status/containerStatuses", "/status/initContainerStatuses"].map(|list| items(pod, list));
+    let sized = statuses.into_iter().flatten().filter(|status| status.get("resources").is_some());
+    let statuses: BTreeMap<&str, &Value> = sized.map(|status| (text(status, "/name"), status)).collect();
+    let is_refused = items(pod, "/status/conditions").iter().any(|condition| {
+        text(condition, "/type") == "PodResizePending" && text(condition, "/reason") == "Infeasible"
+    });
+    let mut total = of_pod(pod, side, |container| match statuses.get(text(container, "/name")) {
+        Some(status) if is_refused => granted(status, side),
+        Some(status) => greater(of_container(container, side), &granted(status, side)),
+        None => of_container(container, side),
+    });
     let mut overhead = amounts(pod, "/spec/overhead");
     if side == Side::Limits {
         overhead.retain(|name, _| total.get(name).is_some_and(|limit| !limit.is_zero()));
@@ -162,24 +175,12 @@ fn total(pod: &Value, side: Side) -> Amounts {
     total
 }
 
-fn granted(pod: &Value, container: &Value, side: Side) -> Amounts {
-    let asked = of_container(container, side);
-    let name = text(container, "/name");
-    let statuses = ["/status/containerStatuses", "/status/initContainerStatuses"];
-    let mut known = statuses.iter().flat_map(|list| items(pod, list));
-    let Some(status) =
-        known.find(|status| text(status, "/name") == name && status.get("resources").is_some())
-    else {
-        return asked;
-    };
-    let mut actual = of_container(status, side);
-    if side == Side::Requests {
-        actual = greater(actual, &amounts(status, "/allocatedResources"));
+fn granted(status: &Value, side: Side) -> Amounts {
+    let actual = of_container(status, side);
+    match side {
+        Side::Requests => greater(actual, &amounts(status, "/allocatedResources")),
+        Side::Limits => actual,
     }
-    let is_refused = items(pod, "/status/conditions").iter().any(|condition| {
-        text(condition, "/type") == "PodResizePending" && text(condition, "/reason") == "Infeasible"
-    });
-    if is_refused { actual } else { greater(asked, &actual) }
 }
 
 fn of_service(service: &Value) -> Amounts {
