@@ -95,3 +95,19 @@ fn a_certificate_has_the_requested_names_and_usages_and_is_no_authority() {
         authority.issue(&request, Duration::from_secs(600), Timestamp::MAX).unwrap_err().contains("expired")
     );
 }
+
+/// Older API servers stored such requests: their admission skipped the first block and checked the second.
+#[test]
+fn a_stored_request_with_a_hidden_first_block_is_not_signed() {
+    let pem = |group: &str| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::OrganizationName, group);
+        params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
+    };
+    let hidden = pem("system:masters").replace("CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST");
+    let mut csr = Csr::default();
+    csr.spec.request.0 = (hidden + &pem("team")).into();
+    csr.spec.signer_name = APISERVER_CLIENT.to_owned();
+    csr.spec.usages = Some(vec!["client auth".to_owned()]);
+    assert_eq!(Request::checked(&csr).err().as_deref(), Some("PEM block type must be CERTIFICATE REQUEST"));
+}

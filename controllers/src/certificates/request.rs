@@ -2,16 +2,9 @@
 //!
 //! Of the requested extensions only DNS, IP, e-mail and URI names are kept: a request cannot make itself an authority.
 
-use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509CertificationRequest, parse_x509_pem};
-use x509_parser::x509::AttributeTypeAndValue;
+use balsa_proto::signing_request::{DNS, EMAIL, IP, SigningRequest, URI};
 
 use super::{APISERVER_CLIENT, Csr, KUBELET_CLIENT, KUBELET_SERVING};
-
-/// Tags of `GeneralName` (RFC 5280 §4.2.1.6).
-const EMAIL: u64 = 1;
-const DNS: u64 = 2;
-const URI: u64 = 6;
-const IP: u64 = 7;
 
 pub struct Request {
     pub subject_der: Vec<u8>,
@@ -26,7 +19,7 @@ pub struct Request {
 impl Request {
     /// The error is the message of the condition `Failed`.
     pub fn checked(csr: &Csr) -> Result<Self, String> {
-        let request = Self::parse(csr).ok_or("the request is no PEM PKCS#10 with a valid signature")?;
+        let request = Self::parse(csr)?;
         match csr.spec.signer_name.as_str() {
             KUBELET_SERVING if request.names.is_empty() => {
                 return Err("DNS or IP subjectAltName is required".to_owned());
@@ -39,24 +32,15 @@ impl Request {
         Ok(request)
     }
 
-    fn parse(csr: &Csr) -> Option<Self> {
-        let (_, pem) = parse_x509_pem(&csr.spec.request.0).ok()?;
-        let (_, request) = X509CertificationRequest::from_der(&pem.contents).ok()?;
-        request.verify_signature().ok()?;
-        let names =
-            request.requested_extensions().into_iter().flatten().flat_map(|extension| match extension {
-                ParsedExtension::SubjectAlternativeName(names) => names.general_names.as_slice(),
-                _ => &[],
-            });
-        let info = &request.certification_request_info;
-        let text = |part: &AttributeTypeAndValue<'_>| part.as_str().unwrap_or_default().to_owned();
-        Some(Self {
-            subject_der: info.subject.as_raw().to_vec(),
-            public_key_der: info.subject_pki.raw.to_vec(),
-            names: names.filter_map(tagged).collect(),
+    fn parse(csr: &Csr) -> Result<Self, String> {
+        let request = SigningRequest::parse(&csr.spec.request.0).map_err(|why| why.to_string())?;
+        Ok(Self {
+            subject_der: request.subject_der,
+            public_key_der: request.public_key_der,
+            names: request.alternative_names,
             usages: csr.spec.usages.clone().unwrap_or_default(),
-            common_names: info.subject.iter_common_name().map(text).collect(),
-            organizations: info.subject.iter_organization().map(text).collect(),
+            common_names: request.common_names,
+            organizations: request.organizations,
         })
     }
 
@@ -84,15 +68,5 @@ impl Request {
         }
         let missing = required.iter().find(|usage| !usages.contains(usage));
         missing.map_or(Ok(()), |usage| Err(format!("missing required usage: {usage}")))
-    }
-}
-
-fn tagged(name: &GeneralName<'_>) -> Option<(u64, Vec<u8>)> {
-    match *name {
-        GeneralName::RFC822Name(text) => Some((EMAIL, text.into())),
-        GeneralName::DNSName(text) => Some((DNS, text.into())),
-        GeneralName::URI(text) => Some((URI, text.into())),
-        GeneralName::IPAddress(octets) => Some((IP, octets.into())),
-        _ => None,
     }
 }
