@@ -99,7 +99,7 @@ pub const PRESENT: &[Entry] = &[
         ["clusterrole-aggregation", "clusterrole-aggregation-controller", "ClusterRoleAggregator", ""]),
     entry(disruption::CONTROLLER, &[PodDisruptionBudget, Deployment, ReplicaSet, StatefulSet, Pod],
         ["disruption", "disruption-controller", "disruption", ""]),
-    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, Graph],
+    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, ResourceClaim, DeviceClass, Graph],
         ["resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"]),
     entry(policy_status::CONTROLLER, &[ValidatingAdmissionPolicy],
         ["", "validatingadmissionpolicy-status-controller", "validatingadmissionpolicy-status", "concurrent-validating-admission-policy-status-syncs"]),

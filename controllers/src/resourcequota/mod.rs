@@ -3,7 +3,7 @@
 //! The apiserver refuses what exceeds a quota, and adds to the status what it lets through. This gives back what is gone, and counts
 //! what was there before the quota. Both measure by `balsa_proto::quota`.
 //!
-//! In: quotas, pods, services and claims, and of everything else how many there are. Out: `status.hard` and `status.used`.
+//! In: quotas, pods, services, volume and resource claims, and of everything else how many there are. Out: `status.hard` and `status.used`.
 //! Source: KEP-19 (scopes) and the Kubernetes documentation, "Resource Quotas".
 
 mod ledger;
@@ -38,6 +38,11 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         }
         Change::Service(delta) if delta.old.is_some() => all_of(world, delta),
         Change::PersistentVolumeClaim(delta) if delta.old.is_some() => all_of(world, delta),
+        Change::ResourceClaim(delta) if delta.new.is_none() => all_of(world, delta),
+        // The class decides which extended resource its claims count towards.
+        Change::DeviceClass(_) => {
+            world.resource_quotas.list().iter().map(|quota| key_of(&quota.metadata)).collect()
+        }
         Change::Graph(change) if change.removed => quotas_of(world, &change.vertex.key.namespace),
         // The graph follows a new kind a moment after it is served, and a count in between has missed its objects.
         Change::Graph(change) if change.old.is_none() && change.vertex.kind.group.contains('.') => {

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use balsa_proto::client::{ObjectKey, Resource};
 use balsa_proto::meta::Quantity as Amount;
-use balsa_proto::meta::json::entries;
-use balsa_proto::quota::{Amounts, GroupResource, add, amount_of, amounts, measure};
+use balsa_proto::meta::json::{entries, items};
+use balsa_proto::quota::{
+    Amounts, ExtendedResources, GroupResource, RESOURCE_CLAIMS, add, amount_of, amounts, measure,
+};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ResourceQuota, ResourceQuotaStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -69,6 +71,8 @@ fn used_by_others(world: &World, key: &ObjectKey, quota: &Value, now: Timestamp)
     let [_, services, claims] = MEASURED;
     count(core(services), &|| all(world.services.in_namespace(namespace)));
     count(core(claims), &|| all(world.volume_claims.in_namespace(namespace)));
+    count(RESOURCE_CLAIMS, &|| all(world.resource_claims.in_namespace(namespace)));
+    add(&mut total, &extended_by_claims(world, namespace, quota, now));
     for name in names {
         let resource = GroupResource::counted_as(name);
         if let Some(resource) =
@@ -79,6 +83,19 @@ fn used_by_others(world: &World, key: &ObjectKey, quota: &Value, now: Timestamp)
         }
     }
     total
+}
+
+/// What resource claims use of the extended resources that pods request too. A quota with scopes counts no claims.
+fn extended_by_claims(world: &World, namespace: &str, quota: &Value, now: Timestamp) -> Amounts {
+    let extended = ExtendedResources::of(all(world.device_classes.list()));
+    let scopes = ["/spec/scopes", "/spec/scopeSelector/matchExpressions"];
+    if scopes.iter().any(|list| !items(quota, list).is_empty())
+        || !entries(quota, "/spec/hard").any(|(name, _)| extended.has(name))
+    {
+        return Amounts::new();
+    }
+    let pod = |name: &str| world.pods.get(namespace, name).map(|pod| json(&*pod));
+    extended.used_by(&all(world.resource_claims.in_namespace(namespace)), pod, now)
 }
 
 fn all<K: Resource>(objects: Vec<Arc<K>>) -> Vec<Value> {

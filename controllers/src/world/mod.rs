@@ -34,7 +34,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::ClusterRole;
-use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimTemplate, ResourceSlice};
+use k8s_openapi::api::resource::v1::{DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice};
 use k8s_openapi::api::resource::v1alpha3::ResourcePoolStatusRequest;
 use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
 use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
@@ -309,6 +309,7 @@ tables! {
     Secret secrets [] scopes [crate::token_secret::SECRET_TYPE, crate::bootstrap_token::SECRET_TYPE].map(typed);
     ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info", crate::legacy_token::TRACKING].map(named);
     Lease leases [] scopes [within("kube-node-lease"), apiserver_identities()];
+    DeviceClass device_classes [];
 }
 
 fn named(name: &str) -> Scope {
