@@ -47,6 +47,11 @@ pub const RULE_COMPARISONS: usize = 20_000_000;
 pub const PATCH_OPERATIONS: usize = 10_000;
 /// All that the copies of one JSON patch add; stock value.
 pub const PATCH_COPIED_BYTES: usize = 3 * 1024 * 1024;
+/// List elements that one strategic merge patch merges into again because it repeats their key, as JSON and each time counted:
+/// half a second of one core. Patches of kubectl repeat no key.
+pub(crate) const PATCH_REMERGED_BYTES: usize = 16 * 1024 * 1024;
+/// A patch and its object that are larger together are merged off the async threads. Up to here it takes a few milliseconds.
+pub(crate) const PATCH_INLINE_BYTES: usize = 128 * 1024;
 /// Values that one JSON patch may move to deeper places, each time counted: a tenth of a second of one core.
 pub const PATCH_MOVED_VALUES: usize = 10_000_000;
 /// Elements that one JSON patch may shift in lists, each time counted: ten thousand in a list as long, and half a second of

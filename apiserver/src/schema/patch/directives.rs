@@ -26,6 +26,8 @@ pub(super) enum Error {
     RetainKeysMismatch,
     #[error("lists of lists are not supported")]
     ListOfLists,
+    #[error("too many elements of a list in the patch have the same {0}: name each element once")]
+    RepeatedKeys(String),
     #[error("map: {map} does not contain declared merge key: {key}")]
     NoMergeKey { map: Value, key: String },
     #[error("cannot merge lists without merge key for {0}")]
@@ -44,7 +46,9 @@ impl From<Error> for ApiError {
             Error::BadDocument | Error::BadPrimitiveList | Error::BadRetainKeys | Error::BadElementOrder => {
                 ApiError::bad_request(error.to_string())
             }
-            Error::ListOfLists | Error::RetainKeysMismatch => super::unprocessable(error.to_string()),
+            Error::ListOfLists | Error::RetainKeysMismatch | Error::RepeatedKeys(_) => {
+                super::unprocessable(error.to_string())
+            }
             // The stock server has no code for these: they surface as 500 without a reason.
             Error::NoMergeKey { .. }
             | Error::NoKeyDeclared(_)

@@ -1,4 +1,7 @@
-//! JSON patch (RFC 6902), with the error texts of the library that the stock server uses.
+//! JSON patch (RFC 6902), as kube-apiserver's library applies it, and with its error texts.
+//!
+//! That library departs from the RFC, and clients rely on it: an absent member of an object reads as null, so `replace` adds it,
+//! and a negative index counts from the end of a list.
 //!
 //! A patch is small, what it makes need not be: each operation can copy or nest what the ones before it made. So copies
 //! are counted, and no operation may nest deeper than bodies do. Walks over values rely on that depth.
@@ -15,17 +18,17 @@ use crate::schema::{Gvk, measure};
 struct Operation {
     #[serde(default)]
     op: String,
-    #[serde(default)]
-    path: String,
+    path: Option<String>,
     from: Option<String>,
     value: Option<Value>,
 }
 
 /// The kind does not matter here; the parameter is there so that all patches are called alike.
 pub fn json<'k>(_kind: impl Into<Gvk<'k>>, old: &Value, patch: &[u8]) -> Result<Value, ApiError> {
-    let operations = decoded(patch, "jsonpatch.Patch", Value::is_array)?;
-    let operations: Vec<Operation> = serde_json::from_value(operations)
+    let operations = decoded(patch, "jsonpatch.Patch", |patch| patch.is_array() || patch.is_null())?;
+    let operations: Option<Vec<Operation>> = serde_json::from_value(operations)
         .map_err(|error| ApiError::bad_request(format!("error decoding patch: {error}")))?;
+    let operations = operations.unwrap_or_default();
     if operations.len() > limits::PATCH_OPERATIONS {
         return Err(ApiError::new(
             413,
@@ -59,6 +62,7 @@ struct Patched {
 impl Patched {
     fn run(&mut self, operation: Operation) -> Result<(), String> {
         let Operation { op, path, from, value } = operation;
+        let path = path.ok_or_else(|| format!("{op} operation failed to decode path: missing value"))?;
         let from = from.unwrap_or_default();
         let value = value.unwrap_or(Value::Null);
         match op.as_str() {
@@ -73,7 +77,7 @@ impl Patched {
             }
             "move" => self.move_value(&from, &path),
             "copy" => self.copy(&from, &path),
-            "test" => test(&self.document, &path, &value),
+            "test" => test(&mut self.document, &path, &value),
             other => Err(format!("Unexpected kind: {other}")),
         }
     }
@@ -96,7 +100,9 @@ impl Patched {
     fn copy(&mut self, from: &str, path: &str) -> Result<(), String> {
         let missing =
             || format!("copy operation does not apply: doc is missing from path: {from:?}: missing value");
-        let value = self.document.pointer(from).ok_or_else(missing)?;
+        let (container, key) = parent(&mut self.document, from).ok_or_else(missing)?;
+        let value =
+            member(container, &key).map_err(|why| format!("error in copy for from: '{from}': {why}"))?;
         self.copied_bytes += measure::json_bytes(value);
         if self.copied_bytes > limits::PATCH_COPIED_BYTES {
             return Err(format!(
@@ -111,17 +117,14 @@ impl Patched {
     }
 
     fn add(&mut self, path: &str, value: Value) -> Result<(), String> {
-        let Some((parent, key)) = split(path) else {
-            self.document = value;
-            return Ok(());
-        };
-        match self.document.pointer_mut(parent) {
-            Some(Value::Object(members)) => {
+        match parent(&mut self.document, path) {
+            Some((Value::Object(members), key)) => {
                 members.insert(key, value);
                 Ok(())
             }
-            Some(Value::Array(items)) => {
-                let at = if key == "-" { items.len() } else { index(&key, items.len() + 1, path, "add")? };
+            Some((Value::Array(items), key)) => {
+                let at = if key == "-" { Ok(items.len()) } else { index(&key, items.len() + 1) };
+                let at = at.map_err(|why| format!("error in add for path: '{path}': {why}"))?;
                 shift(&mut self.shifted_elements, items.len() - at)?;
                 items.insert(at, value);
                 Ok(())
@@ -131,21 +134,19 @@ impl Patched {
     }
 
     fn remove(&mut self, path: &str) -> Result<Value, String> {
-        let missing =
-            || format!("remove operation does not apply: doc is missing path: {path:?}: missing value");
-        let (parent, key) = split(path).ok_or_else(missing)?;
-        match self.document.pointer_mut(parent) {
-            Some(Value::Object(members)) => members.remove(&key).ok_or_else(|| {
-                format!(
-                    "error in remove for path: '{path}': unable to remove nonexistent key: {key}: missing value"
-                )
-            }),
-            Some(Value::Array(items)) => {
-                let at = index(&key, items.len(), path, "remove")?;
+        let failed = |why: String| format!("error in remove for path: '{path}': {why}");
+        match parent(&mut self.document, path) {
+            Some((Value::Object(members), key)) => members
+                .remove(&key)
+                .ok_or_else(|| failed(format!("Unable to remove nonexistent key: {key}: missing value"))),
+            Some((Value::Array(items), key)) => {
+                let at = index(&key, items.len()).map_err(failed)?;
                 shift(&mut self.shifted_elements, items.len() - at)?;
                 Ok(items.remove(at))
             }
-            _ => Err(missing()),
+            _ => {
+                Err(format!("remove operation does not apply: doc is missing path: {path:?}: missing value"))
+            }
         }
     }
 }
@@ -168,25 +169,35 @@ fn check_nesting(path: &str, depth: usize) -> Result<(), String> {
 }
 
 fn replace(document: &mut Value, path: &str, value: Value) -> Result<(), String> {
-    let Some((parent, _)) = split(path) else {
+    let missing = |what: &str| {
+        format!("replace operation does not apply: doc is missing {what}: {path}: missing value")
+    };
+    if path.is_empty() {
+        if !value.is_object() && !value.is_array() {
+            return Err("replace operation value must be object or array".to_owned());
+        }
         *document = value;
         return Ok(());
-    };
-    if document.pointer(parent).is_none() {
-        return Err(format!("replace operation does not apply: doc is missing path: {path}: missing value"));
     }
-    match document.pointer_mut(path) {
-        Some(place) => {
-            *place = value;
-            Ok(())
+    match parent(document, path) {
+        Some((Value::Object(members), key)) => drop(members.insert(key, value)),
+        Some((Value::Array(items), key)) => {
+            let at = index(&key, items.len()).map_err(|_| missing("key"))?;
+            items[at] = value;
         }
-        None => Err(format!("replace operation does not apply: doc is missing key: {path}: missing value")),
+        _ => return Err(missing("path")),
     }
+    Ok(())
 }
 
-/// A missing member equals null.
-fn test(document: &Value, path: &str, expected: &Value) -> Result<(), String> {
-    let found = document.pointer(path).unwrap_or(&Value::Null);
+fn test(document: &mut Value, path: &str, expected: &Value) -> Result<(), String> {
+    let found = if path.is_empty() {
+        &*document
+    } else {
+        let missing = || format!("test operation does not apply: is missing path: {path}: missing value");
+        let (container, key) = parent(document, path).ok_or_else(missing)?;
+        member(container, &key).map_err(|why| format!("error in test for path: '{path}': {why}"))?
+    };
     if same(found, expected) { Ok(()) } else { Err(format!("testing value {path} failed: test failed")) }
 }
 
@@ -202,23 +213,33 @@ fn same(a: &Value, b: &Value) -> bool {
     }
 }
 
-/// Parent pointer and the unescaped last key; None for the whole document.
-fn split(path: &str) -> Option<(&str, String)> {
-    let (parent, key) = path.rsplit_once('/')?;
-    Some((parent, key.replace("~1", "/").replace("~0", "~")))
+/// The object or list that holds the last step of the path, and that step.
+fn parent<'d>(document: &'d mut Value, path: &str) -> Option<(&'d mut Value, String)> {
+    let mut keys = path.strip_prefix('/')?.split('/').map(|key| key.replace("~1", "/").replace("~0", "~"));
+    let last = keys.next_back()?;
+    let container = keys.try_fold(document, |value, key| match value {
+        Value::Object(members) => members.get_mut(&key),
+        Value::Array(items) => {
+            let at = index(&key, items.len()).ok()?;
+            items.get_mut(at)
+        }
+        _ => None,
+    })?;
+    (container.is_object() || container.is_array()).then_some((container, last))
 }
 
-fn index(key: &str, bound: usize, path: &str, operation: &str) -> Result<usize, String> {
-    let invalid = || {
-        format!(
-            "error in {operation} for path: '{path}': Unable to access invalid index: {key}: invalid index referenced"
-        )
-    };
-    let number: i64 = key.parse().map_err(|_| {
-        format!("error in {operation} for path: '{path}': value was not a proper array index: '{key}'")
-    })?;
-    match usize::try_from(number) {
-        Ok(at) if at < bound => Ok(at),
-        _ => Err(invalid()),
+/// Null for an absent member of an object.
+fn member<'d>(container: &'d Value, key: &str) -> Result<&'d Value, String> {
+    match container {
+        Value::Array(items) => Ok(&items[index(key, items.len())?]),
+        object => Ok(&object[key]),
     }
+}
+
+/// A position below `bound`.
+fn index(key: &str, bound: usize) -> Result<usize, String> {
+    let number: isize = key.parse().map_err(|_| format!("value was not a proper array index: '{key}'"))?;
+    let at = usize::try_from(number).ok().or_else(|| bound.checked_add_signed(number));
+    at.filter(|at| *at < bound)
+        .ok_or_else(|| format!("Unable to access invalid index: {key}: invalid index referenced"))
 }

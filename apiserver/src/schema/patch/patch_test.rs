@@ -85,6 +85,20 @@ fn lists_are_not_shifted_without_end() {
     assert!(refusal(&operations).ends_with("elements of lists had to be moved"));
 }
 
+/// Each repetition merges into the whole container again: unbounded, a large patch takes an hour.
+#[test]
+fn repeated_merge_keys_are_counted() {
+    let env = serde_json::json!([{"name": "A", "value": "x".repeat(500_000)}]);
+    let pod = serde_json::json!({"spec": {"containers": [{"name": "a", "env": env}]}});
+    let patch = |times: usize| {
+        let containers = vec![serde_json::json!({"name": "a", "env": [{"name": "B"}]}); times];
+        let patch = serde_json::json!({"spec": {"containers": containers}}).to_string();
+        strategic(script::kind("v1 Pod"), &pod, patch.as_bytes())
+    };
+    patch(3).expect("a few repetitions are fine");
+    assert!(describe(&patch(1000).expect_err("a refusal")).ends_with("name each element once"));
+}
+
 #[test]
 fn strategic_merge_patches() {
     let out = script::run(include_str!("../testdata/strategic.txt"), act);

@@ -13,10 +13,14 @@ use super::directives::{
 };
 use super::order::{Identity, Places, arrange};
 use crate::error::ApiError;
-use crate::schema::Gvk;
+use crate::limits;
 use crate::schema::types::{PatchStrategy, Typed};
+use crate::schema::{Gvk, measure};
 
 type Object = Map<String, Value>;
+
+/// Bytes of the list elements that were merged into more than once. Each repeated key costs the whole element again.
+struct Remerged(usize);
 
 pub fn strategic<'k>(kind: impl Into<Gvk<'k>>, old: &Value, patch: &[u8]) -> Result<Value, ApiError> {
     let kind = kind.into();
@@ -32,11 +36,16 @@ pub fn strategic<'k>(kind: impl Into<Gvk<'k>>, old: &Value, patch: &[u8]) -> Res
         Ok(_) | Err(_) => return Err(Error::BadDocument.into()),
     };
     let Value::Object(old) = old.clone() else { return Err(Error::BadDocument.into()) };
-    Ok(Value::Object(merge_map(old, patch, Some(ty))?))
+    Ok(Value::Object(merge_map(old, patch, Some(ty), &mut Remerged(0))?))
 }
 
 /// `ty` is None where the schema ends: in free-form JSON.
-fn merge_map(mut old: Object, mut patch: Object, ty: Option<Typed<'_>>) -> Result<Object, Error> {
+fn merge_map(
+    mut old: Object,
+    mut patch: Object,
+    ty: Option<Typed<'_>>,
+    work: &mut Remerged,
+) -> Result<Object, Error> {
     match directive(&patch)? {
         Some(Directive::Replace) => {
             patch.remove(PATCH);
@@ -49,25 +58,31 @@ fn merge_map(mut old: Object, mut patch: Object, ty: Option<Typed<'_>>) -> Resul
         None => {}
     }
     retain_keys(&mut old, &mut patch)?;
-    order_elements(&mut old, &mut patch, ty)?;
+    order_elements(&mut old, &mut patch, ty, work)?;
     for (key, value) in patch {
         match key.strip_prefix(DELETE_FROM_LIST) {
             Some(list) => delete_from_list(&mut old, list, value)?,
-            None => merge_member(&mut old, key, value, ty)?,
+            None => merge_member(&mut old, key, value, ty, work)?,
         }
     }
     Ok(old)
 }
 
-fn merge_member(old: &mut Object, key: String, value: Value, ty: Option<Typed<'_>>) -> Result<(), Error> {
+fn merge_member(
+    old: &mut Object,
+    key: String,
+    value: Value,
+    ty: Option<Typed<'_>>,
+    work: &mut Remerged,
+) -> Result<(), Error> {
     let current = old.remove(&key);
     let merged = match (current, value) {
         (_, Value::Null) => return Ok(()),
         (Some(Value::Object(current)), Value::Object(value)) => {
-            Some(Value::Object(merge_map(current, value, ty.and_then(|ty| ty.member(&key)))?))
+            Some(Value::Object(merge_map(current, value, ty.and_then(|ty| ty.member(&key)), work)?))
         }
         (Some(Value::Array(current)), Value::Array(value)) => {
-            Some(Value::Array(merge_list_member(current, value, &key, ty)?))
+            Some(Value::Array(merge_list_member(current, value, &key, ty, work)?))
         }
         (_, value) => plain(value),
     };
@@ -82,9 +97,12 @@ fn merge_list_member(
     patch: Vec<Value>,
     key: &str,
     ty: Option<Typed<'_>>,
+    work: &mut Remerged,
 ) -> Result<Vec<Value>, Error> {
     match strategy(ty, key) {
-        Some(strategy) if strategy.merge => merge_list(old, patch, strategy, key, element_type(ty, key)),
+        Some(strategy) if strategy.merge => {
+            merge_list(old, patch, strategy, key, element_type(ty, key), work)
+        }
         Some(_) | None => Ok(match plain(Value::Array(patch)) {
             Some(Value::Array(items)) => items,
             _ => Vec::new(),
@@ -107,6 +125,7 @@ fn merge_list(
     strategy: &PatchStrategy,
     name: &str,
     element: Option<Typed<'_>>,
+    work: &mut Remerged,
 ) -> Result<Vec<Value>, Error> {
     if old.iter().chain(&patch).any(Value::is_array) {
         return Err(Error::ListOfLists);
@@ -119,7 +138,7 @@ fn merge_list(
     let server = old.clone();
     let (kept, patch) = apply_element_directives(old, patch, key)?;
     let wanted = patch.clone();
-    let merged = merge_elements(kept, patch, key, element)?;
+    let merged = merge_elements(kept, patch, key, element, work)?;
     Ok(arrange(merged, &wanted, &server, by))
 }
 
@@ -164,18 +183,26 @@ fn merge_elements(
     patch: Vec<Value>,
     key: &str,
     element: Option<Typed<'_>>,
+    work: &mut Remerged,
 ) -> Result<Vec<Value>, Error> {
     let mut places = Places::of(&old, Identity(Some(key)));
+    let mut merged = HashSet::new();
     for item in patch {
         if item.get(key).is_none() {
             return Err(no_merge_key(&item, key));
         }
         match places.find(&item) {
             Some(at) => {
+                if !merged.insert(at) {
+                    work.0 += measure::json_bytes(&old[at]);
+                    if work.0 > limits::PATCH_REMERGED_BYTES {
+                        return Err(Error::RepeatedKeys(key.to_owned()));
+                    }
+                }
                 let (Value::Object(current), Value::Object(item)) = (old[at].take(), item) else {
                     return Err(Error::BadDocument);
                 };
-                old[at] = Value::Object(merge_map(current, item, element)?);
+                old[at] = Value::Object(merge_map(current, item, element, work)?);
             }
             None => {
                 if let Some(item) = plain(item) {
@@ -214,7 +241,12 @@ fn retain_keys(old: &mut Object, patch: &mut Object) -> Result<(), Error> {
 }
 
 /// `$setElementOrder/<list>`: merges the list now and puts it into the order; the list leaves the patch.
-fn order_elements(old: &mut Object, patch: &mut Object, ty: Option<Typed<'_>>) -> Result<(), Error> {
+fn order_elements(
+    old: &mut Object,
+    patch: &mut Object,
+    ty: Option<Typed<'_>>,
+    work: &mut Remerged,
+) -> Result<(), Error> {
     let orders: Vec<String> = patch.keys().filter(|key| key.starts_with(ELEMENT_ORDER)).cloned().collect();
     for directive in orders {
         let Some(Value::Array(order)) = patch.remove(&directive) else { return Err(Error::BadElementOrder) };
@@ -236,7 +268,7 @@ fn order_elements(old: &mut Object, patch: &mut Object, ty: Option<Typed<'_>>) -
         let merged = match (old.remove(name), additions) {
             (Some(Value::Array(current)), Some(additions)) => {
                 let server = current.clone();
-                arrange(merge_list_member(current, additions, name, ty)?, &order, &server, by)
+                arrange(merge_list_member(current, additions, name, ty, work)?, &order, &server, by)
             }
             (Some(Value::Array(current)), None) => arrange(current.clone(), &order, &current, by),
             (_, Some(additions)) => match plain(Value::Array(additions)) {
