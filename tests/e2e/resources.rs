@@ -39,7 +39,6 @@ pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
     let steps = [
         ("300m", "80Mi", " 300m 80Mi 0 true", 80),
         ("400m", "60Mi", " 400m 60Mi 1 true", 60),
-        ("400m", "99Ti", "Infeasible 400m 60Mi 1 true", 60),
         ("400m", "30Mi", " 400m 30Mi 1 true", 30),
     ];
     for (cpu, memory, status, mebibytes) in steps {
@@ -48,6 +47,10 @@ pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
         let limit = cluster.kubectl_ok(&["exec", "elastic", "--", "sh", "-c", MEMORY_LIMIT])?;
         ensure!(limit.trim().parse() == Ok(mebibytes << 20), "the kernel has {limit} for {memory}");
     }
+    let huge = sized("400m", "99Ti")["resources"].take();
+    let refusal = resize(cluster, "elastic", "/spec/containers/0/resources", huge).err();
+    let refusal = format!("{:#}", refusal.context("a resize beyond the node was accepted")?);
+    ensure!(refusal.contains("enough allocatable resources"), "{refusal}");
     cluster.kubectl_ok(&["delete", "pod", "elastic"]).map(drop)
 }
 

@@ -235,6 +235,52 @@ async fn refusals_speak_the_stock_texts() {
     }
 }
 
+/// The cluster, with one object of a resource that cannot be read.
+struct Damaged(&'static str);
+
+impl Reader for Damaged {
+    fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
+        cluster().get(kind, namespace, name).filter(|_| kind.plural != self.0)
+    }
+    fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>> {
+        if kind.plural == self.0 { Vec::new() } else { cluster().list(kind, namespace) }
+    }
+    fn version(&self, _kind: &Kind) -> u64 {
+        1
+    }
+    fn complete(&self, kind: &Kind) -> Result<(), ApiError> {
+        if kind.plural == self.0 { Err(ApiError::internal("unreadable")) } else { Ok(()) }
+    }
+}
+
+#[tokio::test]
+async fn an_object_that_cannot_be_read_is_not_taken_for_absent() {
+    for plural in
+        ["namespaces", "limitranges", "serviceaccounts", "priorityclasses", "runtimeclasses", "nodes"]
+    {
+        let ctx = AdmissionContext {
+            options: Options::Own,
+            operation: Operation::Create,
+            kind: lookup_resource("", "pods").expect("a known resource"),
+            subresource: "",
+            namespace: "team",
+            name: "web",
+            user: &User::default(),
+            dry_run: false,
+            config: &AdmissionConfig::default(),
+            reader: &Damaged(plural),
+            warnings: &Warnings::default(),
+            audit: &AuditContext::default(),
+        };
+        let account = if plural == "serviceaccounts" { "named" } else { "default" };
+        let mut pod = pod(json!({
+            "serviceAccountName": account, "priorityClassName": "high", "runtimeClassName": "gvisor", "nodeName": "n1",
+        }));
+        let error = admit(&ctx, &mut pod, None).await.expect_err(plural);
+        assert_eq!(error.code(), 500, "{plural}: {error}");
+    }
+}
+
 #[tokio::test]
 async fn a_new_node_is_tainted_and_a_known_one_is_not() {
     let mut node = json!({"metadata": {"name": "n1"}});

@@ -24,7 +24,7 @@ pub(super) fn validate(
         return Err(ctx.forbidden("Only bound persistent volume claims can be expanded"));
     }
     let name = storage_class(claim);
-    let class = ctx.get("storage.k8s.io", "storageclasses", "", name).filter(|_| name == storage_class(old));
+    let class = ctx.get("storage.k8s.io", "storageclasses", "", name)?.filter(|_| name == storage_class(old));
     if class.is_some_and(|class| flag(&class.value(), "/allowVolumeExpansion")) {
         return Ok(());
     }

@@ -44,7 +44,7 @@ pub(super) async fn validate(
     }
     let Some(path) = new_admin_access(new, old) else { return Ok(()) };
     for _ in 0..PATIENCE.attempts {
-        let namespace = ctx.get("", "namespaces", "", ctx.namespace);
+        let namespace = ctx.get("", "namespaces", "", ctx.namespace)?;
         if namespace.is_some_and(|namespace| namespace.value()["metadata"]["labels"][ADMIN_LABEL] == "true") {
             return Ok(());
         }

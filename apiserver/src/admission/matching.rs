@@ -4,34 +4,26 @@ use serde_json::Value;
 
 use super::request::Request;
 use crate::kinds::selector::selects;
-use crate::kinds::walk::text;
+use crate::kinds::walk::{items, text};
 
-/// The form of the request that `constraints`, a `MatchResources`, are for: as the client sent it, or, unless only that counts,
-/// in another version of the resource.
-pub fn form_for<'r>(
-    constraints: &Value,
-    request: &'r Request<'r>,
-) -> Result<Option<&'r Request<'r>>, String> {
+/// The version in which `constraints`, a `MatchResources`, apply to the request: 0 as the client sent it, else its position in
+/// `request.others`, from 1. Constraints that are absent match everything. An exclusion holds for all equivalent versions.
+pub fn version_for(constraints: &Value, request: &Request<'_>) -> Result<Option<usize>, String> {
     let others = if text(constraints, "/matchPolicy") == "Exact" { &[] } else { request.others };
-    for form in std::iter::once(request).chain(others) {
-        if matches(constraints, form)? {
-            return Ok(Some(form));
-        }
-    }
-    Ok(None)
-}
-
-/// Whether resource rules and selectors match. Constraints that are absent match everything.
-fn matches(constraints: &Value, request: &Request<'_>) -> Result<bool, String> {
-    let rules = |name: &str| constraints[name].as_array().map(Vec::as_slice).unwrap_or_default();
-    let included = rules("resourceRules");
-    if !(included.is_empty() || included.iter().any(|rule| rule_matches(rule, request)))
-        || rules("excludeResourceRules").iter().any(|rule| rule_matches(rule, request))
-        || !has_labels(&constraints["objectSelector"], request)
-    {
-        return Ok(false);
-    }
-    in_namespace(&constraints["namespaceSelector"], request)
+    let find = |rules: &[Value]| {
+        let other = |rule| others.iter().position(|form| rule_matches(rule, form)).map(|at| at + 1);
+        let sent = rules.iter().any(|rule| rule_matches(rule, request)).then_some(0);
+        sent.or_else(|| rules.iter().find_map(other))
+    };
+    let version = match items(constraints, "/resourceRules") {
+        [] => Some(0),
+        rules => find(rules),
+    };
+    let applies = version.is_some()
+        && find(items(constraints, "/excludeResourceRules")).is_none()
+        && has_labels(&constraints["objectSelector"], request)
+        && in_namespace(&constraints["namespaceSelector"], request)?;
+    Ok(version.filter(|_| applies))
 }
 
 fn is_open(selector: &Value) -> bool {
@@ -58,7 +50,9 @@ fn in_namespace(selector: &Value, request: &Request<'_>) -> Result<bool, String>
 
 /// The new or the old object has the labels.
 fn has_labels(selector: &Value, request: &Request<'_>) -> bool {
-    let objects = [request.object, request.old_object].into_iter().flatten();
+    // The options of a connection cannot have labels, so they do not even match `DoesNotExist`.
+    let objects =
+        [request.object, request.old_object].into_iter().flatten().filter(|_| request.operation != "CONNECT");
     is_open(selector)
         || objects.map(|object| object.pointer("/metadata/labels")).any(|labels| selects(selector, labels))
 }

@@ -8,6 +8,7 @@
 //! Quotas are charged in the transaction that stores it ([`Quotas`]).
 
 mod claim_resize;
+mod claim_status;
 mod config;
 mod default_class;
 mod devices;
@@ -22,6 +23,7 @@ mod passes;
 mod plugin;
 mod pod_certificate;
 mod pod_group;
+mod pod_resize;
 mod pod_security;
 mod policy;
 mod priority;
@@ -35,8 +37,10 @@ mod storage_protection;
 mod taint_nodes;
 mod toleration_seconds;
 mod topology_labels;
+mod versions;
 mod webhook;
 
+pub(crate) use claim_status::missing_rights as missing_claim_rights;
 pub use config::AdmissionConfig;
 pub use node_restriction::admit_token;
 pub use options::Options;
@@ -45,6 +49,7 @@ pub use plugin::Plugin;
 pub use policy::{FollowedMutations, FollowedPolicies, complaints as policy_complaints};
 pub use quota::{Charge, Quotas, Write as QuotaWrite};
 pub use request::Write;
+pub(crate) use signing_request::set_requester;
 pub use toleration_seconds::TolerationSeconds;
 pub use webhook::{Webhooks, complaints as webhook_complaints};
 
@@ -112,8 +117,19 @@ impl AdmissionContext<'_> {
         tracing::info!(%resource, namespace = self.namespace, name = self.name, %user, annotation, "admission says: {value}");
     }
 
-    fn get(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
-        self.reader.get(kinds::lookup_resource(group, plural)?, namespace, name)
+    /// None only if the object is absent: it might be one that the cache cannot read.
+    fn get(
+        &self,
+        group: &str,
+        plural: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<Arc<CachedObject>>, ApiError> {
+        let Some(kind) = kinds::lookup_resource(group, plural) else { return Ok(None) };
+        match self.reader.get(kind, namespace, name) {
+            None => self.reader.complete(kind).map(|()| None),
+            found => Ok(found),
+        }
     }
 
     /// An error if one of them cannot be read: what it demands is not known.
@@ -130,10 +146,10 @@ impl AdmissionContext<'_> {
         namespace: &str,
         name: &str,
         patience: Patience,
-    ) -> Option<Arc<CachedObject>> {
+    ) -> Result<Option<Arc<CachedObject>>, ApiError> {
         for _ in 1..patience.attempts {
-            if let Some(found) = self.get(group, plural, namespace, name) {
-                return Some(found);
+            if let Ok(Some(found)) = self.get(group, plural, namespace, name) {
+                return Ok(Some(found));
             }
             tokio::time::sleep(patience.interval).await;
         }
@@ -187,9 +203,9 @@ pub async fn admit(
         pod_group::protect(ctx, object);
     }
     devices::admit(ctx, object, old);
-    signing_request::admit(ctx, object);
+    signing_request::admit(ctx, object, old);
     if runs(Plugin::PodTopologyLabels) {
-        topology_labels::admit(ctx, object);
+        topology_labels::admit(ctx, object)?;
     }
     Ok(())
 }
@@ -208,6 +224,9 @@ pub async fn validate(
     if runs(Plugin::LimitRanger) {
         limit_ranger::validate(ctx, object, old)?;
     }
+    if runs(Plugin::ServiceAccount) {
+        service_account::validate(ctx, object).await?;
+    }
     if runs(Plugin::PodSecurity) {
         pod_security::validate(ctx, object, old).await?;
     }
@@ -217,6 +236,9 @@ pub async fn validate(
     if runs(Plugin::PersistentVolumeClaimResize) {
         claim_resize::validate(ctx, object, old)?;
     }
+    if runs(Plugin::RuntimeClass) {
+        runtime_class::validate(ctx, object).await?;
+    }
     if runs(Plugin::CertificateSubjectRestriction) {
         signing_request::restrict_subject(ctx, object)?;
     }
@@ -225,6 +247,9 @@ pub async fn validate(
     }
     if runs(Plugin::JobValidation) {
         pod_group::keep_gang_size(ctx, object, old)?;
+    }
+    if runs(Plugin::PodResizeValidator) {
+        pod_resize::validate(ctx, object, old)?;
     }
     pod_certificate::require_fresh(ctx, object, old)?;
     opt_in::validate(ctx, object, old)

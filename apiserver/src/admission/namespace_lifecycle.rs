@@ -22,7 +22,7 @@ pub(super) async fn admit(ctx: &AdmissionContext<'_>) -> Result<(), ApiError> {
     if !concerned {
         return Ok(());
     }
-    let Some(namespace) = ctx.wait_for(("", "namespaces"), "", ctx.namespace, PATIENCE).await else {
+    let Some(namespace) = ctx.wait_for(("", "namespaces"), "", ctx.namespace, PATIENCE).await? else {
         return Err(ApiError::not_found(&GroupResource::new("", "namespaces"), ctx.namespace));
     };
     // Under a terminating namespace subresources still work: its pods must be able to end.

@@ -4,14 +4,10 @@
 //! The Node authorizer has decided by the words of the request; this sees the objects.
 //! Source: k8s.io/kubernetes `plugin/pkg/admission/noderestriction` (behaviour and texts).
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::CertificateSigningRequestDer;
-use rustls::pki_types::pem::PemObject;
+use balsa_proto::signing_request::SigningRequest;
 use serde_json::Value;
-use x509_parser::prelude::{FromDer, X509CertificationRequest};
 
-use super::{AdmissionContext, Operation, pod_certificate};
+use super::{AdmissionContext, Operation, Plugin, pod_certificate};
 use crate::authz::{Authorizer, api_reference};
 use crate::error::{ApiError, GroupResource};
 use crate::kinds::walk::{entries, flag, items, remove, text};
@@ -47,6 +43,9 @@ fn node_of(user: &User) -> Option<&str> {
 
 pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &Value, old: Option<&Value>) -> Result<(), ApiError> {
     let Some(node) = node_of(ctx.user) else { return Ok(()) };
+    if node.is_empty() {
+        return Err(ctx.forbidden(&format!("could not determine node from user {:?}", ctx.user.name)));
+    }
     let refusal = match (ctx.kind.group.as_str(), ctx.kind.plural.as_str()) {
         ("", "pods") => return pod(ctx, node, object, old),
         ("", "nodes") => own_node(ctx, node, object, old),
@@ -74,8 +73,9 @@ fn pod(ctx: &AdmissionContext<'_>, node: &str, pod: &Value, old: Option<&Value>)
             Some(format!("node \"{node}\" can only delete pods with spec.nodeName set to itself"))
         }
         (Operation::Create, "eviction") => {
-            let evicted = ctx.get("", "pods", ctx.namespace, ctx.name);
-            let is_mine = evicted.is_some_and(|pod| text(&pod.value(), "/spec/nodeName") == node);
+            let absent = || ApiError::not_found(&GroupResource::new("", "pods"), ctx.name);
+            let evicted = ctx.get("", "pods", ctx.namespace, ctx.name)?.ok_or_else(absent)?;
+            let is_mine = text(&evicted.value(), "/spec/nodeName") == node;
             (!is_mine).then(|| format!("node {node} can only evict pods with spec.nodeName set to itself"))
         }
         (Operation::Update, "status") if is_mine => pod_status(node, pod, old.unwrap_or(&Value::Null)),
@@ -152,7 +152,7 @@ fn mirror_pod(ctx: &AdmissionContext<'_>, node: &str, pod: &Value) -> Result<(),
     if flag(owner, "/blockOwnerDeletion") {
         return refuse(format!("node \"{node}\" must not set blockOwnerDeletion on an owner reference"));
     }
-    let Some(known) = ctx.get("", "nodes", "", node) else {
+    let Some(known) = ctx.get("", "nodes", "", node)? else {
         return Err(ApiError::not_found(&GroupResource::new("", "nodes"), node));
     };
     let uid = text(owner, "/uid");
@@ -276,22 +276,12 @@ fn signing_request(ctx: &AdmissionContext<'_>, node: &str, request: &Value) -> O
     if ctx.operation != Operation::Create || !is_for_nodes {
         return None;
     }
-    match common_name(text(request, "/spec/request")) {
-        None => Some("unable to parse csr: PEM block type must be CERTIFICATE REQUEST".to_owned()),
-        Some(name) if name == format!("{NODE_USER}{node}") => None,
-        Some(_) => Some(format!("can only create a node CSR with CN={NODE_USER}{node}")),
+    match SigningRequest::from_base64(text(request, "/spec/request")) {
+        Err(why) => Some(format!("unable to parse csr: {why}")),
+        // Exactly one name: servers disagree on which of several counts.
+        Ok(request) if request.common_names == [format!("{NODE_USER}{node}")] => None,
+        Ok(_) => Some(format!("can only create a node CSR with CN={NODE_USER}{node}")),
     }
-}
-
-/// Of a request in PEM, itself in base64.
-fn common_name(request: &str) -> Option<String> {
-    let der = CertificateSigningRequestDer::from_pem_slice(&STANDARD.decode(request).ok()?).ok()?;
-    let (_, request) = X509CertificationRequest::from_der(&der).ok()?;
-    let subject = &request.certification_request_info.subject;
-    let mut names = subject.iter_common_name();
-    // Programs differ in which of several they believe.
-    let (name, None) = (names.next()?, names.next()) else { return Some(String::new()) };
-    Some(name.as_str().unwrap_or_default().to_owned())
 }
 
 /// `serviceaccounts/token`: a node gets tokens that are bound to a pod of its own, for an audience that the pod uses.
@@ -301,7 +291,8 @@ pub async fn admit_token(
     authorizer: &Authorizer,
     request: &Value,
 ) -> Result<(), ApiError> {
-    let Some(node) = node_of(ctx.user) else { return Ok(()) };
+    let node = node_of(ctx.user).filter(|_| ctx.config.runs(Plugin::NodeRestriction));
+    let Some(node) = node else { return Ok(()) };
     let refuse = |why: &str| Err(ctx.forbidden(why));
     let bound = &request["spec"]["boundObjectRef"];
     let pod_name = text(bound, "/name");
@@ -312,7 +303,7 @@ pub async fn admit_token(
     if uid.is_empty() {
         return refuse("node requested token with a pod binding without a uid");
     }
-    let Some(pod) = ctx.get("", "pods", ctx.namespace, pod_name) else {
+    let Some(pod) = ctx.get("", "pods", ctx.namespace, pod_name)? else {
         return Err(ApiError::not_found(&GroupResource::new("", "pods"), pod_name));
     };
     if pod.uid != uid {
@@ -330,7 +321,7 @@ pub async fn admit_token(
         [one] => one.as_str().unwrap_or_default(),
         _ => return refuse("node may only request 0 or 1 audiences"),
     };
-    if uses_audience(ctx, &pod, audience) || may_request(ctx, authorizer, audience).await {
+    if uses_audience(ctx, &pod, audience)? || may_request(ctx, authorizer, audience).await {
         return Ok(());
     }
     refuse(&format!(
@@ -340,37 +331,36 @@ pub async fn admit_token(
 }
 
 /// In a projected volume, or because the driver of one of its volumes wants such tokens.
-fn uses_audience(ctx: &AdmissionContext<'_>, pod: &Value, audience: &str) -> bool {
-    items(pod, "/spec/volumes").iter().any(|volume| {
-        let mut tokens =
-            items(volume, "/projected/sources").iter().filter_map(|source| source.get("serviceAccountToken"));
-        if tokens.any(|token| text(token, "/audience") == audience) {
-            return true;
+fn uses_audience(ctx: &AdmissionContext<'_>, pod: &Value, audience: &str) -> Result<bool, ApiError> {
+    let volumes = items(pod, "/spec/volumes");
+    let is_for_audience = |token: &Value| text(token, "/audience") == audience;
+    let sources = volumes.iter().flat_map(|volume| items(volume, "/projected/sources"));
+    if sources.filter_map(|source| source.get("serviceAccountToken")).any(is_for_audience) {
+        return Ok(true);
+    }
+    for volume in volumes {
+        if items(&driver_of(ctx, pod, volume)?, "/spec/tokenRequests").iter().any(is_for_audience) {
+            return Ok(true);
         }
-        let driver =
-            driver_of(ctx, pod, volume).and_then(|name| ctx.get("storage.k8s.io", "csidrivers", "", &name));
-        driver.is_some_and(|driver| {
-            items(&driver.value(), "/spec/tokenRequests")
-                .iter()
-                .any(|wish| text(wish, "/audience") == audience)
-        })
-    })
+    }
+    Ok(false)
 }
 
-/// The CSI driver behind a volume: named in it, or by way of its claim.
-fn driver_of(ctx: &AdmissionContext<'_>, pod: &Value, volume: &Value) -> Option<String> {
-    let named = text(volume, "/csi/driver");
-    if !named.is_empty() {
-        return Some(named.to_owned());
-    }
+/// The CSIDriver behind a volume, named in it or by way of its claim. Null if there is none.
+fn driver_of(ctx: &AdmissionContext<'_>, pod: &Value, volume: &Value) -> Result<Value, ApiError> {
+    let find = |group: &str, plural: &str, namespace: &str, name: &str| -> Result<Value, ApiError> {
+        let found = if name.is_empty() { None } else { ctx.get(group, plural, namespace, name)? };
+        Ok(found.map_or(Value::Null, |object| object.value()))
+    };
     let claim = if volume.get("ephemeral").is_some() {
         format!("{}-{}", text(pod, "/metadata/name"), text(volume, "/name"))
     } else {
         text(volume, "/persistentVolumeClaim/claimName").to_owned()
     };
-    let claim = ctx.get("", "persistentvolumeclaims", ctx.namespace, &claim)?.value();
-    let bound = ctx.get("", "persistentvolumes", "", text(&claim, "/spec/volumeName"))?.value();
-    Some(text(&bound, "/spec/csi/driver").to_owned())
+    let claim = find("", "persistentvolumeclaims", ctx.namespace, &claim)?;
+    let bound = find("", "persistentvolumes", "", text(&claim, "/spec/volumeName"))?;
+    let source = bound.get("spec").unwrap_or(volume);
+    find("storage.k8s.io", "csidrivers", "", text(source, "/csi/driver"))
 }
 
 /// Operators allow further audiences by a role: the audience stands in the place of the resource.

@@ -33,7 +33,8 @@ pub(super) fn validate(
     }
     if ctx.config.runs(Plugin::DenyServiceExternalIPs) && ctx.is("", "services") {
         let before = old.map_or(&[][..], |old| items(old, "/spec/externalIPs"));
-        if !items(object, "/spec/externalIPs").iter().all(|address| before.contains(address)) {
+        let before: BTreeSet<_> = before.iter().map(Value::as_str).collect();
+        if !items(object, "/spec/externalIPs").iter().all(|address| before.contains(&address.as_str())) {
             return Err(ctx.forbidden("Use of external IPs is denied by admission control"));
         }
     }
@@ -72,9 +73,10 @@ fn tolerate_devices(pod: &mut Value) {
     let devices: BTreeSet<String> =
         asked.map(|(name, _)| name).filter(|name| is_extended(name)).cloned().collect();
     let mut tolerations = items(pod, "/spec/tolerations").to_vec();
+    let present: BTreeSet<String> = tolerations.iter().map(Value::to_string).collect();
     for device in devices {
         let toleration = json!({"key": device, "operator": "Exists", "effect": "NoSchedule"});
-        if !tolerations.contains(&toleration) {
+        if !present.contains(&toleration.to_string()) {
             tolerations.push(toleration);
         }
     }

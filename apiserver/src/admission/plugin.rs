@@ -34,6 +34,7 @@ pub enum Plugin {
     TaintNodesByCondition,
     ValidatingAdmissionPolicy,
     ValidatingAdmissionWebhook,
+    PodResizeValidator,
 }
 
 use Plugin::*;
@@ -61,6 +62,7 @@ const PLUGINS: &[(Plugin, &str, bool)] = &[
     (PersistentVolumeClaimResize, "PersistentVolumeClaimResize", true),
     (PodGroupProtection, "PodGroupProtection", true),
     (PodGroupWorkloadExists, "PodGroupWorkloadExists", true),
+    (PodResizeValidator, "PodResizeValidator", true),
     (PodSecurity, "PodSecurity", true),
     (PodTopologyLabels, "PodTopologyLabels", true),
     (Priority, "Priority", true),
@@ -81,10 +83,9 @@ const ABSENT: &[(&str, &str)] = &[
     ("ImagePolicyWebhook", "a ValidatingWebhookConfiguration for pods does the same"),
     ("NamespaceAutoProvision", "namespaces are made by those who may create them"),
     ("NamespaceExists", "NamespaceLifecycle checks the same"),
-    ("NodeDeclaredFeatureValidator", "nodes declare no features"),
+    ("NodeDeclaredFeatureValidator", "it needs the feature gate NodeDeclaredFeatures, which is off"),
     ("OwnerReferencesPermissionEnforcement", "it is not there yet"),
     ("PodNodeSelector", "it is not there yet"),
-    ("PodResizeValidator", "resizes are validated with every pod"),
     ("PodTolerationRestriction", "it is not there yet"),
 ];
 

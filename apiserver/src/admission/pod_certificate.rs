@@ -63,7 +63,7 @@ pub(super) fn require_fresh(
 
 fn existing(ctx: &AdmissionContext<'_>, plural: &str, name: &str, uid: &str) -> Result<Value, ApiError> {
     let namespace = if plural == "nodes" { "" } else { ctx.namespace };
-    match ctx.get("", plural, namespace, name) {
+    match ctx.get("", plural, namespace, name)? {
         Some(object) if object.uid == uid => Ok(object.value()),
         _ => {
             Err(ctx

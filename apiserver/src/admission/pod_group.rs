@@ -31,7 +31,7 @@ pub(super) async fn require_template(ctx: &AdmissionContext<'_>, group: &Value) 
     let has_template = |workload: &Value| {
         items(workload, "/spec/podGroupTemplates").iter().any(|one| one["name"] == template)
     };
-    let found = ctx.wait_for((GROUP, "workloads"), ctx.namespace, name, PATIENCE).await;
+    let found = ctx.wait_for((GROUP, "workloads"), ctx.namespace, name, PATIENCE).await?;
     let why = match found.map(|workload| workload.value()) {
         None => format!("Workload {name:?} not found"),
         Some(workload) if is_deleting(&workload) => format!("Workload {name:?} is being deleted"),
@@ -57,7 +57,7 @@ pub(super) fn keep_gang_size(
             let all = ctx.list(GROUP, "podgroups", ctx.namespace)?.into_iter().map(|group| group.value());
             all.filter(|group| items(group, "/metadata/ownerReferences").iter().any(is_job)).collect()
         }
-        name => ctx.get(GROUP, "podgroups", ctx.namespace, name).iter().map(|group| group.value()).collect(),
+        name => ctx.get(GROUP, "podgroups", ctx.namespace, name)?.iter().map(|group| group.value()).collect(),
     };
     let Some(gang) = groups.iter().find(|group| group["spec"]["schedulingPolicy"]["gang"].is_object()) else {
         return Ok(());

@@ -77,7 +77,7 @@ fn new_pod(ctx: &AdmissionContext<'_>, pod: &mut Value) -> Result<(), ApiError> 
 }
 
 fn named(ctx: &AdmissionContext<'_>, name: &str) -> Result<Class, ApiError> {
-    if let Some(object) = ctx.get("scheduling.k8s.io", "priorityclasses", "", name) {
+    if let Some(object) = ctx.get("scheduling.k8s.io", "priorityclasses", "", name)? {
         return Ok(class_of(&object.value()));
     }
     let system = SYSTEM_CLASSES.iter().find(|(known, _)| *known == name);

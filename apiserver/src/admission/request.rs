@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{AdmissionContext, Operation};
+use super::{AdmissionContext, Operation, versions};
 use crate::authz::Authorizer;
 use crate::cel;
+use crate::error::ApiError;
 use crate::kinds::Kind;
-use crate::registry::Registry;
 use crate::request::User;
 
 /// One version of a resource.
@@ -109,12 +109,18 @@ pub struct Shown<'a> {
 }
 
 impl<'a> Shown<'a> {
-    pub fn new(kind: &'a Kind, ctx: &AdmissionContext<'_>, write: Write<'a>) -> Shown<'a> {
-        let show = |object: &'a Value| match has_parents_kind(ctx.kind, ctx.subresource) {
-            true => shown_as(kind, ctx.kind, object),
-            false => Cow::Borrowed(object),
-        };
-        Shown { form: Form::of(kind, ctx.subresource), new: write.new.map(show), old: write.old.map(show) }
+    pub async fn new(
+        kind: &'a Kind,
+        ctx: &AdmissionContext<'_>,
+        write: Write<'a>,
+    ) -> Result<Shown<'a>, ApiError> {
+        let new = versions::shown(ctx, kind, write.new).await?;
+        let old = versions::shown(ctx, kind, write.old).await?;
+        Ok(Shown { form: Form::of(kind, ctx.subresource), new, old })
+    }
+
+    pub fn write(&self) -> Write<'_> {
+        Write { new: self.new.as_deref(), old: self.old.as_deref() }
     }
 
     /// Objects that are in the version already, or of which only what all versions have in common matters.
@@ -143,39 +149,6 @@ pub fn has_parents_kind(kind: &Kind, subresource: &str) -> bool {
     named.is_none_or(|below| below.version.is_empty() && below.kind_of(kind) == kind.kind)
 }
 
-/// An object that was admitted as one kind, as another one shows it.
-pub fn shown_as<'a>(kind: &Kind, admitted: &Kind, object: &'a Value) -> Cow<'a, Value> {
-    let is_other_version = kind.custom.is_some() && kind.version != admitted.version;
-    if kind.is_working_form() && !is_other_version {
-        return Cow::Borrowed(object);
-    }
-    let mut object = object.clone();
-    kind.from_hub(&mut object);
-    if is_other_version {
-        kind.adopt(&mut object);
-    }
-    Cow::Owned(object)
-}
-
-/// As [`all_versions`], without those that a webhook converts to: policies for them see only what clients send in their version.
-pub fn versions<'k>(kind: &'k Kind, registry: &'k Registry) -> impl Iterator<Item = &'k Kind> {
-    let is_converted = |kind: &Kind| kind.custom.as_ref().is_some_and(|custom| custom.webhook.is_some());
-    all_versions(kind, registry)
-        .enumerate()
-        .filter(move |(at, kind)| *at == 0 || !is_converted(kind))
-        .map(|(_, kind)| kind)
-}
-
-/// The kind that the client named, then the others that show the same objects.
-pub fn all_versions<'k>(kind: &'k Kind, registry: &'k Registry) -> impl Iterator<Item = &'k Kind> {
-    let others = registry.kinds.all().iter().map(|other| &**other).filter(move |other| {
-        kind.prefix().is_some()
-            && other.prefix() == kind.prefix()
-            && (&other.group, &other.version) != (&kind.group, &kind.version)
-    });
-    std::iter::once(kind).chain(others)
-}
-
 /// What is the same about a request in all versions.
 pub struct Asked<'a> {
     ctx: &'a AdmissionContext<'a>,
@@ -187,16 +160,32 @@ pub struct Asked<'a> {
 }
 
 impl<'a> Asked<'a> {
-    pub fn new(ctx: &'a AdmissionContext<'a>, authorizer: &Authorizer) -> Asked<'a> {
+    pub fn new(ctx: &'a AdmissionContext<'a>, authorizer: &Authorizer) -> Result<Asked<'a>, ApiError> {
         let namespace = if ctx.is("", "namespaces") { ctx.name } else { ctx.namespace };
-        Asked {
+        let is_in_one =
+            !namespace.is_empty() && (ctx.operation != Operation::Create || !ctx.is("", "namespaces"));
+        let found = if is_in_one { ctx.get("", "namespaces", "", namespace)? } else { None };
+        Ok(Asked {
             ctx,
             namespace,
-            namespace_object: ctx.get("", "namespaces", "", namespace).map(|found| found.value()),
+            namespace_object: found.map(|found| found.value()),
             authorizer: authorizer.for_expressions(ctx.user),
             options: ctx.options.describe(ctx.operation, ctx.dry_run),
             sent: Form::of(ctx.kind, ctx.subresource),
-        }
+        })
+    }
+
+    /// Calls `matches` with the request in all its versions. The objects are not converted: matching reads only their labels.
+    pub fn matching<T>(
+        &self,
+        kinds: &[&Kind],
+        write: Write<'_>,
+        matches: impl FnOnce(&Request<'_>) -> T,
+    ) -> T {
+        let shown: Vec<_> =
+            kinds.iter().map(|kind| Shown::as_is(kind, self.ctx.subresource, write)).collect();
+        let others: Vec<_> = shown[1..].iter().map(|shown| self.in_form(shown, &[])).collect();
+        matches(&self.in_form(&shown[0], &others))
     }
 
     pub fn in_form<'r>(&'r self, shown: &'r Shown<'_>, others: &'r [Request<'r>]) -> Request<'r> {

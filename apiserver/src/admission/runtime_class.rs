@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use balsa_proto::quota::amounts;
 use serde_json::Value;
 
 use super::{AdmissionContext, Patience};
@@ -15,34 +16,44 @@ pub(super) async fn admit(ctx: &AdmissionContext<'_>, pod: &mut Value) -> Result
     if !ctx.creates_pod() {
         return Ok(());
     }
-    let name = text(pod, "/spec/runtimeClassName").to_owned();
-    let class = match name.as_str() {
-        "" => Value::Null,
-        name => match ctx.wait_for(("node.k8s.io", "runtimeclasses"), "", name, PATIENCE).await {
-            Some(class) => class.value(),
-            None => return Err(ctx.forbidden(&format!("pod rejected: RuntimeClass {name:?} not found"))),
-        },
-    };
-    set_overhead(ctx, pod, &class)?;
+    let class = class_of(ctx, pod).await?;
+    if let Some(fixed) = class.pointer("/overhead/podFixed") {
+        if !amounts(pod, "/spec/overhead").is_empty() {
+            check_overhead(ctx, pod, &class)?;
+        }
+        set(child(pod, "spec"), "overhead", fixed.clone());
+    }
     set_scheduling(ctx, pod, &class)
 }
 
-fn set_overhead(ctx: &AdmissionContext<'_>, pod: &mut Value, class: &Value) -> Result<(), ApiError> {
-    let given = pod.pointer("/spec/overhead").filter(|amounts| !amounts.is_null());
-    match (class.get("overhead"), given) {
-        (None, None) => Ok(()),
-        (None, Some(_)) => Err(ctx
-            .forbidden("pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")),
-        (Some(overhead), Some(given)) if overhead.get("podFixed") != Some(given) => {
-            Err(ctx.forbidden("pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"))
-        }
-        (Some(overhead), _) => {
-            if let Some(amounts) = overhead.get("podFixed") {
-                set(child(pod, "spec"), "overhead", amounts.clone());
-            }
-            Ok(())
-        }
+/// Runs after policies and webhooks, which may have changed the class or the overhead.
+pub(super) async fn validate(ctx: &AdmissionContext<'_>, pod: &Value) -> Result<(), ApiError> {
+    if !ctx.creates_pod() {
+        return Ok(());
     }
+    check_overhead(ctx, pod, &class_of(ctx, pod).await?)
+}
+
+/// Null if the pod names no class.
+async fn class_of(ctx: &AdmissionContext<'_>, pod: &Value) -> Result<Value, ApiError> {
+    let name = text(pod, "/spec/runtimeClassName");
+    if name.is_empty() {
+        return Ok(Value::Null);
+    }
+    match ctx.wait_for(("node.k8s.io", "runtimeclasses"), "", name, PATIENCE).await? {
+        Some(class) => Ok(class.value()),
+        None => Err(ctx.forbidden(&format!("pod rejected: RuntimeClass {name:?} not found"))),
+    }
+}
+
+fn check_overhead(ctx: &AdmissionContext<'_>, pod: &Value, class: &Value) -> Result<(), ApiError> {
+    if amounts(pod, "/spec/overhead") == amounts(class, "/overhead/podFixed") {
+        return Ok(());
+    }
+    Err(ctx.forbidden(match class.get("overhead") {
+        Some(_) => "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead",
+        None => "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead",
+    }))
 }
 
 fn set_scheduling(ctx: &AdmissionContext<'_>, pod: &mut Value, class: &Value) -> Result<(), ApiError> {

@@ -1,21 +1,30 @@
 //! Certificate signing requests carry who asked, as the server knows it; and CertificateSubjectRestriction: none of them
 //! makes a superuser.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::CertificateSigningRequestDer;
-use rustls::pki_types::pem::PemObject;
+use balsa_proto::signing_request::SigningRequest;
+use jiff::Timestamp;
 use serde_json::{Value, json};
-use x509_parser::prelude::{FromDer, X509CertificationRequest};
 
 use super::{AdmissionContext, Operation};
 use crate::error::ApiError;
+use crate::kinds::signing_request::set_condition_times;
 use crate::kinds::walk::{child, remove, set, text};
 use crate::request::GROUP_MASTERS;
 
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 
-pub(super) fn admit(ctx: &AdmissionContext<'_>, request: &mut Value) {
+pub(super) fn admit(ctx: &AdmissionContext<'_>, request: &mut Value, old: Option<&Value>) {
+    set_requester(ctx, request);
+    if let Some(old) = old
+        && ctx.subresource == "status"
+        && ctx.is("certificates.k8s.io", "certificatesigningrequests")
+    {
+        set_condition_times(request, old, Timestamp::now());
+    }
+}
+
+/// The approver trusts these fields, so they are set again after policies and webhooks have run.
+pub(crate) fn set_requester(ctx: &AdmissionContext<'_>, request: &mut Value) {
     if !is_new(ctx) {
         return;
     }
@@ -35,9 +44,9 @@ pub(super) fn restrict_subject(ctx: &AdmissionContext<'_>, request: &Value) -> R
     if !is_new(ctx) || text(request, "/spec/signerName") != CLIENT_SIGNER {
         return Ok(());
     }
-    let groups = organizations(text(request, "/spec/request"))
+    let parsed = SigningRequest::from_base64(text(request, "/spec/request"))
         .map_err(|why| ctx.forbidden(&format!("failed to parse CSR: {why}")))?;
-    if groups.iter().any(|group| group == GROUP_MASTERS) {
+    if parsed.organizations.iter().any(|group| group == GROUP_MASTERS) {
         let why = format!("use of {CLIENT_SIGNER} signer with {GROUP_MASTERS} group is not allowed");
         return Err(ctx.forbidden(&why));
     }
@@ -48,16 +57,4 @@ fn is_new(ctx: &AdmissionContext<'_>) -> bool {
     ctx.operation == Operation::Create
         && ctx.subresource.is_empty()
         && ctx.is("certificates.k8s.io", "certificatesigningrequests")
-}
-
-/// Those of the subject, which become groups. The request is PEM in base64.
-fn organizations(request: &str) -> Result<Vec<String>, String> {
-    let pem = STANDARD.decode(request).map_err(|why| why.to_string())?;
-    let der = CertificateSigningRequestDer::from_pem_slice(&pem)
-        .map_err(|_| "PEM block type must be CERTIFICATE REQUEST".to_owned())?;
-    let (_, parsed) = X509CertificationRequest::from_der(&der).map_err(|why| why.to_string())?;
-    let subject = &parsed.certification_request_info.subject;
-    // A name that is no text might still be one to others.
-    let names = subject.iter_organization().map(|name| name.as_str().map(str::to_owned));
-    names.collect::<Result<_, _>>().map_err(|why| why.to_string())
 }

@@ -3,21 +3,26 @@
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};
+use crate::error::ApiError;
 use crate::kinds::walk::{child, set, text};
 
 const LABELS: &[&str] = &["topology.kubernetes.io/zone", "topology.kubernetes.io/region"];
 
 /// `pod` is created on a node, or was just bound to one.
-pub(super) fn admit(ctx: &AdmissionContext<'_>, pod: &mut Value) {
+pub(super) fn admit(ctx: &AdmissionContext<'_>, pod: &mut Value) -> Result<(), ApiError> {
     let is_bound = ctx.is("", "pods") && ctx.operation == Operation::Update && ctx.subresource == "binding";
     if !is_bound && !ctx.creates_pod() {
-        return;
+        return Ok(());
     }
-    let node = text(pod, "/spec/nodeName").to_owned();
-    let Some(node) = ctx.get("", "nodes", "", &node).filter(|_| !node.is_empty()) else { return };
+    let node = match text(pod, "/spec/nodeName") {
+        "" => None,
+        name => ctx.get("", "nodes", "", name)?,
+    };
+    let Some(node) = node else { return Ok(()) };
     for label in LABELS {
         if let Some(value) = node.labels.get(*label) {
             set(child(child(pod, "metadata"), "labels"), label, value.as_str());
         }
     }
+    Ok(())
 }

@@ -39,6 +39,7 @@ use arc_swap::{ArcSwap, Guard};
 pub use self::escalation::check_escalation;
 pub use self::flags::{AuthzArgs, AuthzConfig, ConfigFile};
 pub use self::node_graph::api_reference;
+pub(crate) use self::node_graph::names_secret;
 pub use self::rbac::service_account_user;
 pub use self::rule::Rule;
 pub use self::signer::{check_attester, check_pod_signer, check_signer};

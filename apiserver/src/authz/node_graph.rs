@@ -98,6 +98,13 @@ pub fn api_reference(pod: &Value) -> Option<&'static str> {
     items(&pod["spec"]["volumes"]).iter().find_map(api_volume)
 }
 
+/// Whether the pod names a Secret anywhere.
+pub(crate) fn names_secret(pod: &Value) -> bool {
+    let mut found = Vec::new();
+    add_references(&mut found, "", pod);
+    found.iter().any(|(target, _)| *target == Target::Secret)
+}
+
 /// Volumes that need the API beyond the objects that the graph knows.
 fn api_volume(volume: &Value) -> Option<&'static str> {
     let needs_api = |source: &Value| source.get("downwardAPI").is_none();

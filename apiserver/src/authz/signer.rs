@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Authorizer;
 use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::walk::text;
+use crate::kinds::walk::{items, text};
 use crate::request::{RequestInfo, User};
 
 const GROUP: &str = "certificates.k8s.io";
@@ -95,8 +95,6 @@ async fn has_right(authorizer: &Authorizer, user: &User, verb: &str, signer: &st
 }
 
 fn is_signed_now(new: &Value, old: &Value) -> bool {
-    let failed = |request: &Value| {
-        request["status"]["conditions"].as_array().into_iter().flatten().any(|c| c["type"] == "Failed")
-    };
-    new["status"]["certificate"] != old["status"]["certificate"] || failed(new) != failed(old)
+    text(new, "/status/certificate") != text(old, "/status/certificate")
+        || items(new, "/status/conditions") != items(old, "/status/conditions")
 }

@@ -12,6 +12,8 @@ pub struct Kinds {
     all: Vec<Arc<Kind>>,
     /// Few groups share a plural, so that the rest of the search is short. In the order of `all`.
     by_plural: HashMap<SmolStr, Vec<Arc<Kind>>>,
+    /// Versions of custom resources that no request can name, but policies and webhooks can.
+    unserved: Vec<Arc<Kind>>,
 }
 
 impl Kinds {
@@ -20,7 +22,19 @@ impl Kinds {
         for kind in &all {
             by_plural.entry(kind.plural.clone()).or_default().push(kind.clone());
         }
-        Kinds { all, by_plural }
+        Kinds { all, by_plural, unserved: Vec::new() }
+    }
+
+    pub(crate) fn set_unserved(&mut self, unserved: Vec<Arc<Kind>>) {
+        self.unserved = unserved;
+    }
+
+    /// All kinds that show the same stored objects as this one, whether they are served or not.
+    pub(crate) fn versions_of<'k>(&'k self, kind: &'k Kind) -> impl Iterator<Item = &'k Kind> {
+        let candidates = self.by_plural.get(&kind.plural).into_iter().flatten().chain(&self.unserved);
+        candidates
+            .map(|other| &**other)
+            .filter(move |other| kind.prefix().is_some() && other.prefix() == kind.prefix())
     }
 
     pub fn all(&self) -> &[Arc<Kind>] {

@@ -53,7 +53,7 @@ mod row;
 mod runtime_class;
 pub mod selector;
 pub(crate) mod service;
-mod signing_request;
+pub(crate) mod signing_request;
 mod storage;
 mod storage_version;
 pub mod table;

@@ -3,15 +3,20 @@
 //! `/approval` is the only way to `Approved` and `Denied`; `/status` is the signer's, for the certificate and
 //! `Failed`. A condition that stands is never taken back. Source: k8s.io/kubernetes `pkg/apis/certificates/validation`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use balsa_proto::signing_request::SigningRequest;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::check::{self, Check, Errors};
+use super::certificate::{check_issued, signer_name};
+use super::check::{Errors, ratchet};
+use super::cursor::{Cursor, judge};
 use super::default_rules::{Constant::Texts, Rule, fill};
 use super::fields::mirror;
-use super::walk::{child, each_mut, int, items, keep, set, set_absent, text};
+use super::walk::{each_mut, items, keep, set, set_absent, text};
 use super::{Hooks, Part};
 use crate::error::FieldError;
 use crate::pipeline::meta::format_time;
@@ -21,6 +26,32 @@ const VERDICTS: &[&str] = &["Approved", "Denied"];
 /// Conditions that can only be true, and never go away.
 const LASTING: &[&str] = &["Approved", "Denied", "Failed"];
 const SHORTEST_SECONDS: i64 = 600;
+const LEGACY_SIGNER: &str = "kubernetes.io/legacy-unknown";
+const USAGES: &[&str] = &[
+    "any",
+    "cert sign",
+    "client auth",
+    "code signing",
+    "content commitment",
+    "crl sign",
+    "data encipherment",
+    "decipher only",
+    "digital signature",
+    "email protection",
+    "encipher only",
+    "ipsec end system",
+    "ipsec tunnel",
+    "ipsec user",
+    "key agreement",
+    "key encipherment",
+    "microsoft sgc",
+    "netscape sgc",
+    "ocsp signing",
+    "s/mime",
+    "server auth",
+    "signing",
+    "timestamping",
+];
 
 pub(super) const HOOKS: Hooks = Hooks {
     // A kubelet names its first request with a base64 hash.
@@ -29,10 +60,12 @@ pub(super) const HOOKS: Hooks = Hooks {
         fill(request, &[Rule("spec", "usages", Texts(&["key encipherment", "digital signature"]))]);
     },
     prepare_update: |new, old| keep(new, old, "spec"),
-    validate,
+    prepare_status: keep_verdicts,
+    validate: |request| judge(request, |request| spec(request.at("spec"))),
     validate_status: |new, old| {
         let mut errors = conditions(new, old);
         errors.extend(verdicts_through_status(new, old));
+        errors.extend(certificate(new, old));
         errors
     },
     fields: |request| vec![mirror(request, "spec.signerName", "/spec/signerName")],
@@ -41,29 +74,57 @@ pub(super) const HOOKS: Hooks = Hooks {
 
 pub(super) const APPROVAL: Part = Part { prepare: prepare_approval, validate: conditions };
 
-fn validate(request: &Value) -> Errors {
-    let mut errors = Vec::new();
-    check::run(request, &[Check::Required("spec", "request")], &mut errors);
-    let signer = text(request, "/spec/signerName");
-    if signer.is_empty() {
-        errors.push(FieldError::required("spec.signerName", ""));
-    } else if !is_signer_name(signer) {
-        let detail = "must be a fully qualified domain and path of the form 'example.com/signer-name'";
-        errors.push(FieldError::invalid("spec.signerName", signer, detail));
+fn spec(spec: Cursor) {
+    let request = spec.at("request");
+    if let Err(why) = SigningRequest::from_base64(request.text()) {
+        request.invalid(why.to_string());
     }
-    if let Some(seconds) = int(request, "/spec/expirationSeconds")
-        && seconds < SHORTEST_SECONDS
-    {
-        let detail = "may not specify a duration less than 600 seconds (10 minutes)";
-        errors.push(FieldError::invalid("spec.expirationSeconds", seconds, detail));
+    let usages = spec.at("usages");
+    if usages.is_empty() {
+        usages.missing("");
     }
-    errors
+    let mut seen = BTreeSet::new();
+    for usage in usages.items() {
+        usage.one_of(USAGES);
+        if !seen.insert(usage.text()) {
+            usage.duplicate(usage.text());
+        }
+    }
+    let (signer, seconds) = (spec.at("signerName"), spec.at("expirationSeconds"));
+    if signer.text() == LEGACY_SIGNER {
+        signer.invalid("the legacy signerName is not allowed via this API version");
+    } else {
+        signer_name(signer);
+    }
+    if seconds.is_set() && seconds.int() < SHORTEST_SECONDS {
+        seconds.invalid("may not specify a duration less than 600 seconds (10 minutes)");
+    }
 }
 
-fn is_signer_name(name: &str) -> bool {
-    name.split_once('/').is_some_and(|(domain, path)| {
-        domain.contains('.') && !path.is_empty() && super::names::dns_subdomain(domain).is_empty()
-    })
+/// A signer cannot reword the verdict of the approver.
+fn keep_verdicts(new: &mut Value, old: &Value) {
+    for verdict in VERDICTS {
+        let before = items(old, "/status/conditions").iter().find(|condition| condition["type"] == *verdict);
+        let list = new.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
+        let now = list.into_iter().flatten().find(|condition| condition["type"] == *verdict);
+        if let (Some(now), Some(before)) = (now, before) {
+            now.clone_from(before);
+        }
+    }
+}
+
+/// A certificate is set once, and must parse.
+fn certificate(new: &Value, old: &Value) -> Option<FieldError> {
+    const PATH: &str = "status.certificate";
+    let (now, before) = (text(new, "/status/certificate"), text(old, "/status/certificate"));
+    if now == before {
+        return None;
+    }
+    if !before.is_empty() {
+        return Some(FieldError::forbidden(PATH, "updates may not modify existing certificate content"));
+    }
+    let pem = STANDARD.decode(now.replace(['\r', '\n'], "")).unwrap_or_default();
+    check_issued(&pem).err().map(|why| FieldError::invalid(PATH, "<certificate data>", why))
 }
 
 /// The old object with the new conditions; times that the approver left out are `now`.
@@ -72,21 +133,36 @@ fn prepare_approval(new: &mut Value, old: &Value, now: Timestamp) {
     keep(&mut status, new.get("status").unwrap_or(&Value::Null), "conditions");
     keep(new, old, "spec");
     set(new, "status", status);
-    let before = items(old, "/status/conditions");
-    each_mut(child(new, "status"), "conditions[]", &mut |condition| {
-        let same_type = before.iter().find(|known| text(known, "/type") == text(condition, "/type"));
-        let same = same_type.filter(|known| text(known, "/status") == text(condition, "/status"));
-        let since = same.and_then(|known| known.get("lastTransitionTime")).cloned();
-        set_absent(condition, "lastUpdateTime", format_time(now));
-        set_absent(condition, "lastTransitionTime", since.unwrap_or_else(|| format_time(now).into()));
+    set_condition_times(new, old, now);
+}
+
+/// Fills in the times that a writer left out. A condition that keeps its status keeps its transition time.
+pub(crate) fn set_condition_times(new: &mut Value, old: &Value, now: Timestamp) {
+    let state = |condition: &Value| ["/type", "/status"].map(|member| text(condition, member).to_owned());
+    let before =
+        items(old, "/status/conditions").iter().filter(|known| known["lastTransitionTime"].is_string());
+    let before: BTreeMap<_, _> =
+        before.map(|known| (state(known), text(known, "/lastTransitionTime"))).collect();
+    let now = format_time(now);
+    each_mut(new, "status.conditions[]", &mut |condition| {
+        let since = before.get(&state(condition)).copied().unwrap_or(now.as_str());
+        set_absent(condition, "lastUpdateTime", now.as_str());
+        set_absent(condition, "lastTransitionTime", since);
     });
 }
 
+/// Mistakes that the stored conditions have too are tolerated.
 fn conditions(new: &Value, old: &Value) -> Errors {
+    let mut errors = condition_errors(new);
+    ratchet(&mut errors, &condition_errors(old));
+    errors.extend(taken_back(new, old));
+    errors
+}
+
+fn condition_errors(request: &Value) -> Errors {
     let mut errors = Vec::new();
-    let list = items(new, "/status/conditions");
     let mut seen = BTreeSet::new();
-    for (index, condition) in list.iter().enumerate() {
+    for (index, condition) in items(request, "/status/conditions").iter().enumerate() {
         let path = format!("status.conditions[{index}]");
         let (kind, status) = (text(condition, "/type"), text(condition, "/status"));
         if kind.is_empty() {
@@ -94,22 +170,20 @@ fn conditions(new: &Value, old: &Value) -> Errors {
         } else if seen.contains(kind) {
             errors.push(FieldError::duplicate(format!("{path}.type"), kind));
         }
-        match status {
-            "" => errors.push(FieldError::required(format!("{path}.status"), "")),
-            "True" => {}
-            other if LASTING.contains(&kind) => {
-                errors.push(FieldError::not_supported(format!("{path}.status"), other, &["True"]));
-            }
-            _ => {}
+        let allowed: &[&str] =
+            if LASTING.contains(&kind) { &["True"] } else { &["False", "True", "Unknown"] };
+        if status.is_empty() {
+            errors.push(FieldError::required(format!("{path}.status"), ""));
+        } else if !allowed.contains(&status) {
+            errors.push(FieldError::not_supported(format!("{path}.status"), status, allowed));
         }
         let other_verdict = VERDICTS.iter().any(|verdict| *verdict != kind && seen.contains(verdict));
         seen.insert(kind);
         if VERDICTS.contains(&kind) && other_verdict {
             let detail = "Approved and Denied conditions are mutually exclusive";
-            errors.push(FieldError::invalid(format!("{path}.type"), kind, detail));
+            errors.push(FieldError::invalid("status.conditions", kind, detail));
         }
     }
-    errors.extend(taken_back(new, old));
     errors
 }
 
@@ -174,7 +248,7 @@ mod tests {
             texts(conditions(&both, &approved)),
             [
                 "status.conditions[1].status: Unsupported value: \"False\": supported values: \"True\"",
-                "status.conditions[1].type: Invalid value: \"Denied\": Approved and Denied conditions are mutually exclusive"
+                "status.conditions: Invalid value: \"Denied\": Approved and Denied conditions are mutually exclusive"
             ]
         );
         assert_eq!(

@@ -5,13 +5,24 @@
 use std::future::Future;
 use std::time::Instant;
 
+use balsa_proto::flags::kubernetes::Feature;
 use serde_json::Value;
 
 use super::{Api, Target, Writer};
 use crate::admission::{self, AdmissionContext, Operation, Passes, Plugin, Write};
 use crate::authz::{check_attester, check_pod_signer};
 use crate::error::ApiError;
+use crate::kinds;
 use crate::metrics::Step;
+use crate::verbs::list::caught_up;
+
+/// What a new object refers to, and clients often create right before it.
+const REFERENCED: [(&str, &str); 4] = [
+    ("", "namespaces"),
+    ("", "serviceaccounts"),
+    ("node.k8s.io", "runtimeclasses"),
+    ("scheduling.k8s.io", "priorityclasses"),
+];
 
 impl Api {
     /// A request as admission sees it.
@@ -34,6 +45,28 @@ impl Api {
             reader: &self.cache,
             warnings: &writer.warnings,
             audit: &writer.audit,
+        }
+    }
+
+    /// Runs the mutating plugins on a new object. A cache that lags is no proof that a namespace or an account is absent, so a
+    /// refusal only stands once the cache is as new as the store.
+    pub(super) async fn admit_new(
+        &self,
+        ctx: &AdmissionContext<'_>,
+        target: &Target,
+        object: &mut Value,
+    ) -> Result<(), ApiError> {
+        let seen = self.cache.revision();
+        let Err(refusal) = admission::admit(ctx, object, None).await else { return Ok(()) };
+        Box::pin(caught_up(self, target)).await?;
+        let has_changed = |(group, plural): (&str, &str)| {
+            let resource = kinds::lookup_resource(group, plural).and_then(|kind| self.cache.resource(kind));
+            resource.is_some_and(|resource| resource.snapshot().last_change > seen)
+        };
+        if REFERENCED.into_iter().any(has_changed) {
+            admission::admit(ctx, object, None).await
+        } else {
+            Err(refusal)
         }
     }
 
@@ -74,7 +107,7 @@ impl Api {
         if let Some(object) =
             object.as_deref_mut().filter(|_| ctx.config.runs(Plugin::MutatingAdmissionPolicy))
         {
-            self.mutations.change(ctx, &self.authorizer, &registry, object, old, passes)?;
+            self.mutations.mutate(ctx, &self.authorizer, &registry, object, old, passes).await?;
         }
         if ctx.config.runs(Plugin::MutatingAdmissionWebhook) && is_for_webhooks(ctx) {
             self.webhooks.change(ctx, &self.authorizer, &registry, object, old, passes).await?;
@@ -99,6 +132,27 @@ impl Api {
                 Box::pin(check_pod_signer(&self.authorizer, ctx.user, new, old)).await
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Parts of the status of a ResourceClaim take rights of their own. `verb` is `update` or `patch`.
+    pub(super) async fn require_claim_rights(
+        &self,
+        target: &Target,
+        writer: &Writer,
+        verb: &str,
+        [new, old]: [&Value; 2],
+    ) -> Result<(), ApiError> {
+        let is_status = target.subresource == "status" && target.kind.is("resource.k8s.io", "resourceclaims");
+        if !is_status || !self.features.has(Feature::DraGranularStatusAuthorization) {
+            return Ok(());
+        }
+        let (request, kind) = (target.info(verb), target.kind.working());
+        let missing =
+            admission::missing_claim_rights(&self.authorizer, &writer.user, &request, kind, [new, old]);
+        match Box::pin(missing).await? {
+            errors if errors.is_empty() => Ok(()),
+            errors => Err(ApiError::invalid(&target.group_kind(), &target.name, errors)),
         }
     }
 
@@ -133,7 +187,7 @@ impl Api {
     ) -> Result<(), ApiError> {
         let (registry, write) = (self.registry.load(), Write { new, old });
         if ctx.config.runs(Plugin::ValidatingAdmissionPolicy) {
-            self.policies.judge(ctx, &self.authorizer, &registry, write)?;
+            self.policies.check(ctx, &self.authorizer, &registry, write).await?;
         }
         if ctx.config.runs(Plugin::ValidatingAdmissionWebhook) && is_for_webhooks(ctx) {
             self.webhooks.judge(ctx, &self.authorizer, &registry, write).await?;

@@ -95,12 +95,22 @@ impl Change<'_> {
         api: &Api,
         modify: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
     ) -> Result<Arc<CachedObject>, ApiError> {
+        self.run_as("update", api, modify).await
+    }
+
+    /// `verb` is the one that the request was authorized with. Rights on parts of the object are checked with it too.
+    pub(crate) async fn run_as(
+        &self,
+        verb: &str,
+        api: &Api,
+        modify: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
+    ) -> Result<Arc<CachedObject>, ApiError> {
         let mut base = Base::guess(api, self.target).await?;
         for _ in 0..limits::CONFLICT_ATTEMPTS {
             let from = base.object.clone();
             let old = versions::shown(&api.cache, &self.target.kind, from.clone()).await?.value();
             let attempt = match modify(&from, &old) {
-                Ok(new) => self.prepare(api, &old, new).await,
+                Ok(new) => self.prepare(verb, api, &old, new).await,
                 Err(error) => Err(error),
             };
             let prepared = match attempt {
@@ -125,7 +135,13 @@ impl Change<'_> {
         Err(ApiError::modified(&self.target.group_resource(), &self.target.name))
     }
 
-    async fn prepare(&self, api: &Api, old: &Value, mut new: Value) -> Result<Prepared, ApiError> {
+    async fn prepare(
+        &self,
+        verb: &str,
+        api: &Api,
+        old: &Value,
+        mut new: Value,
+    ) -> Result<Prepared, ApiError> {
         let hub = self.target.kind.working();
         self.settle(api, &mut new, old);
         let context = api.admission_context(Operation::Update, self.target, self.writer);
@@ -162,6 +178,7 @@ impl Change<'_> {
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;
         api.require_signer_rights(&context, &new, Some(old)).await?;
+        api.require_claim_rights(self.target, self.writer, verb, [&new, old]).await?;
         match self.seen {
             Seen::Object => api.judge(&context, Some(&new), Some(old)).await?,
             Seen::Through(face) => {

@@ -125,6 +125,11 @@ impl Target {
         ApiError::not_found(&self.group_resource(), &self.name)
     }
 
+    /// Whether the error says that this very object is absent. Admission can answer 404 for other reasons.
+    pub(crate) fn is_absent(&self, error: &ApiError) -> bool {
+        error.is_not_found() && error.to_string() == self.not_found().to_string()
+    }
+
     pub fn conflict(&self, why: &str) -> ApiError {
         ApiError::conflict(&self.group_resource(), &self.name, why)
     }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::change::manager;
-use super::meta::{format_time, metadata_mut, text};
+use super::meta::{format_time, metadata_mut};
 use super::{Api, Target, Writer, check_nesting};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
@@ -66,10 +66,6 @@ pub async fn make(
     object: &mut Value,
     applied: bool,
 ) -> Result<(), ApiError> {
-    if !text(object, "resourceVersion").is_empty() {
-        let message = "resourceVersion should not be set on objects to be created";
-        return Err(ApiError::new(500, "InternalError", message, None));
-    }
     target.kind.default(object);
     target.kind.to_hub(object);
     let hub = target.kind.working();
@@ -78,11 +74,12 @@ pub async fn make(
     drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     let context = api.admission_context(Operation::Create, target, writer);
     let admitted = async {
-        admission::admit(&context, object, None).await?;
+        api.admit_new(&context, target, object).await?;
         api.let_change(&context, Some(object), None).await
     };
     if api.step(Step::Admit, &context, admitted).await? {
         set_system_fields(object);
+        admission::set_requester(&context, object);
         hub.prepare_create(object);
         drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     }

@@ -35,6 +35,10 @@ pub async fn answer(
         "SelfSubjectRulesReview" => api.authorizer.self_subject_rules_review(user, object)?,
         "Binding" => {
             new_object::settle_namespace(target, &mut object)?;
+            // Policies and webhooks may name `bindings` or `pods/binding`, and this request is both.
+            let bindings = target.named(&target.namespace, meta::text(&object, "name"));
+            let context = api.admission_context(Operation::Create, &bindings, writer);
+            let object = api.admit_body(&context, &object).await?;
             let pods = crate::kinds::lookup("", "v1", "pods").ok_or_else(ApiError::unknown_resource)?;
             let pod = Target { kind: pods.clone(), subresource: "binding".into(), ..target.clone() };
             let pod = pod.named(&target.namespace, meta::text(&object, "name"));

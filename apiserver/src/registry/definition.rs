@@ -1,4 +1,4 @@
-//! From a CustomResourceDefinition to the kinds that it makes: one for each served version.
+//! From a CustomResourceDefinition to the kinds that it makes: one for each version.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -21,6 +21,8 @@ pub struct Defined {
     /// In whose form objects are stored; it need not be served.
     pub storage: Arc<Kind>,
     pub served: Vec<Arc<Kind>>,
+    /// Admission still converts to them for the policies and webhooks that name them.
+    pub(super) unserved: Vec<Arc<Kind>>,
 }
 
 /// Compiles a definition whose names have been accepted; None if it has no storage version.
@@ -36,14 +38,15 @@ pub(super) fn compile_routed(definition: &Value, to_endpoints: bool) -> Option<D
     let entry = versions.iter().find(|version| text(version, "/name") == name)?;
     let document = Arc::new(Document::new(definition.to_string().as_bytes()));
     let storage = Arc::new(kind(definition, entry, None, &document, webhook.clone()));
-    let is_served = |version: &&Value| flag(version, "/served");
-    let others = versions.iter().filter(|version| text(version, "/name") != name);
-    let mut served: Vec<Arc<Kind>> = others
-        .filter(is_served)
-        .map(|version| Arc::new(kind(definition, version, Some(storage.clone()), &document, webhook.clone())))
-        .collect();
-    served.extend(is_served(&entry).then(|| storage.clone()));
-    Some(Defined { storage, served })
+    let (mut served, mut unserved) = (Vec::new(), Vec::new());
+    let mut add = |version: &Value, kind| {
+        if flag(version, "/served") { served.push(kind) } else { unserved.push(kind) }
+    };
+    for version in versions.iter().filter(|version| text(version, "/name") != name) {
+        add(version, Arc::new(kind(definition, version, Some(storage.clone()), &document, webhook.clone())));
+    }
+    add(entry, storage.clone());
+    Some(Defined { storage, served, unserved })
 }
 
 fn webhook(definition: &Value, to_endpoints: bool) -> Option<Arc<ConversionWebhook>> {

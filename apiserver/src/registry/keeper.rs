@@ -262,11 +262,15 @@ impl Keeper {
     fn publish(&mut self) {
         let served = self.known.values().filter_map(|known| known.served.as_ref());
         let custom: Vec<Arc<Kind>> =
-            served.flat_map(|served| served.defined.served.iter().cloned()).collect();
+            served.clone().flat_map(|served| served.defined.served.iter().cloned()).collect();
         tracing::info!(custom = custom.len(), "the served kinds have changed");
         let previous = self.api.registry.load();
         let aggregated = self.aggregated.borrow_and_update().clone();
-        self.api.registry.replace(Registry::with(custom, aggregated, Some(&previous)));
+        let mut registry = Registry::with(custom, aggregated, Some(&previous));
+        registry
+            .kinds
+            .set_unserved(served.flat_map(|served| served.defined.unserved.iter().cloned()).collect());
+        self.api.registry.replace(registry);
     }
 
     /// Takes the objects of a kind that is no longer served out of the cache.

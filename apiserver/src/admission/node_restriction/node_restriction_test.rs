@@ -1,5 +1,7 @@
 //! What node `n1` may write, one line each; the texts are the stock ones.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::super::admission_test::FakeReader;

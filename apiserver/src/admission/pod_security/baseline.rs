@@ -198,9 +198,9 @@ pub(super) fn seccomp_annotations(pod: &Pod<'_>) -> Option<Violation> {
     let is_allowed = |value: &str| {
         matches!(value, "runtime/default" | "docker/default") || value.starts_with("localhost/")
     };
-    let names: Vec<&str> = pod.containers().map(|container| text(container, "/name")).collect();
+    let names: Found<'_> = pod.containers().map(|container| text(container, "/name")).collect();
     let concerns =
-        |key: &str| key == POD || key.strip_prefix(CONTAINER).is_some_and(|name| names.contains(&name));
+        |key: &str| key == POD || key.strip_prefix(CONTAINER).is_some_and(|name| names.contains(name));
     let mut forbidden: Vec<String> = annotations(pod)
         .filter(|(key, value)| concerns(key) && !is_allowed(value))
         .map(|(key, value)| format!("{key}={value:?}"))

@@ -57,7 +57,7 @@ pub(super) async fn validate(
     }
     let template = TEMPLATES.iter().find(|(group, plural, _)| ctx.is(group, plural));
     if let Some(template) = template.and_then(|(_, _, place)| object.pointer(place))
-        && let Some(policy) = policy_of(ctx)
+        && let Some(policy) = policy_of(ctx)?
     {
         let pod = Pod::of(template);
         if !is_exempt(ctx, &pod) {
@@ -69,10 +69,10 @@ pub(super) async fn validate(
 }
 
 /// None: there is no such namespace.
-fn policy_of(ctx: &AdmissionContext<'_>) -> Option<Policy> {
-    let namespace = ctx.get("", "namespaces", "", ctx.namespace)?;
+fn policy_of(ctx: &AdmissionContext<'_>) -> Result<Option<Policy>, ApiError> {
+    let Some(namespace) = ctx.get("", "namespaces", "", ctx.namespace)? else { return Ok(None) };
     let label = |key: &str| namespace.labels.get(key).map(String::as_str);
-    Some(Policy::of(label, &ctx.config.pod_security.defaults).0)
+    Ok(Some(Policy::of(label, &ctx.config.pod_security.defaults).0))
 }
 
 fn is_exempt(ctx: &AdmissionContext<'_>, pod: &Pod<'_>) -> bool {
@@ -102,7 +102,7 @@ fn check_pod(ctx: &AdmissionContext<'_>, object: &Value) -> Result<(), ApiError>
     if is_exempt(ctx, &pod) {
         return Ok(());
     }
-    let Some(policy) = policy_of(ctx) else {
+    let Some(policy) = policy_of(ctx)? else {
         return Err(ApiError::internal(format!("failed to lookup namespace {:?}", ctx.namespace)));
     };
     note(ctx, "enforce-policy", &policy.enforce);

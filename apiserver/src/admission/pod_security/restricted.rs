@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::baseline::{adding, is_confined, must_not_add, seccomp as explicitly_unconfined};
 use super::checks::Violation;
 use super::pod::{Found, Pod, containers, forbid, plural, quoted};
-use crate::kinds::walk::{items, text};
+use crate::kinds::walk::{flag, items, text};
 
 pub(super) fn privilege_escalation(pod: &Pod<'_>) -> Option<Violation> {
     let field = "/securityContext/allowPrivilegeEscalation";
@@ -80,10 +80,10 @@ pub(super) fn run_as_non_root(pod: &Pod<'_>) -> Option<Violation> {
         return forbid(REASON, format!("{setters} must not set securityContext.runAsNonRoot=false"));
     }
     let field = "/securityContext/runAsNonRoot";
-    if pod.spec.pointer(field).is_some() {
+    if flag(pod.spec, field) {
         return None;
     }
-    let names = pod.containers_where(|container| container.pointer(field).is_none());
+    let names = pod.containers_where(|container| !flag(container, field));
     if names.is_empty() {
         return None;
     }

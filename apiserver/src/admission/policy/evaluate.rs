@@ -62,8 +62,10 @@ impl Policy {
         for (index, (error, validation)) in
             decisions.into_iter().enumerate().filter_map(|(index, decision)| Some((index, decision?)))
         {
+            // The reason of a validation is for its refusals, not for errors in its expression.
+            let reason =
+                if validation.reason.is_empty() || error.is_some() { "Invalid" } else { &validation.reason };
             let message = error.unwrap_or_else(|| message(validation, &variables, &mut budget));
-            let reason = if validation.reason.is_empty() { "Invalid" } else { &validation.reason };
             self.refuse(binding, index, &message, reason, findings);
         }
         self.annotate(binding, &variables, findings, annotations);

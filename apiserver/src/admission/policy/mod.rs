@@ -1,8 +1,9 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy: rules in CEL that a cluster's owner lays down for any request that writes.
 //!
-//! [`Policies`] is made from the objects of policies and bindings, and compiled once. [`Policies::judge`] answers one request:
-//! in: what is asked ([`Request`]) and the objects that policies take as parameters ([`Params`]); out: [`Findings`], a refusal,
-//! warnings and audit annotations. Nothing here does I/O or knows where objects come from.
+//! [`Policies`] is made from the objects of policies and bindings, and compiled once. A request takes three steps:
+//! [`Policies::choose`] matches it and finds the parameters ([`Params`]), the caller converts objects and parameters to the
+//! versions that the policies ask for, and [`judge`] gives the [`Findings`]: a refusal, warnings and audit annotations.
+//! Only the conversion does I/O.
 //! Source: k8s.io/apiserver 0.36 pkg/admission/plugin/policy (behaviour and texts).
 
 mod compile;
@@ -24,7 +25,7 @@ pub use follow::FollowedPolicies;
 pub use mutate::FollowedMutations;
 pub use params::Params;
 
-use super::matching::form_for;
+use super::matching::version_for;
 use super::request::Request;
 use crate::kinds::walk::text;
 use compile::Policy;
@@ -99,29 +100,8 @@ impl Policies {
         self.policies.is_empty()
     }
 
-    pub fn judge(&self, request: &Request<'_>, params: &dyn Params) -> Findings {
-        let mut findings = Findings::default();
-        let mut annotations: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for chosen in self.choose(request, params) {
-            match chosen {
-                Ok(Chosen { policy, binding, form, param }) => {
-                    policy.judge(binding, form, &param, &mut findings, &mut annotations);
-                }
-                Err(Misfit { policy, binding, why }) => findings.misconfigured(policy, binding, &why),
-            }
-        }
-        for (key, values) in annotations {
-            findings.audit_annotations.insert(key, values.join(", "));
-        }
-        findings
-    }
-
     /// The policies that are for a request, once for each binding and parameter.
-    fn choose<'a>(
-        &'a self,
-        request: &'a Request<'a>,
-        params: &dyn Params,
-    ) -> Vec<Result<Chosen<'a>, Misfit<'a>>> {
+    fn choose<'a>(&'a self, request: &Request<'_>, params: &dyn Params) -> Vec<Choice<'a>> {
         let mut all = Vec::new();
         if request.form.group == "admissionregistration.k8s.io" && EXEMPT.contains(&request.form.resource)
             || REVIEWS.contains(&(request.form.group, request.form.resource))
@@ -129,8 +109,8 @@ impl Policies {
             return all;
         }
         for (policy, bindings) in &self.policies {
-            let form = match form_for(&policy.constraints, request) {
-                Ok(Some(form)) => form,
+            let version = match version_for(&policy.constraints, request) {
+                Ok(Some(version)) => version,
                 Ok(None) => continue,
                 Err(why) => {
                     all.push(Err(Misfit { policy, binding: None, why }));
@@ -139,14 +119,14 @@ impl Policies {
             };
             for binding in bindings {
                 let chosen =
-                    form_for(&binding.spec["matchResources"], request).and_then(|bound| match bound {
-                        Some(_) => params::choose(policy, &binding.spec["paramRef"], form, params),
+                    version_for(&binding.spec["matchResources"], request).and_then(|bound| match bound {
+                        Some(_) => params::choose(policy, &binding.spec["paramRef"], request, params),
                         None => Ok(Vec::new()),
                     });
                 match chosen {
                     Ok(chosen) => {
                         all.extend(
-                            chosen.into_iter().map(|param| Ok(Chosen { policy, binding, form, param })),
+                            chosen.into_iter().map(|param| Ok(Chosen { policy, binding, version, param })),
                         );
                     }
                     Err(why) => all.push(Err(Misfit { policy, binding: Some(binding), why })),
@@ -157,13 +137,39 @@ impl Policies {
     }
 }
 
+/// Evaluates validating policies. `request` gives the request in a version that one of them has chosen.
+fn judge<'r>(choices: &[Choice<'_>], request: impl Fn(usize) -> Request<'r>) -> Findings {
+    let mut findings = Findings::default();
+    let mut annotations: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for choice in choices {
+        match choice {
+            Ok(Chosen { policy, binding, version, param }) => {
+                policy.judge(binding, &request(*version), param, &mut findings, &mut annotations);
+            }
+            Err(Misfit { policy, binding, why }) => findings.misconfigured(policy, *binding, why),
+        }
+    }
+    for (key, values) in annotations {
+        findings.audit_annotations.insert(key, values.join(", "));
+    }
+    findings
+}
+
+type Choice<'a> = Result<Chosen<'a>, Misfit<'a>>;
+
 /// One evaluation of a policy.
 struct Chosen<'a> {
     policy: &'a Policy,
     binding: &'a Binding,
-    /// The request in the version that the policy asks for.
-    form: &'a Request<'a>,
+    /// The position of the version that the policy asks for among the equivalent ones.
+    version: usize,
     param: Value,
+}
+
+impl<'a> Chosen<'a> {
+    fn misfit(&self, why: String) -> Misfit<'a> {
+        Misfit { policy: self.policy, binding: Some(self.binding), why }
+    }
 }
 
 /// A policy that cannot be evaluated as it stands.

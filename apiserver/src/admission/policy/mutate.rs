@@ -3,25 +3,23 @@
 //! Each mutation sees what the ones before it made. An apply configuration is merged like a server-side apply, without owning anything;
 //! a JSON patch whose test fails changes nothing.
 
-use std::sync::Arc;
-
 use serde_json::Value;
 
-use super::compile::{Mutation, PatchType, Policy};
+use super::compile::{Mutation, PatchType};
 use super::evaluate::{Failure, OUT_OF_BUDGET, match_conditions, namespace_of, run};
-use super::follow::Cluster;
+use super::follow::{Cluster, without_waiting};
 use super::{Chosen, Misfit, Policies};
-use crate::admission::AdmissionContext;
 use crate::admission::followed::Followed;
 use crate::admission::passes::Passes;
-use crate::admission::request::{Asked, Form, Request, Shown, Write, has_parents_kind, versions};
+use crate::admission::request::{Asked, Shown, Write};
+use crate::admission::{AdmissionContext, versions};
 use crate::authz::Authorizer;
 use crate::cel::{self, Cost, limits};
 use crate::error::{ApiError, StatusCause};
 use crate::kinds::Kind;
 use crate::kinds::walk::text;
 use crate::registry::Registry;
-use crate::schema::{FieldValidation, Gvk, decode, managed_fields, patch};
+use crate::schema::{FieldValidation, managed_fields, patch};
 
 const FOLLOWED: [&str; 2] = ["mutatingadmissionpolicies", "mutatingadmissionpolicybindings"];
 
@@ -34,7 +32,21 @@ impl Default for FollowedMutations {
 }
 
 impl FollowedMutations {
+    /// As `mutate`, but fails where a conversion webhook has to be called.
+    #[deprecated(note = "use `Api::let_change`, which can call conversion webhooks")]
     pub fn change(
+        &self,
+        ctx: &AdmissionContext<'_>,
+        authorizer: &Authorizer,
+        registry: &Registry,
+        object: &mut Value,
+        old: Option<&Value>,
+        passes: &mut Passes,
+    ) -> Result<(), ApiError> {
+        without_waiting(self.mutate(ctx, authorizer, registry, object, old, passes))
+    }
+
+    pub(crate) async fn mutate(
         &self,
         ctx: &AdmissionContext<'_>,
         authorizer: &Authorizer,
@@ -47,15 +59,13 @@ impl FollowedMutations {
         if policies.is_empty() {
             return Ok(());
         }
-        cel::aside(|| {
-            let change = Change {
-                ctx,
-                versions: versions(ctx.kind, registry).collect(),
-                asked: Asked::new(ctx, authorizer),
-                cluster: Cluster { registry, reader: ctx.reader },
-            };
-            change.run(&policies, object, old, passes)
-        })
+        let change = Change {
+            ctx,
+            versions: versions::equivalents(ctx, registry),
+            asked: Asked::new(ctx, authorizer)?,
+            cluster: Cluster { registry, reader: ctx.reader },
+        };
+        Box::pin(change.run(&policies, object, old, passes)).await
     }
 }
 
@@ -67,26 +77,24 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    fn run(
+    async fn run(
         &self,
-        policies: &Arc<Policies>,
+        policies: &Policies,
         object: &mut Value,
         old: Option<&Value>,
         passes: &mut Passes,
     ) -> Result<(), ApiError> {
-        let sent = object.clone();
-        let write = Write { new: Some(&sent), old };
-        let shown: Vec<Shown<'_>> =
-            self.versions.iter().map(|kind| Shown::new(kind, self.ctx, write)).collect();
-        let others: Vec<Request<'_>> =
-            shown[1..].iter().map(|shown| self.asked.in_form(shown, &[])).collect();
-        let request = self.asked.in_form(&shown[0], &others);
+        let write = Write { new: Some(&*object), old };
+        let mut choices = cel::aside(|| {
+            self.asked.matching(&self.versions, write, |request| policies.choose(request, &self.cluster))
+        });
+        self.cluster.convert_params(&mut choices).await;
         let mut refusals = Vec::new();
         passes.policies.begin(passes.is_second, Some(object));
-        for chosen in policies.choose(&request, &self.cluster) {
+        for chosen in choices {
             let (policy, binding, outcome) = match chosen {
                 Ok(chosen) => {
-                    let outcome = self.put_through(&chosen, object, old, passes);
+                    let outcome = self.put_through(&chosen, object, old, passes).await;
                     (chosen.policy, Some(chosen.binding), outcome)
                 }
                 Err(Misfit { policy, binding, why }) => {
@@ -120,35 +128,31 @@ impl Change<'_> {
         Some(ApiError::new(403, "Invalid", first, details).with_causes(causes.collect()))
     }
 
-    fn put_through(
+    async fn put_through(
         &self,
         chosen: &Chosen<'_>,
         object: &mut Value,
         old: Option<&Value>,
         passes: &mut Passes,
     ) -> Result<(), String> {
-        let Chosen { policy, binding, form, param } = chosen;
-        let is = |kind: &&&Kind| kind.group == form.form.group && kind.version == form.form.version;
-        let kind = self.versions.iter().find(is).copied().unwrap_or(self.ctx.kind);
-        if !self.meets_conditions(kind, chosen, object, old)? {
-            return Ok(());
-        }
+        let Chosen { policy, binding, version, param } = chosen;
+        let kind = self.versions[*version];
+        let unconverted = |error: ApiError| format!("failed to convert object version: {error}");
+        let shown =
+            Shown::new(kind, self.ctx, Write { new: Some(&*object), old }).await.map_err(unconverted)?;
         let key = format!("{}/{}/{}", policy.name, binding.name, text(param, "/metadata/name"));
-        if !passes.policies.is_due(passes.is_second, &key) {
+        if !self.meets_conditions(chosen, &shown)? || !passes.policies.is_due(passes.is_second, &key) {
             return Ok(());
         }
-        let mut changed = object.clone();
-        let mut failure = None;
-        for mutation in &policy.mutations {
-            match self.mutated(kind, policy, mutation, param, &changed, old) {
-                Ok(made) => changed = made.unwrap_or(changed),
-                Err(why) => failure = failure.or(Some(why)),
+        let (mutated, failure) = cel::aside(|| self.all_mutations(chosen, shown.write()));
+        // A conversion may lose fields, so an object that the policy leaves alone is not converted back.
+        if let Some(mutated) = mutated {
+            let mutated = versions::admitted(self.ctx, kind, mutated).await.map_err(unconverted)?;
+            if mutated != *object {
+                *object = mutated;
+                passes.policies.changed();
+                passes.is_changed = true;
             }
-        }
-        if changed != *object {
-            *object = changed;
-            passes.policies.changed();
-            passes.is_changed = true;
         }
         if policy.wants_changes {
             passes.policies.wants_changes(key);
@@ -156,48 +160,49 @@ impl Change<'_> {
         failure.map_or(Ok(()), Err)
     }
 
-    fn meets_conditions(
-        &self,
-        kind: &Kind,
-        chosen: &Chosen<'_>,
-        object: &Value,
-        old: Option<&Value>,
-    ) -> Result<bool, String> {
+    fn meets_conditions(&self, chosen: &Chosen<'_>, shown: &Shown<'_>) -> Result<bool, String> {
         let policy = chosen.policy;
         if policy.match_conditions.is_empty() {
             return Ok(true);
         }
-        let shown = Shown::new(kind, self.ctx, Write { new: Some(object), old });
-        let request = self.asked.in_form(&shown, &[]);
+        let request = self.asked.in_form(shown, &[]);
         let (asked, namespace) = (request.describe(), namespace_of(&request));
-        match_conditions(
-            &policy.match_conditions,
-            &policy.variables(&request, &chosen.param, &asked, &namespace),
-        )
+        let variables = policy.variables(&request, &chosen.param, &asked, &namespace);
+        cel::aside(|| match_conditions(&policy.match_conditions, &variables))
     }
 
-    /// The object after one mutation, in the form in which it is admitted; None if it stays as it is.
+    /// The object in the policy's version if the mutations change it, and the first failure.
+    fn all_mutations(&self, chosen: &Chosen<'_>, write: Write<'_>) -> (Option<Value>, Option<String>) {
+        let (mut mutated, mut failure) = (None, None);
+        for mutation in &chosen.policy.mutations {
+            match self.mutated(chosen, mutation, Write { new: mutated.as_ref().or(write.new), ..write }) {
+                Ok(made) => mutated = made.or(mutated),
+                Err(why) => failure = failure.or(Some(why)),
+            }
+        }
+        (mutated.filter(|mutated| Some(mutated) != write.new), failure)
+    }
+
+    /// The object after one mutation; None if a test of its patch fails.
     fn mutated(
         &self,
-        kind: &Kind,
-        policy: &Policy,
+        chosen: &Chosen<'_>,
         mutation: &Mutation,
-        param: &Value,
-        object: &Value,
-        old: Option<&Value>,
+        write: Write<'_>,
     ) -> Result<Option<Value>, String> {
-        let shown = Shown::new(kind, self.ctx, Write { new: Some(object), old });
+        let Some(present) = write.new else { return Ok(None) };
+        let kind = self.versions[chosen.version];
+        let shown = Shown::as_is(kind, self.ctx.subresource, write);
         let request = self.asked.in_form(&shown, &[]);
         let (asked, namespace) = (request.describe(), namespace_of(&request));
-        let variables = policy.variables(&request, param, &asked, &namespace);
+        let variables = chosen.policy.variables(&request, &chosen.param, &asked, &namespace);
         let mut budget = Cost::new(limits::PER_OBJECT_COST);
         let made = run(&mutation.expression, &variables, &mut budget).map_err(|failure| match failure {
             Failure::Expression(why) => why,
             Failure::End => OUT_OF_BUDGET.to_owned(),
         })?;
         let made = cel::to_json(&made)?;
-        let present = request.object.unwrap_or(object);
-        let gvk = self.gvk(kind);
+        let gvk = versions::gvk(self.ctx, kind);
         let changed = match mutation.patch_type {
             PatchType::JsonPatch => match patch::json(gvk, present, made.to_string().as_bytes()) {
                 Ok(patched) => patched,
@@ -219,28 +224,7 @@ impl Change<'_> {
                     .map_err(|why| format!("error applying patch: {why}"))?
             }
         };
-        self.taken_back(kind, gvk, changed).map(Some)
-    }
-
-    fn gvk<'k>(&self, kind: &'k Kind) -> Gvk<'k> {
-        if has_parents_kind(self.ctx.kind, self.ctx.subresource) {
-            return Gvk::from(kind);
-        }
-        let named = Form::of(kind, self.ctx.subresource).kind;
-        Gvk::new(named.group, named.version, named.kind)
-    }
-
-    fn taken_back(&self, kind: &Kind, gvk: Gvk<'_>, changed: Value) -> Result<Value, String> {
-        let decoded = decode::patched(gvk, changed, FieldValidation::Strict);
-        let mut object = decoded.map_err(|error| error.to_string())?.object;
-        if !has_parents_kind(self.ctx.kind, self.ctx.subresource) {
-            return Ok(object);
-        }
-        kind.default(&mut object);
-        kind.to_hub(&mut object);
-        if kind.custom.is_some() && kind.version != self.ctx.kind.version {
-            self.ctx.kind.adopt(&mut object);
-        }
-        Ok(object)
+        let decoded = versions::decoded(self.ctx, kind, changed, FieldValidation::Strict);
+        decoded.map(Some).map_err(|error| error.to_string())
     }
 }

@@ -11,8 +11,9 @@ use crate::kinds::selector::selects;
 pub trait Params {
     /// Whether objects of the kind are in namespaces; None if there is no such kind.
     fn is_namespaced(&self, api_version: &str, kind: &str) -> Option<bool>;
-    /// All objects of a kind, in one namespace or, if it is empty, in the cluster.
-    fn list(&self, api_version: &str, kind: &str, namespace: &str) -> Vec<Value>;
+    /// All objects of a kind, in one namespace or, if it is empty, in the cluster. They are in their stored version.
+    /// An error if one of them cannot be read.
+    fn list(&self, api_version: &str, kind: &str, namespace: &str) -> Result<Vec<Value>, String>;
 }
 
 /// The parameters to judge with, one after another; a policy without any is judged once with null.
@@ -43,7 +44,7 @@ pub fn choose(
             return Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`".into());
         }
     };
-    let mut found = params.list(api_version, kind, namespace);
+    let mut found = params.list(api_version, kind, namespace)?;
     match (name, &reference["selector"]) {
         ("", Value::Null) => return Err("one of name or selector must be provided".into()),
         ("", selector) => found.retain(|param| selects(selector, param.pointer("/metadata/labels"))),

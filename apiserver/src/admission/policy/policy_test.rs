@@ -20,11 +20,12 @@ impl Params for Cluster {
         }
     }
 
-    fn list(&self, _: &str, kind: &str, namespace: &str) -> Vec<Value> {
+    fn list(&self, _: &str, kind: &str, namespace: &str) -> Result<Vec<Value>, String> {
         let most = |name: &str, most: i64| json!({"metadata": {"name": name, "labels": {"set": "a"}}, "data": {"most": most.to_string()}});
         match (kind, namespace) {
-            ("ConfigMap", "prod") => vec![most("small", 2), most("large", 20)],
-            _ => Vec::new(),
+            ("ConfigMap", "prod") => Ok(vec![most("small", 2), most("large", 20)]),
+            ("ConfigMap", "damaged") => Err("one cannot be read".to_owned()),
+            _ => Ok(Vec::new()),
         }
     }
 }
@@ -46,7 +47,7 @@ fn judge(policy: Value, binding: Value, object: &Value) -> Findings {
     let namespace = json!({"metadata": {"name": "prod", "labels": {"env": "prod"}}});
     let kind = KindName { group: "apps", version: "v1", kind: "Deployment" };
     let form = Form { group: "apps", version: "v1", resource: "deployments", kind };
-    let request = Request {
+    let request = || Request {
         operation: "CREATE",
         form,
         sent: form,
@@ -62,7 +63,8 @@ fn judge(policy: Value, binding: Value, object: &Value) -> Findings {
         options: &Value::Null,
         authorizer: Arc::new(Allowing),
     };
-    Policies::new([&policy], [&binding]).judge(&request, &Cluster)
+    let policies = Policies::new([&policy], [&binding]);
+    super::judge(&policies.choose(&request(), &Cluster), |_| request())
 }
 
 fn deployments() -> Value {
@@ -165,6 +167,10 @@ fn parameters_come_from_the_binding() {
         (json!({"name": "small"}), Some("at most 2")),
         (json!({"selector": {"matchLabels": {"set": "a"}}}), Some("at most 2")),
         (json!({"name": "other", "parameterNotFoundAction": "Allow"}), None),
+        (
+            json!({"name": "other", "namespace": "damaged", "parameterNotFoundAction": "Allow"}),
+            Some("failed to configure binding: one cannot be read"),
+        ),
         (
             json!({"name": "other", "parameterNotFoundAction": "Deny"}),
             Some(

@@ -13,6 +13,7 @@
 //! Nothing relies on the status, which is for people: the resourcequota controller completes it, and gives back what is gone.
 //! Not promised: that a quota holds for writes that began before the cache had seen it.
 
+mod devices;
 mod limited;
 mod plan;
 

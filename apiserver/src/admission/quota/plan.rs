@@ -15,6 +15,7 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::Write;
+use super::devices::Shared;
 use crate::cache::{CachedObject, Reader};
 use crate::error::{self, ApiError};
 use crate::kinds::walk::{child, entries, items, set, text};
@@ -54,21 +55,22 @@ impl Memory {
         measured
     }
 
-    /// What all objects of the kind use that the quota counts, but for the one that is written.
-    fn of_others(
+    /// What all objects of the kind use that the quota counts, but for the one named `except`.
+    pub(super) fn of_others(
         &mut self,
         cluster: &Cluster<'_>,
-        write: &Write<'_>,
+        kind: &Kind,
+        except: &str,
         quota: &Value,
     ) -> Result<Amounts, ApiError> {
-        cluster.reader.complete(write.kind)?;
-        let objects = cluster.reader.list(write.kind, cluster.namespace);
+        cluster.reader.complete(kind)?;
+        let objects = cluster.reader.list(kind, cluster.namespace);
         if self.known.len() > 2 * objects.len() + SLACK {
             self.known.clear();
         }
         let mut total = Amounts::new();
-        for object in objects.iter().filter(|object| object.name != write.name) {
-            if let Some(usage) = self.measured(write.kind, object, cluster.now).counted_by(quota) {
+        for object in objects.iter().filter(|object| object.name != except) {
+            if let Some(usage) = self.measured(kind, object, cluster.now).counted_by(quota) {
                 add(&mut total, usage);
             }
         }
@@ -108,9 +110,12 @@ pub(super) fn plan(
     for quota in quotas {
         let mut object = quota.value();
         let hard = amounts(&object, "/spec/hard");
-        let names: BTreeSet<&str> =
-            hard.keys().map(String::as_str).filter(|name| resource.uses(name)).collect();
-        let Some(usage) = new.counted_by(&object).filter(|_| !names.is_empty()) else { continue };
+        let Some(mut usage) = new.counted_by(&object).cloned() else { continue };
+        let shared = Shared::of(cluster, memory, write, &object)?;
+        add(&mut usage, &shared.own);
+        let usage = &usage;
+        let is_used = |name: &&str| resource.uses(name) || shared.own.contains_key(*name);
+        let names: BTreeSet<&str> = hard.keys().map(String::as_str).filter(is_used).collect();
         if let Some(missing) = missing_amounts(write, &names) {
             return Err(forbid(format!("failed quota: {}: must specify {missing}", quota.name)));
         }
@@ -120,7 +125,8 @@ pub(super) fn plan(
         if growing.is_empty() {
             continue;
         }
-        let others = memory.of_others(cluster, write, &object)?;
+        let mut others = memory.of_others(cluster, write.kind, write.name, &object)?;
+        add(&mut others, &shared.others);
         let after = |name: &str| amount_of(&others, name) + amount_of(usage, name);
         let exceeds = |name: &&str| after(name) > amount_of(&hard, name);
         let exceeded: Vec<&str> = growing.into_iter().filter(exceeds).collect();

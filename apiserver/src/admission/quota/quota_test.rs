@@ -167,6 +167,36 @@ fn everything_with_a_namespace_can_be_counted() {
     }
 }
 
+#[test]
+fn pods_and_claims_share_the_devices_of_a_class() {
+    let class = json!({"kind": "DeviceClass", "metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "a.io/gpu"}});
+    let claim = |name: &str, count: i64| {
+        let request = json!({"name": "r", "exactly": {"deviceClassName": "gpu", "count": count}});
+        let rest = json!({"apiVersion": "resource.k8s.io/v1", "spec": {"devices": {"requests": [request]}}});
+        object("ResourceClaim", name, rest)
+    };
+    let (claims, pods) = (("resource.k8s.io", "resourceclaims", ""), ("", "pods", ""));
+    let gpus = |name: &str, count: &str| pod(name, json!({"a.io/gpu": count}));
+    let (devices, extended) = ("gpu.deviceclass.resource.k8s.io/devices", "requests.a.io/gpu");
+    for (name, resource, new, outcome) in [
+        (devices, claims, claim("new", 3), Ok(4)),
+        (devices, claims, claim("new", 4), Err((4, 1))),
+        (extended, claims, claim("new", 2), Ok(4)),
+        (extended, claims, claim("new", 3), Err((3, 2))),
+        (extended, pods, gpus("new", "2"), Ok(4)),
+        (extended, pods, gpus("new", "3"), Err((3, 2))),
+    ] {
+        let cluster = [quota(json!({name: "4"}), json!({})), class.clone(), claim("c", 1), gpus("p", "1")];
+        let expected = match outcome {
+            Ok(used) => format!("{{{name}:{used}}}"),
+            Err((more, used)) => {
+                format!("exceeded quota: q, requested: {name}={more}, used: {name}={used}, limited: {name}=4")
+            }
+        };
+        assert_eq!(answer(&cluster, resource, &new, None), expected);
+    }
+}
+
 /// One apiserver's share in it.
 struct Server {
     store: Store,

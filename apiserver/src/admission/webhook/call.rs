@@ -1,25 +1,23 @@
 //! Asking one webhook: whether it is for a write at all, in which version it sees the objects, and what its answer means.
 
+use std::borrow::Cow;
 use std::time::Instant;
 
 use serde_json::Value;
 
 use super::hook::Hook;
 use super::review::{Answer, Review};
-use crate::admission::AdmissionContext;
-use crate::admission::matching::form_for;
+use crate::admission::matching::version_for;
 use crate::admission::policy::conditions_of_webhook;
-use crate::admission::request::{
-    Asked, Form, Request, Shown, Write, all_versions, has_parents_kind, shown_as,
-};
+use crate::admission::request::{Asked, Shown, Write};
+use crate::admission::{AdmissionContext, versions};
 use crate::audit::Level;
 use crate::cel;
 use crate::error::{ApiError, GroupResource};
 use crate::kinds::Kind;
 use crate::metrics::{AdmissionMetrics, Rejection, WebhookCall};
-use crate::pipeline::versions;
 use crate::registry::Registry;
-use crate::schema::{FieldValidation, Gvk, decode, patch};
+use crate::schema::{FieldValidation, patch};
 
 /// One request, as it is put to several webhooks.
 pub(super) struct Asking<'a> {
@@ -52,7 +50,7 @@ impl<'a> Asking<'a> {
         asked: Asked<'a>,
         metrics: &'a AdmissionMetrics,
     ) -> Asking<'a> {
-        Asking { ctx, asked, versions: all_versions(ctx.kind, registry).collect(), metrics }
+        Asking { ctx, asked, versions: versions::equivalents(ctx, registry), metrics }
     }
 
     /// What the webhook is to see; None if the write is not for it.
@@ -60,35 +58,17 @@ impl<'a> Asking<'a> {
         let Some(kind) = self.version_for(hook, write)? else { return Ok(None) };
         let objects = Objects {
             kind,
-            new: self.converted(kind, write.new).await?,
-            old: self.converted(kind, write.old).await?,
+            new: versions::shown(self.ctx, kind, write.new).await?.map(Cow::into_owned),
+            old: versions::shown(self.ctx, kind, write.old).await?.map(Cow::into_owned),
         };
         Ok(self.meets_conditions(hook, &objects)?.then_some(objects))
     }
 
     fn version_for(&self, hook: &Hook, write: Write<'_>) -> Result<Option<&'a Kind>, ApiError> {
-        // Labels and names are the same in all versions.
-        let as_is = |kind: &&'a Kind| Shown::as_is(kind, self.ctx.subresource, write);
-        let shown: Vec<Shown<'_>> = self.versions.iter().map(as_is).collect();
-        let others: Vec<Request<'_>> =
-            shown[1..].iter().map(|shown| self.asked.in_form(shown, &[])).collect();
-        let request = self.asked.in_form(&shown[0], &others);
-        let missing = |_| ApiError::not_found(&GroupResource::new("", "namespaces"), request.namespace);
-        let matched = form_for(&hook.constraints, &request).map_err(missing)?;
-        let is = |kind: &&&Kind, form: Form<'_>| kind.group == form.group && kind.version == form.version;
-        Ok(matched.and_then(|request| self.versions.iter().find(|kind| is(kind, request.form)).copied()))
-    }
-
-    async fn converted(&self, kind: &Kind, object: Option<&Value>) -> Result<Option<Value>, ApiError> {
-        let Some(object) = object else { return Ok(None) };
-        if !has_parents_kind(self.ctx.kind, self.ctx.subresource) {
-            return Ok(Some(object.clone()));
-        }
-        if kind.custom.is_some() && kind.version != self.ctx.kind.version {
-            let mut all = versions::converted(self.ctx.reader, kind, vec![object.clone()]).await?;
-            return Ok(all.pop());
-        }
-        Ok(Some(shown_as(kind, self.ctx.kind, object).into_owned()))
+        self.asked.matching(&self.versions, write, |request| {
+            let missing = |_| ApiError::not_found(&GroupResource::new("", "namespaces"), request.namespace);
+            Ok(version_for(&hook.constraints, request).map_err(missing)?.map(|at| self.versions[at]))
+        })
     }
 
     fn meets_conditions(&self, hook: &Hook, objects: &Objects<'_>) -> Result<bool, ApiError> {
@@ -160,7 +140,7 @@ impl<'a> Asking<'a> {
         place: &str,
     ) -> Result<Option<Value>, Failure> {
         let answer = self.ask(hook, objects, true).await?;
-        let Some(operations) = answer.patch.filter(|patch| !patch.is_empty()) else {
+        let Some(operations) = answer.patch else {
             self.note_change(hook, place, false);
             return Ok(None);
         };
@@ -182,26 +162,9 @@ impl<'a> Asking<'a> {
         if !is_changed {
             return Ok(None);
         }
-        self.taken_back(objects.kind, patched).await.map(Some).map_err(Failure::Refused)
-    }
-
-    /// A changed object, decoded like one that a client sends, in the form in which it is admitted.
-    async fn taken_back(&self, kind: &Kind, changed: Value) -> Result<Value, ApiError> {
-        let internal = |error: ApiError| ApiError::internal(error);
-        if !has_parents_kind(self.ctx.kind, self.ctx.subresource) {
-            let form = Form::of(kind, self.ctx.subresource).kind;
-            let gvk = Gvk::new(form.group, form.version, form.kind);
-            let decoded = decode::patched(gvk, changed, FieldValidation::Ignore).map_err(internal)?;
-            return Ok(decoded.object);
-        }
-        let mut object = decode::patched(kind, changed, FieldValidation::Ignore).map_err(internal)?.object;
-        kind.default(&mut object);
-        if kind.custom.is_some() && kind.version != self.ctx.kind.version {
-            let mut all = versions::converted(self.ctx.reader, self.ctx.kind, vec![object]).await?;
-            return all.pop().ok_or_else(|| ApiError::internal("no object"));
-        }
-        kind.to_hub(&mut object);
-        Ok(object)
+        let patched = versions::decoded(self.ctx, objects.kind, patched, FieldValidation::Ignore);
+        let patched = patched.map_err(|error| internal(error.to_string()))?;
+        versions::admitted(self.ctx, objects.kind, patched).await.map(Some).map_err(Failure::Refused)
     }
 
     /// What a failure means for the write; None if it goes on.

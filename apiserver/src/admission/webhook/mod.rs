@@ -69,7 +69,7 @@ impl Webhooks {
         if hooks.is_empty() {
             return Ok(());
         }
-        let asking = Asking::new(ctx, registry, Asked::new(ctx, authorizer), &self.metrics);
+        let asking = Asking::new(ctx, registry, Asked::new(ctx, authorizer)?, &self.metrics);
         passes.webhooks.begin(passes.is_second, object.as_deref());
         for (at, hook) in hooks.iter().enumerate() {
             let write = Write { new: object.as_deref(), old };
@@ -112,7 +112,7 @@ impl Webhooks {
         if hooks.is_empty() {
             return Ok(());
         }
-        let asking = Asking::new(ctx, registry, Asked::new(ctx, authorizer), &self.metrics);
+        let asking = Asking::new(ctx, registry, Asked::new(ctx, authorizer)?, &self.metrics);
         let mut called = Vec::new();
         for hook in hooks.iter() {
             if let Some(shown) = Box::pin(asking.shown_to(hook, write)).await? {

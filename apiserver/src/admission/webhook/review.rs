@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::admission::request::Request;
 use crate::error::{ApiError, StatusDetails};
@@ -23,7 +23,7 @@ pub(super) struct Review {
 pub(super) struct Answer {
     pub audit_annotations: Vec<(String, String)>,
     pub warnings: Vec<String>,
-    /// Operations of a JSON patch.
+    /// A JSON patch with at least one operation.
     pub patch: Option<Vec<u8>>,
     is_allowed: bool,
     /// A `Status` that says why not.
@@ -103,8 +103,13 @@ impl Review {
             }
         }
         let Some(patch) = patch.filter(|_| self.changes) else { return Ok(None) };
-        let decoded = STANDARD.decode(patch);
-        decoded.map(Some).map_err(|error| format!("received undecodable patch in webhook response: {error}"))
+        let undecodable = |why: String| format!("received undecodable patch in webhook response: {why}");
+        let patch =
+            STANDARD.decode(patch.replace(['\r', '\n'], "")).map_err(|why| undecodable(why.to_string()))?;
+        // Go writes `null` for a nil slice.
+        let operations: Option<Vec<Map<String, Value>>> =
+            serde_json::from_slice(&patch).map_err(|why| undecodable(why.to_string()))?;
+        Ok(operations.is_some_and(|operations| !operations.is_empty()).then_some(patch))
     }
 }
 

@@ -57,12 +57,23 @@ fn an_answer_is_taken_at_its_word_or_not_at_all() {
         ),
         (
             true,
+            said(json!({"uid": "u", "allowed": true, "patch": "W3t9\nXQ==", "patchType": "JSONPatch"})),
+            "[{}]".to_owned(),
+        ),
+        // `[]` and `null`.
+        (
+            true,
             said(json!({"uid": "u", "allowed": true, "patch": "W10=", "patchType": "JSONPatch"})),
-            "[]".to_owned(),
+            "allowed".to_owned(),
+        ),
+        (
+            true,
+            said(json!({"uid": "u", "allowed": true, "patch": "bnVsbA==", "patchType": "JSONPatch"})),
+            "allowed".to_owned(),
         ),
     ] {
         assert_eq!(outcome("v1", changes, answer.clone()), wanted, "{answer}");
     }
-    let older = json!({"response": {"allowed": true, "patch": "W10="}});
-    assert_eq!(outcome("v1beta1", true, older), "[]");
+    let older = json!({"response": {"allowed": true, "patch": "W3t9XQ=="}});
+    assert_eq!(outcome("v1beta1", true, older), "[{}]");
 }

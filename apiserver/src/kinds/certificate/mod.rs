@@ -18,7 +18,7 @@ const CERTIFICATE: &str = "CERTIFICATE";
 /// Room for `domain/namespace.name`.
 const SIGNER_BYTES: usize = 2 * SUBDOMAIN_BYTES + LABEL_BYTES + 2;
 
-fn signer_name(name: Cursor) {
+pub(super) fn signer_name(name: Cursor) {
     if !name.required() || !name.at_most_bytes(SIGNER_BYTES) {
         return;
     }
@@ -37,6 +37,24 @@ fn signer_name(name: Cursor) {
             name.invalid_as(part, format!("validating label {label:?}: {why}"));
         }
     }
+}
+
+/// Checks the `status.certificate` of a signing request: one or more PEM certificates, and no other block.
+pub(super) fn check_issued(pem: &[u8]) -> Result<(), String> {
+    let blocks = pem::parse_many(pem).unwrap_or_default();
+    if blocks.is_empty() {
+        return Err("must contain at least one CERTIFICATE PEM block".to_owned());
+    }
+    for block in &blocks {
+        if block.tag() != CERTIFICATE {
+            return Err(format!("only CERTIFICATE PEM blocks are allowed, found {:?}", block.tag()));
+        }
+        if block.headers().iter().next().is_some() {
+            return Err("no PEM block headers are permitted".to_owned());
+        }
+        certificate(block).ok_or("x509: malformed certificate")?;
+    }
+    Ok(())
 }
 
 fn certificate(block: &pem::Pem) -> Option<X509Certificate<'_>> {

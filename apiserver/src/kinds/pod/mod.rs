@@ -23,6 +23,7 @@ mod volume;
 mod windows;
 
 pub use defaults::may_lack_defaults;
+pub(crate) use update::protected_annotations;
 
 use serde_json::{Value, json};
 

@@ -13,8 +13,13 @@ const MUTABLE: &str = "pod updates may not change fields other than \
     `spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` \
     (allow it to be set to 1 if it was previously negative)";
 
+const APP_ARMOR_PREFIX: &str = "container.apparmor.security.beta.kubernetes.io/";
+const MIRROR: &str = "kubernetes.io/config.mirror";
+const REQUIRED_TERMS: &str =
+    "/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms";
+
 pub(super) fn validate(new: &Value, old: &Value) -> Errors {
-    let mut errors = Vec::new();
+    let mut errors = protected_annotations(new, old);
     for (list, path) in [("containers", "spec.containers"), ("initContainers", "spec.initContainers")] {
         let count = |pod: &Value| items(pod, &format!("/spec/{list}")).len();
         if count(new) != count(old) {
@@ -27,6 +32,23 @@ pub(super) fn validate(new: &Value, old: &Value) -> Errors {
     gates(new, old, &mut errors);
     rest(new, old, &mut errors);
     errors
+}
+
+/// Admission checks the AppArmor and mirror annotations only when a pod is created, so no later write may touch them.
+pub(crate) fn protected_annotations(new: &Value, old: &Value) -> Errors {
+    let (now, before) = (&new["metadata"]["annotations"], &old["metadata"]["annotations"]);
+    let changed = entries(before, "").filter(|(key, value)| now.get(key) != Some(*value));
+    let added = entries(now, "").filter(|(key, _)| before.get(key).is_none());
+    let touched = changed.map(|(key, _)| (key, "remove or update")).chain(added.map(|(key, _)| (key, "add")));
+    let refusal = |(key, verb): (&String, &str)| {
+        let what = match key.as_str() {
+            MIRROR => "mirror pod annotation",
+            key if key.starts_with(APP_ARMOR_PREFIX) => "AppArmor annotations",
+            _ => return None,
+        };
+        Some(FieldError::forbidden(format!("metadata.annotations[{key}]"), format!("may not {verb} {what}")))
+    };
+    touched.filter_map(refusal).collect()
 }
 
 fn deadline(new: &Value, old: &Value, errors: &mut Errors) {
@@ -67,10 +89,10 @@ fn gates(new: &Value, old: &Value, errors: &mut Errors) {
     let before: BTreeSet<&str> =
         items(old, "/spec/schedulingGates").iter().map(|gate| text(gate, "/name")).collect();
     for (index, gate) in items(new, "/spec/schedulingGates").iter().enumerate() {
-        if !before.contains(text(gate, "/name")) {
-            let path = format!("spec.schedulingGates[{index}]");
-            errors
-                .push(FieldError::forbidden(path, "only deletion is allowed, but found new scheduling gate"));
+        let name = text(gate, "/name");
+        if !before.contains(name) {
+            let detail = format!("only deletion is allowed, but found new scheduling gate '{name}'");
+            errors.push(FieldError::forbidden(format!("spec.schedulingGates[{index}].name"), detail));
         }
     }
 }
@@ -93,7 +115,7 @@ fn rest(new: &Value, old: &Value, errors: &mut Errors) {
         keep(&mut masked, &before, field);
     }
     grace(&mut masked, &before);
-    gated_placement(&mut masked, &before);
+    gated_placement(&mut masked, &before, errors);
     if masked != before {
         let detail = format!("{MUTABLE}\n{}", changed(&masked, &before));
         errors.push(FieldError::forbidden("spec", detail));
@@ -107,11 +129,41 @@ fn grace(masked: &mut Value, before: &Value) {
     }
 }
 
-/// A pod that is still gated may narrow where it runs.
-fn gated_placement(masked: &mut Value, before: &Value) {
-    if !items(before, "/schedulingGates").is_empty() {
-        keep(masked, before, "nodeSelector");
+/// A pod that is still gated may narrow its nodes. It may not widen them, since admission may have chosen them.
+fn gated_placement(masked: &mut Value, before: &Value, errors: &mut Errors) {
+    if items(before, "/schedulingGates").is_empty() {
+        return;
+    }
+    if entries(before, "/nodeSelector").any(|(key, value)| masked["nodeSelector"][key] != *value) {
+        let detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)";
+        errors.push(FieldError::invalid("spec.nodeSelector", masked["nodeSelector"].clone(), detail));
+    }
+    keep(masked, before, "nodeSelector");
+    required_terms(items(masked, REQUIRED_TERMS), items(before, REQUIRED_TERMS), errors);
+    if ["podAffinity", "podAntiAffinity"]
+        .iter()
+        .all(|part| masked["affinity"][part] == before["affinity"][part])
+    {
         keep(masked, before, "affinity");
+    }
+}
+
+/// Terms are alternatives, so none may be added. Requirements may be appended to each.
+fn required_terms(now: &[Value], before: &[Value], errors: &mut Errors) {
+    let path = format!("spec{}", REQUIRED_TERMS.replace('/', "."));
+    if !before.is_empty() && now.len() != before.len() {
+        let detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed";
+        return errors.push(FieldError::invalid(path, now.to_vec(), detail));
+    }
+    for (index, (now, before)) in now.iter().zip(before).enumerate() {
+        let lists = ["/matchExpressions", "/matchFields"].map(|list| (items(now, list), items(before, list)));
+        // An empty term matches no node, so any addition widens it.
+        let is_empty = lists.iter().all(|(_, before)| before.is_empty());
+        if !lists.iter().all(|(now, before)| if is_empty { now.is_empty() } else { now.starts_with(before) })
+        {
+            let detail = "only additions are allowed (no mutations or deletions)";
+            errors.push(FieldError::invalid(format!("{path}[{index}]"), now.clone(), detail));
+        }
     }
 }
 
@@ -127,7 +179,7 @@ fn changed(now: &Value, before: &Value) -> String {
 
 /// `(new, old)` through the status subresource.
 pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
-    let mut errors = Vec::new();
+    let mut errors = protected_annotations(new, old);
     if text(new, "/spec/nodeName") != text(old, "/spec/nodeName") {
         let detail = "may not be changed directly";
         errors.push(FieldError::forbidden("status.nodeName", detail));
