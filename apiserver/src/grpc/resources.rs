@@ -326,7 +326,11 @@ impl Door {
             warnings.extend((target.kind.hooks.warnings)(&object));
             let wish = apply::Apply { object, force: message.force };
             let written = apply::apply(&self.api, &target, &writer, wish).await?;
-            return Ok(Made::written(&target, &written).warned(&warnings, &writer));
+            let made = match target.subresource.as_str() {
+                "scale" => Made::ok(encode::served(&scale::view(&target, &written.object.value())?)),
+                _ => Made::written(&target, &written),
+            };
+            return Ok(made.warned(&warnings, &writer));
         };
         if message.force {
             return Err(force_without_apply());

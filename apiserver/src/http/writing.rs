@@ -170,6 +170,10 @@ async fn apply_patch(
     warnings.extend((target.kind.hooks.warnings)(&object));
     let wish = apply::Apply { object, force: request.query.flag("force") };
     let written = apply::apply(api, target, writer, wish).await?;
+    if target.subresource == "scale" {
+        let value = scale::view(target, &written.object.value())?;
+        return Ok(warned(render::value_answer(StatusCode::OK, wanted, &value)?, &warnings));
+    }
     let code = if written.created { StatusCode::CREATED } else { StatusCode::OK };
     Ok(warned(render::answer(code, &target.kind, wanted, &written.object)?, &warnings))
 }

@@ -2,20 +2,13 @@
 
 use serde_json::Value;
 
-use super::{create, update};
+use super::{create, scale, update};
 use crate::cache::CachedObject;
 use crate::error::ApiError;
 use crate::limits;
 use crate::pipeline::change::{Change, Ownership, Seen, manager};
 use crate::pipeline::{Api, Target, Writer, Written, meta, new_object};
 use crate::schema::managed_fields;
-
-/// What a scale takes instead.
-const PLAIN_PATCHES: &[&str] = &[
-    "application/json-patch+json",
-    "application/merge-patch+json",
-    "application/strategic-merge-patch+json",
-];
 
 pub struct Apply {
     /// In the target's version: only the fields that the manager wants.
@@ -24,9 +17,11 @@ pub struct Apply {
     pub force: bool,
 }
 
+/// An apply to a scale returns the scaled object.
 pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) -> Result<Written, ApiError> {
     if target.subresource == "scale" {
-        return Err(ApiError::unsupported_media_type(PLAIN_PATCHES));
+        let object = scale::applied(api, target, writer, &apply).await?;
+        return Ok(Written { object, created: false });
     }
     let Apply { mut object, force } = apply;
     new_object::settle_namespace(target, &mut object)?;
@@ -48,15 +43,16 @@ pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) ->
         seen: Seen::Object,
     };
     for _ in 0..limits::CONFLICT_ATTEMPTS {
-        let changed = change.run(api, |base, old| merged(target, writer, &object, force, base, old)).await;
+        let changed =
+            change.run_as("patch", api, |base, old| merged(target, writer, &object, force, base, old)).await;
         match changed {
             // Stock's storage migrator takes this conflict to mean that the object was deleted meanwhile.
-            Err(error) if error.is_not_found() && !uid.is_empty() => {
+            Err(error) if target.is_absent(&error) && !uid.is_empty() => {
                 return Err(target.conflict(&format!(
                     "uid mismatch: the provided object specified UID {uid}, and no existing object was found"
                 )));
             }
-            Err(error) if may_create && error.is_not_found() => {}
+            Err(error) if may_create && target.is_absent(&error) => {}
             outcome => return outcome.map(|object| Written { object, created: false }),
         }
         match create_applied(api, target, writer, &object, force).await {

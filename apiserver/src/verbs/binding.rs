@@ -6,10 +6,17 @@ use serde_json::{Value, json};
 use crate::admission::Operation;
 use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
+use crate::kinds::pod::protected_annotations;
+use crate::kinds::validate_metadata;
+use crate::kinds::walk::{child, entries, set};
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, meta};
 
 pub async fn bind(api: &Api, target: &Target, writer: &Writer, binding: &Value) -> Result<(), ApiError> {
+    let name = meta::text(binding, "name");
+    if !name.is_empty() && name != target.name {
+        return Err(ApiError::bad_request("name in URL does not match name in Binding object"));
+    }
     let context = api.admission_context(Operation::Create, target, writer);
     let binding = &api.admit_body(&context, binding).await?;
     let node = node_of(target, binding)?;
@@ -43,6 +50,9 @@ fn bound(
     old: &Value,
 ) -> Result<Value, ApiError> {
     super::update::check_uid(target, binding, base)?;
+    if meta::resource_version(binding)?.is_some_and(|version| version != base.revision) {
+        return Err(ApiError::modified(&target.group_resource(), &target.name));
+    }
     let name = &target.name;
     if meta::is_deleting(old) {
         return Err(refused(target, &format!("pod {name} is being deleted, cannot be assigned to a host")));
@@ -55,16 +65,31 @@ fn bound(
     }
     let mut new = old.clone();
     new["spec"]["nodeName"] = json!(node);
-    if let Some(annotations) = binding["metadata"]["annotations"].as_object() {
-        for (key, value) in annotations {
-            new["metadata"]["annotations"][key] = value.clone();
-        }
-    }
+    copy_metadata(target, binding, &mut new, old)?;
     set_scheduled(&mut new);
     if let Some(status) = new["status"].as_object_mut() {
         status.remove("nominatedNodeName");
     }
     Ok(new)
+}
+
+/// The labels and annotations of a binding go to the pod, under the rules of a pod update.
+fn copy_metadata(target: &Target, binding: &Value, new: &mut Value, old: &Value) -> Result<(), ApiError> {
+    for member in ["labels", "annotations"] {
+        for (key, value) in entries(&binding["metadata"][member], "") {
+            set(child(child(new, "metadata"), member), key, value.clone());
+        }
+    }
+    if new["metadata"] == old["metadata"] {
+        return Ok(());
+    }
+    let mut errors = validate_metadata(&target.kind, new);
+    errors.extend(protected_annotations(new, old));
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(ApiError::invalid(&GroupKind::new("", "Binding"), &target.name, errors))
+    }
 }
 
 /// The stock server names the subresource in this conflict.

@@ -49,7 +49,13 @@ async fn make_once(
 ) -> Result<Arc<CachedObject>, ApiError> {
     new_object::settle_identity(&mut target, &mut object)?;
     let target = &target;
+    let sent_revision: u64 = meta::text(&object, "resourceVersion").parse().unwrap_or(0);
     new_object::make(api, target, writer, &mut object, applied).await?;
+    // kube-apiserver refuses this in its storage layer, which a dry run never reaches.
+    if sent_revision != 0 && !writer.dry_run {
+        let message = "resourceVersion should not be set on objects to be created";
+        return Err(ApiError::new(500, "", message, None));
+    }
     let object = versions::stored(&api.cache, &target.kind, object).await?;
     let hub = target.kind.stored();
     let expires = target.kind.traits.ttl_seconds.is_some();
@@ -64,7 +70,7 @@ async fn make_once(
             return Err(ApiError::request_entity_too_large(limits::STORED_OBJECT_BYTES));
         }
         let stored = match writer.dry_run {
-            true => dry_run(api, target).await?,
+            true => dry_run(api, target).await?.map(|()| sent_revision),
             false => api.store.create(&key, bytes.clone(), expires, &claims).await,
         };
         match stored {
@@ -88,8 +94,8 @@ async fn make_once(
     Err(ApiError::internal("too many others have claimed the same addresses or quotas"))
 }
 
-/// What a create would meet; revision 0, since nothing is written.
-async fn dry_run(api: &Api, target: &Target) -> Result<Result<u64, StoreError>, ApiError> {
+/// What a create would meet.
+async fn dry_run(api: &Api, target: &Target) -> Result<Result<(), StoreError>, ApiError> {
     let existing = api.find(target).await?;
-    Ok(if existing.is_some() { Err(StoreError::Exists) } else { Ok(0) })
+    Ok(if existing.is_some() { Err(StoreError::Exists) } else { Ok(()) })
 }

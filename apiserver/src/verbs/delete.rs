@@ -60,11 +60,40 @@ pub async fn delete(
     options: &DeleteOptions,
 ) -> Result<Deleted, ApiError> {
     options.check()?;
+    let deleted = run(api, target, writer, options, Admission::Pending).await?;
+    // Admission reads namespaces from the cache, and the client's next create must find this one terminating.
+    if target.kind.is("", "namespaces")
+        && let Err(error) = api.cache.wait_for(deleted.object.revision).await
+    {
+        tracing::warn!(namespace = target.name, "the cache has not seen the deletion yet: {error}");
+    }
+    Ok(deleted)
+}
+
+/// Whether admission has yet to see a deletion.
+#[derive(Clone, Copy)]
+pub(super) enum Admission {
+    Pending,
+    /// The request was admitted as an eviction.
+    Done,
+}
+
+/// `options` have been checked.
+pub(super) async fn run(
+    api: &Api,
+    target: &Target,
+    writer: &Writer,
+    options: &DeleteOptions,
+    admission: Admission,
+) -> Result<Deleted, ApiError> {
     let mut base = Base::guess(api, target).await?;
     for _ in 0..limits::CONFLICT_ATTEMPTS {
         let from = base.object.clone();
         let old = versions::shown(&api.cache, &target.kind, from.clone()).await?.value();
-        let admitted = admit(api, target, writer, options, &old).await;
+        let admitted = match admission {
+            Admission::Pending => admit(api, target, writer, options, &old).await,
+            Admission::Done => Ok(()),
+        };
         match admitted.and_then(|()| options.preconditions.check(target, &from)) {
             Ok(()) => {}
             Err(_) if base.was_outdated(api, target).await? => continue,
@@ -224,7 +253,7 @@ impl DeleteOptions {
         }
     }
 
-    fn check(&self) -> Result<(), ApiError> {
+    pub(super) fn check(&self) -> Result<(), ApiError> {
         let mut errors = Vec::new();
         if let Some(policy) = &self.propagation_policy {
             if self.orphan_dependents.is_some() {

@@ -21,7 +21,7 @@ pub async fn delete_collection(
         let one = target.named(&item.namespace, &item.name);
         match delete(api, &one, writer, options).await {
             Ok(deleted) => *item = Arc::clone(&deleted.object),
-            Err(error) if error.is_not_found() => {}
+            Err(error) if one.is_absent(&error) => {}
             Err(error) => return Err(error),
         }
     }

@@ -2,7 +2,8 @@
 //!
 //! Pods that end anyway (finished, pending, being deleted) need no budget. For all others the one budget that selects the pod
 //! has to allow it. What is allowed is taken from the budget's status in a guarded write *before* the pod is
-//! deleted, so that two evictions never use the same allowance. Source: Kubernetes 1.36, the eviction subresource.
+//! deleted, so that two evictions never use the same allowance. Admission sees the creation of an Eviction and no
+//! DELETE, so nothing refuses the request after the budget is spent. Source: Kubernetes 1.36, the eviction subresource.
 
 mod budget;
 
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::delete::{DeleteOptions, delete};
+use super::delete::{self, Admission, DeleteOptions};
 use super::list::{ListOptions, list};
 use super::select::Selection;
 use crate::admission::{self, Operation};
@@ -27,22 +28,29 @@ pub async fn evict(api: &Api, target: &Target, writer: &Writer, eviction: &Value
     if !name.is_empty() && name != target.name {
         return Err(ApiError::bad_request("name in URL does not match name in Eviction object"));
     }
-    let options = match &eviction["deleteOptions"] {
-        Value::Null => DeleteOptions::default(),
-        options => serde_json::from_value(options.clone())
-            .map_err(|error| ApiError::bad_request(format!("unable to decode delete options: {error}")))?,
-    };
-    // The options travel in the body, through either door.
+    // The options travel in the body, over REST and over gRPC.
+    let writer =
+        &Writer { dry_run: writer.dry_run || !options_of(eviction)?.dry_run.is_empty(), ..writer.clone() };
+    let options = options_of(&admit(api, target, writer, eviction).await?)?;
     let writer = &Writer { dry_run: writer.dry_run || !options.dry_run.is_empty(), ..writer.clone() };
-    admit(api, target, writer, eviction).await?;
     let pod = Target { subresource: String::new(), ..target.clone() };
     Eviction { api, pod, writer, options }.run().await
 }
 
-async fn admit(api: &Api, target: &Target, writer: &Writer, eviction: &Value) -> Result<(), ApiError> {
+fn options_of(eviction: &Value) -> Result<DeleteOptions, ApiError> {
+    let options: DeleteOptions = match &eviction["deleteOptions"] {
+        Value::Null => DeleteOptions::default(),
+        options => serde_json::from_value(options.clone())
+            .map_err(|error| ApiError::bad_request(format!("unable to decode delete options: {error}")))?,
+    };
+    options.check().map(|()| options)
+}
+
+/// The eviction as policies and webhooks leave it.
+async fn admit(api: &Api, target: &Target, writer: &Writer, eviction: &Value) -> Result<Value, ApiError> {
     let context = api.admission_context(Operation::Create, target, writer);
     admission::admit(&context, &mut eviction.clone(), None).await?;
-    api.admit_body(&context, eviction).await.map(drop)
+    api.admit_body(&context, eviction).await
 }
 
 struct Eviction<'a> {
@@ -148,7 +156,7 @@ impl Eviction<'_> {
                 *pinned = marked.revision.to_string();
             }
         }
-        delete(self.api, &self.pod, self.writer, &options).await.map(drop)
+        delete::run(self.api, &self.pod, self.writer, &options, Admission::Done).await.map(drop)
     }
 
     async fn mark(&self, options: &DeleteOptions) -> Result<Arc<CachedObject>, ApiError> {

@@ -11,6 +11,7 @@ use crate::kinds::Kind;
 use crate::pipeline::change::{Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, body, meta};
 use crate::schema::{FieldValidation, patch};
+use crate::{cel, limits};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PatchType {
@@ -42,11 +43,13 @@ pub async fn patch(
     };
     let warnings = parking_lot::Mutex::new(Vec::new());
     let modify = |base: &CachedObject, old: &Value| {
-        let (new, texts) = patched(target, patch, base, old)?;
+        let work = || patched(target, patch, base, old);
+        let is_large = patch.body.len() + base.bytes.len() > limits::PATCH_INLINE_BYTES;
+        let (new, texts) = if is_large { cel::aside(work) } else { work() }?;
         *warnings.lock() = texts;
         Ok(new)
     };
-    let object = change.run(api, modify).await?;
+    let object = change.run_as("patch", api, modify).await?;
     Ok((object, warnings.into_inner()))
 }
 
@@ -85,7 +88,7 @@ fn patched(
     Ok((new, warnings))
 }
 
-/// On the bare value; also used for scale, which is no stored kind.
+/// Patches the bare value.
 pub fn apply_to(kind: &Kind, patch: &Patch<'_>, served: &Value) -> Result<Value, ApiError> {
     match patch.patch_type {
         PatchType::Json => patch::json(kind, served, patch.body),

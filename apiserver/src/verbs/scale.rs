@@ -5,13 +5,17 @@ use std::sync::Arc;
 use balsa_proto::meta::selector::Selector;
 use serde_json::{Value, json};
 
-use super::patch::{Patch, PatchType, apply_to};
+use super::apply::Apply;
+use super::patch::{Patch, PatchType};
 use crate::cache::CachedObject;
 use crate::custom::columns::Scale;
 use crate::error::{ApiError, FieldError, GroupKind};
-use crate::kinds;
-use crate::pipeline::change::{Aspect, Change, Face, Ownership, Seen};
+use crate::kinds::walk::keep;
+use crate::pipeline::change::{Aspect, Change, Face, Ownership, Seen, manager};
 use crate::pipeline::{Api, Target, Writer, meta};
+use crate::schema::{Gvk, decode, managed_fields, patch as patches};
+
+const SCALE: Gvk<'static> = Gvk::new("autoscaling", "v1", "Scale");
 
 pub async fn get(api: &Api, target: &Target) -> Result<Value, ApiError> {
     let object = super::get::get(api, target, None).await?.value();
@@ -33,15 +37,63 @@ pub async fn patch(
     writer: &Writer,
     patch: &Patch<'_>,
 ) -> Result<Value, ApiError> {
-    let scale_kind = kinds::lookup_kind("autoscaling", "v1", "HorizontalPodAutoscaler")
-        .ok_or_else(|| ApiError::internal("the table of kinds has no autoscaling/v1"))?;
-    // Scale has no lists, so a strategic merge is a plain merge.
-    let as_merge = match patch.patch_type {
-        PatchType::Strategic => PatchType::Merge,
-        other => other,
+    write(api, target, writer, |present| {
+        let patched = match patch.patch_type {
+            PatchType::Json => patches::json(SCALE, present, patch.body)?,
+            // Scale has no lists, so a strategic merge is a plain merge.
+            PatchType::Merge | PatchType::Strategic => patches::merge(SCALE, present, patch.body)?,
+        };
+        let decoded = decode::patched(SCALE, patched, patch.validation)?;
+        decoded.warnings.iter().for_each(|text| writer.warnings.add(text));
+        Ok(decoded.object)
+    })
+    .await
+}
+
+/// Server-side apply of a Scale. The manager comes to own the replicas of the scaled object, which is returned.
+pub(super) async fn applied(
+    api: &Api,
+    target: &Target,
+    writer: &Writer,
+    apply: &Apply,
+) -> Result<Arc<CachedObject>, ApiError> {
+    let manager = manager(target, writer, "Apply");
+    // Applied to nothing, the body is checked against the schema of a Scale.
+    let scale = managed_fields::apply(SCALE, None, &apply.object, &manager, apply.force)?;
+    let scale_of = ScaleOf(target);
+    let mut part = json!({ "apiVersion": target.kind.api_version(), "kind": target.kind.kind.as_str() });
+    if !apply.object["spec"]["replicas"].is_null() {
+        scale_of.take(&scale, &mut part)?;
+    }
+    let seen = Seen::Through(&scale_of);
+    let change = Change { target, writer, aspect: Aspect::Object, ownership: Ownership::Done, seen };
+    let modify = |base: &CachedObject, old: &Value| {
+        check_identity(target, &scale, base)?;
+        let merged = managed_fields::apply(&*target.kind, Some(old), &part, &manager, apply.force)?;
+        let (before, after) = (view(target, old)?, view(target, &merged)?);
+        let mut new = old.clone();
+        keep(&mut new["metadata"], &merged["metadata"], "managedFields");
+        if !apply.object["spec"]["replicas"].is_null() || after["spec"] != before["spec"] {
+            scale_of.take(&after, &mut new)?;
+        }
+        Ok(new)
     };
-    let patch = Patch { patch_type: as_merge, body: patch.body, validation: patch.validation };
-    write(api, target, writer, |present| apply_to(scale_kind, &patch, present)).await
+    change.run_as("patch", api, modify).await
+}
+
+/// The name, uid and resourceVersion of a Scale are those of its object, as far as they are given.
+fn check_identity(target: &Target, scale: &Value, base: &CachedObject) -> Result<(), ApiError> {
+    let name = meta::text(scale, "name");
+    if !name.is_empty() && name != target.name {
+        return Err(ApiError::bad_request(format!(
+            "the name of the object ({name}) does not match the name on the URL ({})",
+            target.name
+        )));
+    }
+    if meta::resource_version(scale)?.is_some_and(|version| version != base.revision) {
+        return Err(ApiError::modified(&target.group_resource(), &target.name));
+    }
+    super::update::check_uid(target, scale, base)
 }
 
 async fn write(
@@ -55,12 +107,7 @@ async fn write(
     let change = Change { target, writer, aspect: Aspect::Object, ownership: Ownership::Track, seen };
     let modify = |base: &CachedObject, old: &Value| {
         let scale = wanted(&view(target, old)?)?;
-        if let Some(version) = meta::resource_version(&scale)?
-            && version != base.revision
-        {
-            return Err(ApiError::modified(&target.group_resource(), &target.name));
-        }
-        super::update::check_uid(target, &scale, base)?;
+        check_identity(target, &scale, base)?;
         let mut new = old.clone();
         scale_of.take(&scale, &mut new)?;
         Ok(new)
@@ -108,7 +155,7 @@ fn replicas(target: &Target, scale: &Value) -> Result<i64, ApiError> {
 }
 
 /// The Scale that an object shows.
-fn view(target: &Target, object: &Value) -> Result<Value, ApiError> {
+pub(crate) fn view(target: &Target, object: &Value) -> Result<Value, ApiError> {
     match custom(target) {
         Some(scale) => {
             let (shown, _) = scale.read(object).map_err(ApiError::internal)?;
