@@ -1,12 +1,16 @@
 //! Admission as clients meet it: quotas under requests in parallel, Pod Security, and policies.
 
+mod claims;
 mod mutations;
+mod pods;
+mod signing_requests;
+mod versions;
 mod webhooks;
 
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Cluster, until};
+use crate::harness::{Client, Cluster, Reply, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quota_holds_against_many_at_once() {
@@ -66,6 +70,31 @@ async fn a_namespace_says_what_its_pods_may() {
         warning,
         "299 - \"would violate PodSecurity \\\"baseline:latest\\\": host namespaces (hostPID=true)\""
     );
+}
+
+/// Creates an object, and returns once admission sees it: a list waits until the cache has all that is stored.
+async fn create(admin: &Client, collection: &str, object: Value) -> Value {
+    let made = admin.post(collection, &object).await.ok();
+    admin.get(collection).await.ok();
+    made
+}
+
+/// Gives a user these rules in the whole cluster, through a role and a binding called `name`.
+async fn grant(admin: &Client, name: &str, user: &str, rules: Value) {
+    const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+    let metadata = json!({ "name": name });
+    create(admin, &format!("{RBAC}/clusterroles"), json!({ "metadata": metadata, "rules": rules })).await;
+    let binding = json!({
+        "metadata": metadata, "subjects": [{ "kind": "User", "name": user }],
+        "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name },
+    });
+    create(admin, &format!("{RBAC}/clusterrolebindings"), binding).await;
+}
+
+#[track_caller]
+fn assert_refused(reply: &Reply, code: u16, text: &str) {
+    let body = String::from_utf8_lossy(&reply.body);
+    assert!(reply.code == code && reply.failure().contains(text), "wanted {code} {text}, got {body}");
 }
 
 /// A policy with one rule and one validation, and its binding.

@@ -34,6 +34,9 @@ fn answer(path: &str, request: &Value) -> Value {
             let seen = [&request["object"]["apiVersion"], &request["requestKind"]["version"]];
             json!({ "allowed": false, "status": { "message": json!(seen).to_string() } })
         }
+        "null" => patch(Value::Null),
+        "replace" => patch(json!([{ "op": "replace", "path": "/data/absent", "value": "added" }])),
+        "garbage" => patch(json!("no list")),
         "warn" => json!({ "allowed": true, "warnings": ["think twice"] }),
         _ => json!({ "allowed": true }),
     }
@@ -257,4 +260,20 @@ async fn with_aggregator_routing_a_webhook_is_called_at_an_endpoint() {
     let reply = admin.post(MAPS, &json!({ "metadata": { "name": "a" } })).await;
     reply.ok();
     assert_eq!(reply.headers["warning"], r#"299 - "think twice""#);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn patches_are_taken_as_webhooks_in_go_write_them() {
+    let cluster = Cluster::start().await;
+    let (admin, server) = (cluster.admin(), Webhook::serve(&cluster, answer).await);
+    let maps = |operations| ["", "v1", "configmaps", operations];
+    let hooks = json!([
+        hook("null", server.at("null"), maps("CREATE DELETE"), json!({ "timeoutSeconds": 30 })),
+        hook("replace", server.at("replace"), maps("CREATE"), json!({ "timeoutSeconds": 30 })),
+        hook("garbage", server.at("garbage"), maps("CREATE"), json!({ "failurePolicy": "Ignore" })),
+    ]);
+    configure(&admin, "mutatingwebhookconfigurations", "go", hooks).await;
+    let made = admin.post(MAPS, &map("m", json!({ "own": "1" }))).await.ok();
+    assert_eq!(made["data"], json!({ "own": "1", "absent": "added" }));
+    admin.delete(&format!("{MAPS}/m"), &json!({})).await.ok();
 }

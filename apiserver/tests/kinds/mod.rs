@@ -115,9 +115,10 @@ async fn signing_requests_are_approved_by_those_who_may() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
     const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
+    let pem = balsa_apiserver::pki::signing_request(&cluster.path("r.key")).expect("a request");
     let request = json!({
         "metadata": { "name": "r" },
-        "spec": { "request": "eA==", "signerName": "example.com/one", "usages": ["client auth"] },
+        "spec": { "request": k8s_openapi::ByteString(pem.into()), "signerName": "example.com/one", "usages": ["client auth"] },
     });
     admin.post(PATH, &request).await.ok();
     let role = json!({
@@ -232,7 +233,6 @@ async fn both_doors_refuse_unknown_fields_in_what_is_applied() {
     let entry = &made.metadata.managed_fields.expect("managed fields")[0];
     assert_eq!((entry.manager.as_deref(), entry.operation.as_deref()), (Some("component"), Some("Apply")));
     let scale = ObjectRef::new("default", "none").subresource("scale");
-    let scaled =
-        component.patch::<Deployment>(&scale, &intent(&right)).await.expect_err("no apply on scales");
-    assert_eq!(scaled.code(), Some(415));
+    let scaled = component.patch::<Deployment>(&scale, &intent(&right)).await.expect_err("it is no Scale");
+    assert_eq!(scaled.code(), Some(400));
 }

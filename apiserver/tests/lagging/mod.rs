@@ -107,6 +107,20 @@ async fn admission_sees_the_object_that_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_namespace_that_the_cache_lacks_is_not_reported_absent() {
+    let mut cluster = Cluster::start().await;
+    let held = hold_events(&mut cluster).await;
+    let admin = cluster.admin();
+    held.send_replace(true);
+    admin.post("/api/v1/namespaces", &json!({ "metadata": { "name": "new" } })).await.ok();
+    let create =
+        async || admin.post("/api/v1/namespaces/new/configmaps", &config_map("one", json!({}))).await;
+    assert_eq!(create().await.code, 504, "the cache cannot catch up, so the client is to try again");
+    held.send_replace(false);
+    create().await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn patches_of_one_object_in_parallel_all_come_through() {
     const WRITERS: usize = 40;
     let cluster = Cluster::start().await;

@@ -1,5 +1,7 @@
 //! What becomes of objects on their way in: zeros, defaults, budgets, warnings; and clients that never finish.
 
+mod writes;
+
 use balsa_proto::resources as pb;
 use http::Method;
 use serde_json::{Value, json};
