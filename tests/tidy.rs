@@ -20,6 +20,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("controllers", &["balsa-proto", "balsa-cel"]),
     ("ingress", &["balsa-proto"]),
     ("nodeagent", &["balsa-proto"]),
+    ("suites", &["balsa-proto"]),
 ];
 
 /// The layers of `store/src`, lowest first. A module may import its own layer and those below; the longest name that fits counts.
@@ -126,6 +127,7 @@ fn looks_like_a_path(word: &str) -> bool {
         "ingress",
         "nodeagent",
         "chaos-tests",
+        "suites",
         "src",
         "tests",
         "docs",
@@ -160,6 +162,7 @@ fn sources() -> Vec<PathBuf> {
         "ingress",
         "nodeagent",
         "chaos-tests",
+        "suites",
     ];
     let mut found = Vec::new();
     let mut open: Vec<PathBuf> = rooms.iter().map(|room| Path::new(ROOT).join(room)).collect();

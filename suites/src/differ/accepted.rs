@@ -1,0 +1,62 @@
+//! The differences that are deliberate: `accepted.yaml`, whose entries each name a row of `docs/divergence.md`.
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use regex::Regex;
+use serde::Deserialize;
+
+use super::compare::Difference;
+use super::data;
+use super::script::Step;
+
+#[derive(Default)]
+pub(super) struct Accepted(Vec<(String, Regex)>);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Entry {
+    /// The start of the row's first column.
+    divergence: String,
+    /// A pattern for the text `CAUSE | REQUEST | UPSTREAM | BALSA`.
+    matches: String,
+}
+
+impl Accepted {
+    pub fn read(folder: &Path) -> Result<Self> {
+        let entries = data::read::<Vec<Entry>>(folder, "accepted.yaml")?.into_iter().map(|entry| {
+            let pattern = Regex::new(&entry.matches).context("a pattern in accepted.yaml")?;
+            Ok((entry.divergence, pattern))
+        });
+        entries.collect::<Result<_>>().map(Self)
+    }
+
+    /// The row of `docs/divergence.md` that explains the difference.
+    pub fn row(&self, step: &Step, difference: &Difference) -> Option<&str> {
+        let text = format!(
+            "{} | {} | {} | {}",
+            difference.cause,
+            step.head(),
+            difference.upstream,
+            difference.balsa
+        );
+        self.0.iter().find(|(_, pattern)| pattern.is_match(&text)).map(|(row, _)| row.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_accepted_difference_is_documented() {
+        let folder = Path::new(data::FOLDER);
+        let page = std::fs::read_to_string(folder.join("../../docs/divergence.md")).unwrap();
+        for (row, _) in Accepted::read(folder).unwrap().0 {
+            assert!(
+                page.contains(&format!("\n| {row}")),
+                "docs/divergence.md has no row that starts with {row:?}"
+            );
+        }
+    }
+}

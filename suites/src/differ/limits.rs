@@ -1,0 +1,25 @@
+//! Every bound of the differ, with its reason.
+
+use std::time::Duration;
+
+/// For a server to become ready, or to act on a new role or definition. kube-apiserver needs 10 s of CPU to start.
+pub(super) const WAIT: Duration = Duration::from_secs(300);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Longer than both servers' own limit of 60 s, so that their 504 is seen.
+pub(super) const REQUEST: Duration = Duration::from_secs(90);
+/// The largest answer is upstream's OpenAPI document, at about 4 MiB.
+pub(super) const ANSWER_BYTES: usize = 64 << 20;
+/// An update conflicts if a controller inside the server writes the status between the read and the write.
+pub(super) const UPDATE_ATTEMPTS: usize = 5;
+/// Rounds of deleting an object and removing its finalizers. Two are enough unless a controller adds one back.
+pub(super) const REMOVAL_ATTEMPTS: usize = 10;
+/// Requests of a sequence after its create. Longer sequences mostly repeat their first difference.
+pub(super) const SEQUENCE_STEPS: usize = 8;
+/// Nesting of an invented value. The schema of a JSON schema is recursive.
+pub(super) const INVENTED_DEPTH: usize = 4;
+/// Nesting of a protobuf message. Deeper bytes are compared as they are.
+pub(super) const PROTOBUF_DEPTH: usize = 64;
+/// Smaller scripts tried for one cause. Each try plays a script on both servers.
+pub(super) const SHRINK_TRIES: usize = 80;
+/// Characters of a value or message that a report quotes.
+pub(super) const QUOTED_CHARACTERS: usize = 240;

@@ -1,0 +1,31 @@
+//! Differential testing of the API server: the same requests go to Balsa and to kube-apiserver (`docs/differ.md`).
+//!
+//! `generate` makes a script from a seed, `session` plays it on each server, and `compare` names the cause of each
+//! difference between the answers. `shrink` cuts a script down to what one cause needs. With upstream's answers
+//! recorded in it, that script is a test which [`replay_recorded`] runs against Balsa alone.
+
+mod accepted;
+mod catalog;
+mod client;
+mod compare;
+mod data;
+mod edit;
+mod generate;
+mod limits;
+mod mask;
+mod mutate;
+mod options;
+mod pair;
+mod protobuf;
+mod replay;
+mod report;
+mod run;
+mod script;
+mod server;
+mod session;
+mod shrink;
+mod upstream;
+
+pub use options::Options;
+pub use replay::replay_recorded;
+pub use run::run;

@@ -1,0 +1,220 @@
+//! An API server and its store, as child processes on loopback in a temporary folder. Dropping it stops both.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result, bail};
+use http::Method;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::net::TcpSocket;
+use tokio::time::Instant;
+
+use super::client::{Client, Request};
+use super::{data, limits};
+
+/// Both servers get these flags. Generated webhooks and policies are stored but never run: a server must call no URL
+/// that the generator made up, and one script must not change the answers to the next.
+const FLAGS: &[&str] = &[
+    "--bind-address=127.0.0.1",
+    "--advertise-address=127.0.0.1",
+    "--endpoint-reconciler-type=none",
+    "--authorization-mode=Node,RBAC",
+    "--allow-privileged=true",
+    "--service-cluster-ip-range=10.96.0.0/16",
+    "--service-account-issuer=https://issuer.invalid",
+    "--enable-admission-plugins=NodeRestriction",
+    "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook,MutatingAdmissionPolicy,ValidatingAdmissionPolicy",
+];
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+
+#[derive(Clone)]
+pub(super) enum Binary {
+    Balsa(PathBuf),
+    /// kube-apiserver, on the `etcd` in `PATH`.
+    Upstream(PathBuf),
+}
+
+pub(super) struct Server {
+    pub client: Client,
+    binary: Binary,
+    data: PathBuf,
+    /// The users that `grant` has made.
+    users: BTreeSet<String>,
+    // Fields drop in this order: the processes stop before their ports and their folder go.
+    processes: Vec<Process>,
+    _ports: [TcpSocket; 3],
+    _folder: TempDir,
+}
+
+/// One verb on one resource or subresource.
+pub(super) struct Right<'a> {
+    pub verb: &'a str,
+    pub group: &'a str,
+    pub resource: &'a str,
+    pub subresource: &'a str,
+}
+
+/// An entry of `setup.yaml`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fixture {
+    collection: String,
+    object: Value,
+    /// A path that is served once the object has taken effect.
+    serves: Option<String>,
+}
+
+struct Process {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Server {
+    /// Returns a ready server that holds the objects of `setup.yaml` in the folder `data`.
+    pub async fn start(binary: Binary, data: &Path) -> Result<Self> {
+        let folder = tempfile::Builder::new().prefix("differ-").tempdir()?;
+        let ports = [reserve_port()?, reserve_port()?, reserve_port()?];
+        let port = ports[0].local_addr()?.port();
+        let store_url = format!("http://{}", ports[1].local_addr()?);
+        let peer_url = format!("http://{}", ports[2].local_addr()?);
+        let token = format!("{:032x}", rand::random::<u128>());
+        fs::write(folder.path().join("tokens.csv"), format!("{token},admin,admin,system:masters\n"))?;
+
+        let (mut store, mut apiserver) = commands(&binary, folder.path())?;
+        store.args(["--name=default", "--data-dir=store", &format!("--initial-cluster=default={peer_url}")]);
+        store.args(["--listen-client-urls", &store_url, "--advertise-client-urls", &store_url]);
+        store.args(["--listen-peer-urls", &peer_url, "--initial-advertise-peer-urls", &peer_url]);
+        apiserver.args(FLAGS).args(["--cert-dir=pki", "--token-auth-file=tokens.csv"]);
+        apiserver.args([format!("--secure-port={port}"), format!("--etcd-servers={store_url}")]);
+        let processes = vec![
+            Process::spawn(store, folder.path(), "store.log")?,
+            Process::spawn(apiserver, folder.path(), "apiserver.log")?,
+        ];
+        let (client, data, users) = (Client::new(port, token), data.to_owned(), BTreeSet::new());
+        let mut server = Self { client, binary, data, users, processes, _ports: ports, _folder: folder };
+        server.wait_until_ready().await?;
+        server.create_fixtures().await?;
+        Ok(server)
+    }
+
+    /// Replaces the server by a new one on an empty store.
+    pub async fn reset(&mut self) -> Result<()> {
+        self.processes.clear();
+        *self = Self::start(self.binary.clone(), &self.data).await?;
+        Ok(())
+    }
+
+    /// The name of a user who has this right and no other.
+    pub async fn grant(&mut self, right: &Right<'_>) -> Result<String> {
+        let Right { verb, group, resource, subresource } = right;
+        let user = format!("differ:{verb}:{group}:{resource}:{subresource}");
+        if !self.users.insert(user.clone()) {
+            return Ok(user);
+        }
+        let path = format!("{resource}/{subresource}");
+        let rule =
+            json!({ "verbs": [verb], "apiGroups": [group], "resources": [path.trim_end_matches('/')] });
+        let role = json!({ "metadata": { "name": user }, "rules": [rule] });
+        self.client.expect(&Request::new(Method::POST, &format!("{RBAC}/clusterroles"), &role)).await?;
+        let binding = json!({
+            "metadata": { "name": user },
+            "roleRef": { "kind": "ClusterRole", "name": user },
+            "subjects": [{ "kind": "User", "name": user }],
+        });
+        self.client
+            .expect(&Request::new(Method::POST, &format!("{RBAC}/clusterrolebindings"), &binding))
+            .await?;
+        let attributes =
+            json!({ "verb": verb, "group": group, "resource": resource, "subresource": subresource });
+        let review = json!({ "spec": { "user": user, "resourceAttributes": attributes } });
+        let review =
+            Request::new(Method::POST, "/apis/authorization.k8s.io/v1/subjectaccessreviews", &review);
+        self.client.wait(&review, |review| review["status"]["allowed"] == true).await?;
+        Ok(user)
+    }
+
+    async fn wait_until_ready(&mut self) -> Result<()> {
+        let deadline = Instant::now() + limits::WAIT;
+        while let Err(error) = self.client.expect(&Request::get("/readyz")).await {
+            self.processes.iter_mut().try_for_each(Process::ensure_running)?;
+            if Instant::now() > deadline {
+                return Err(error.context("the server did not become ready"));
+            }
+            tokio::time::sleep(limits::POLL_INTERVAL * 4).await;
+        }
+        Ok(())
+    }
+
+    async fn create_fixtures(&mut self) -> Result<()> {
+        for fixture in data::read::<Vec<Fixture>>(&self.data, "setup.yaml")? {
+            self.client.expect(&Request::new(Method::POST, &fixture.collection, &fixture.object)).await?;
+            if let Some(path) = &fixture.serves {
+                self.client.wait(&Request::get(path), |_| true).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The commands of the store and of the API server, with the arguments that only this binary needs.
+fn commands(binary: &Binary, folder: &Path) -> Result<(Command, Command)> {
+    let (Binary::Balsa(path) | Binary::Upstream(path)) = binary;
+    let path = path.canonicalize().with_context(|| format!("find {}", path.display()))?;
+    let mut apiserver = Command::new(&path);
+    match binary {
+        Binary::Balsa(_) => {
+            let mut store = Command::new(&path);
+            store.arg("store");
+            apiserver.arg("apiserver");
+            Ok((store, apiserver))
+        }
+        Binary::Upstream(_) => {
+            let key = rcgen::KeyPair::generate()?;
+            fs::write(folder.join("sa.key"), key.serialize_pem())?;
+            fs::write(folder.join("sa.pub"), key.public_key_pem())?;
+            apiserver
+                .args(["--service-account-signing-key-file=sa.key", "--service-account-key-file=sa.pub"]);
+            let mut store = Command::new("etcd");
+            store.arg("--unsafe-no-fsync");
+            Ok((store, apiserver))
+        }
+    }
+}
+
+/// Binds a port without listening. The kernel then gives it to no other socket, but a server that names it and sets
+/// `SO_REUSEADDR` can listen on it.
+fn reserve_port() -> Result<TcpSocket> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    Ok(socket)
+}
+
+impl Process {
+    fn spawn(mut command: Command, folder: &Path, log: &str) -> Result<Self> {
+        let log = folder.join(log);
+        let file = File::create(&log)?;
+        command.current_dir(folder).stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+        let child = command.spawn().with_context(|| format!("start {}", command.get_program().display()))?;
+        Ok(Self { child, log })
+    }
+
+    fn ensure_running(&mut self) -> Result<()> {
+        let Some(status) = self.child.try_wait()? else { return Ok(()) };
+        let log = fs::read_to_string(&self.log).unwrap_or_default();
+        let lines: Vec<_> = log.lines().collect();
+        bail!("a server ended with {status}:\n{}", lines[lines.len().saturating_sub(20)..].join("\n"))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

@@ -1,0 +1,146 @@
+//! Plays one script on one server, and then removes the objects that it created.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, bail};
+use balsa_proto::meta::json::text;
+use http::Method;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::json;
+
+use super::client::{JSON, MERGE_PATCH, PROTOBUF, Reply, Request};
+use super::mask::Mask;
+use super::script::{Answer, Script, Step, Verb, split_word};
+use super::server::{Right, Server};
+use super::{edit, limits};
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
+
+struct Session<'a> {
+    server: &'a mut Server,
+    script: &'a Script,
+    /// The path of the object that requests name.
+    object: String,
+    created: BTreeSet<String>,
+}
+
+/// One answer for each step. The server is left as it was found, by a restart if nothing else helps.
+pub(super) async fn play(server: &mut Server, script: &Script) -> Result<Vec<Answer>> {
+    let object = object_path(script, &script.name);
+    let mut session = Session { server, script, object, created: BTreeSet::new() };
+    let (mut mask, mut answers) = (Mask::new(script), Vec::new());
+    for step in &script.steps {
+        answers.push(match session.send(step).await {
+            Ok(reply) => mask.answer(&reply),
+            Err(error) => Answer { code: 0, body: json!({ "message": format!("{error:#}") }) },
+        });
+    }
+    if let Err(error) = session.clean_up().await {
+        eprintln!("restarting a server ({error:#}) after this script:\n{script}");
+        server.reset().await?;
+    }
+    Ok(answers)
+}
+
+impl Session<'_> {
+    async fn send(&mut self, step: &Step) -> Result<Reply> {
+        let mut reply = self.send_once(step).await?;
+        for _ in 1..limits::UPDATE_ATTEMPTS {
+            if reply.code == 409 && matches!(step.verb, Verb::Update | Verb::UpdateProtobuf) {
+                reply = self.send_once(step).await?;
+            }
+        }
+        if reply.code == 201 && step.subresource.is_empty() {
+            let object = reply.json();
+            let has = |member| !text(&object["metadata"], member).is_empty();
+            // A review stores nothing, and has neither unless it repeats the request.
+            if has("/name") && has("/resourceVersion") && !step.is_dry_run() {
+                self.object = object_path(self.script, text(&object, "/metadata/name"));
+                self.created.insert(self.object.clone());
+            }
+        }
+        Ok(reply)
+    }
+
+    async fn send_once(&mut self, step: &Step) -> Result<Reply> {
+        let path = match (step.verb, step.subresource.as_str()) {
+            (Verb::Create, "") => self.script.collection.clone(),
+            (_, "") => self.object.clone(),
+            (_, subresource) => format!("{}/{subresource}", self.object),
+        };
+        let (method, content_type) = method_and_content_type(step.verb);
+        let mut request = Request { content_type, ..Request::new(method, &path, &step.body) };
+        if step.verb == Verb::GetProtobuf {
+            request.accept = PROTOBUF;
+        }
+        if matches!(step.verb, Verb::Update | Verb::UpdateProtobuf) {
+            let read =
+                self.server.client.send(&Request { accept: content_type, ..Request::get(&path) }).await?;
+            if !read.is_success() {
+                return Ok(read);
+            }
+            request.body = read.body.clone();
+            if step.verb == Verb::Update && !step.body.is_null() {
+                let mut object = read.json();
+                edit::merge(&mut object, &step.body);
+                request.body = object.to_string().into();
+            }
+        }
+        if !step.query.is_empty() {
+            request.path = format!("{path}?{}", step.query);
+        }
+        if !step.right.is_empty() {
+            let (verb, subresource) = split_word(&step.right, '/');
+            let right =
+                Right { verb, group: self.script.group(), resource: self.script.resource(), subresource };
+            request.user = Some(self.server.grant(&right).await?);
+        }
+        self.server.client.send(&request).await
+    }
+
+    async fn clean_up(mut self) -> Result<()> {
+        for path in std::mem::take(&mut self.created) {
+            self.remove(&path).await?;
+        }
+        // Fails if the script has crashed the server.
+        self.server.client.expect(&Request::get("/livez/ping")).await.map(drop)
+    }
+
+    /// No controller manager runs, so finalizers are removed here.
+    async fn remove(&mut self, path: &str) -> Result<()> {
+        let client = &mut self.server.client;
+        for _ in 0..limits::REMOVAL_ATTEMPTS {
+            client.send(&Request::new(Method::DELETE, path, &json!({ "gracePeriodSeconds": 0 }))).await?;
+            let left = client.send(&Request::get(path)).await?;
+            if matches!(left.code, 404 | 405) {
+                return Ok(());
+            }
+            if self.script.resource() == "namespaces" {
+                let mut namespace = left.json();
+                edit::merge(&mut namespace, &json!({ "spec": { "finalizers": null } }));
+                client.send(&Request::new(Method::PUT, &format!("{path}/finalize"), &namespace)).await?;
+            }
+            let patch = Request::new(Method::PATCH, path, &json!({ "metadata": { "finalizers": null } }));
+            client.send(&Request { content_type: MERGE_PATCH, ..patch }).await?;
+        }
+        bail!("{path} cannot be deleted")
+    }
+}
+
+fn method_and_content_type(verb: Verb) -> (Method, &'static str) {
+    match verb {
+        Verb::Create => (Method::POST, JSON),
+        Verb::Replace | Verb::Update => (Method::PUT, JSON),
+        Verb::UpdateProtobuf => (Method::PUT, PROTOBUF),
+        Verb::MergePatch => (Method::PATCH, MERGE_PATCH),
+        Verb::StrategicPatch => (Method::PATCH, "application/strategic-merge-patch+json"),
+        Verb::JsonPatch => (Method::PATCH, "application/json-patch+json"),
+        Verb::Apply => (Method::PATCH, "application/apply-patch+yaml"),
+        Verb::Delete => (Method::DELETE, JSON),
+        Verb::Get | Verb::GetProtobuf => (Method::GET, JSON),
+    }
+}
+
+fn object_path(script: &Script, name: &str) -> String {
+    format!("{}/{}", script.collection, utf8_percent_encode(name, ESCAPED))
+}

@@ -1,0 +1,3 @@
+//! Checks of Balsa in which upstream's own binaries are the judge. This crate runs binaries and links no server.
+
+pub mod differ;
