@@ -358,7 +358,7 @@ async fn deletion_waits_for_whom_it_must() {
     let foreground = json!({ "propagationPolicy": "Foreground" });
     admin.post(MAPS, &config_map("owner", json!({}))).await.ok();
     let waiting = admin.delete(&format!("{MAPS}/owner"), &foreground).await;
-    assert_eq!(waiting.code, 202);
+    assert_eq!(waiting.code, 200);
     assert_eq!(waiting.json()["metadata"]["finalizers"], json!(["foregroundDeletion"]));
 
     admin.post("/api/v1/namespaces", &json!({ "metadata": { "name": "team" } })).await.ok();

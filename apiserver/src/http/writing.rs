@@ -32,15 +32,36 @@ pub(crate) const PATCH_TYPES: &[&str] = &[
     "application/apply-patch+yaml",
 ];
 
-/// Kinds whose deletion answers with the object instead of a Status; so the stock server.
-const RETURNED_WHEN_DELETED: &[&str] = &[
-    "pods",
-    "services",
-    "serviceaccounts",
-    "podtemplates",
-    "persistentvolumes",
-    "persistentvolumeclaims",
-    "resourcequotas",
+/// Resources whose deletion answers with the object instead of a Status, as in kube-apiserver.
+const RETURNED_WHEN_DELETED: &[(&str, &[&str])] = &[
+    (
+        "",
+        &[
+            "namespaces",
+            "persistentvolumeclaims",
+            "persistentvolumes",
+            "pods",
+            "podtemplates",
+            "resourcequotas",
+            "serviceaccounts",
+            "services",
+        ],
+    ),
+    (
+        "resource.k8s.io",
+        &[
+            "deviceclasses",
+            "devicetaintrules",
+            "resourceclaims",
+            "resourceclaimtemplates",
+            "resourcepoolstatusrequests",
+            "resourceslices",
+        ],
+    ),
+    (
+        "storage.k8s.io",
+        &["csidrivers", "csinodes", "storageclasses", "volumeattachments", "volumeattributesclasses"],
+    ),
 ];
 
 pub async fn create(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
@@ -187,12 +208,14 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let mut writer = writer(request)?;
     writer.dry_run |= !options.dry_run.is_empty();
     let deleted = delete::delete(api, target, &writer, &options).await?;
-    let is_returned =
-        target.kind.group.is_empty() && RETURNED_WHEN_DELETED.contains(&target.kind.plural.as_str());
+    let is_returned = RETURNED_WHEN_DELETED
+        .iter()
+        .any(|(group, plurals)| plurals.iter().any(|plural| target.kind.is(group, plural)));
     if deleted.gone && !is_returned {
         return render::status(wanted.encoding, &success(target, &deleted.object));
     }
-    let waits = !deleted.gone && matches!(options.policy(), Some("Foreground" | "Orphan"));
+    // kube-apiserver answers 202 only to this deprecated option.
+    let waits = !deleted.gone && options.orphan_dependents == Some(false);
     let code = if waits { StatusCode::ACCEPTED } else { StatusCode::OK };
     render::answer(code, &target.kind, wanted, &deleted.object)
 }

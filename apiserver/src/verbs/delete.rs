@@ -167,15 +167,18 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
     let at = requested.checked_add(SignedDuration::from_secs(grace_seconds)).unwrap_or(now);
     let metadata = meta::metadata_mut(&mut new);
     metadata.insert("deletionTimestamp".into(), meta::format_time(at).into());
-    metadata.insert("deletionGracePeriodSeconds".into(), grace_seconds.into());
-    if let Some(generation) = metadata.get("generation").and_then(Value::as_i64).filter(|number| *number > 0)
-    {
-        metadata.insert("generation".into(), (generation + 1).into());
+    let is_definition = hub.is("apiextensions.k8s.io", "customresourcedefinitions");
+    if !is_definition && !hub.is("", "namespaces") {
+        metadata.insert("deletionGracePeriodSeconds".into(), grace_seconds.into());
+        let generation = metadata.get("generation").and_then(Value::as_i64);
+        if let Some(generation) = generation.filter(|number| *number > 0 && !is_deleting) {
+            metadata.insert("generation".into(), (generation + 1).into());
+        }
     }
     if hub.is("", "namespaces") {
         new["status"]["phase"] = json!("Terminating");
     }
-    if hub.is("apiextensions.k8s.io", "customresourcedefinitions") && !is_deleting {
+    if is_definition && !is_deleting {
         crate::registry::mark_terminating(&mut new, now);
     }
     new
@@ -189,6 +192,10 @@ fn deletion_requested(old: &Value, grace_seconds: Option<i64>) -> Option<Timesta
 
 /// The propagation policy becomes a finalizer, which the garbage collector serves and removes.
 fn settle_finalizers(target: &Target, options: &DeleteOptions, object: &mut Value) {
+    // The garbage collector does not watch Events, and would never remove its finalizer from one.
+    if target.kind.stored().is("", "events") {
+        return;
+    }
     let had: Vec<String> = object["metadata"]["finalizers"]
         .as_array()
         .map(|list| list.iter().filter_map(|item| item.as_str().map(str::to_owned)).collect())
@@ -267,6 +274,9 @@ impl DeleteOptions {
             if !POLICIES.contains(&policy.as_str()) {
                 errors.push(FieldError::not_supported("propagationPolicy", policy.clone(), POLICIES));
             }
+        }
+        if self.dry_run.iter().any(|word| word != "All") {
+            errors.push(FieldError::not_supported("dryRun", json!(self.dry_run), &["All"]));
         }
         if errors.is_empty() {
             return Ok(());
