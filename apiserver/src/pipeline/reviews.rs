@@ -1,7 +1,7 @@
 //! Kinds that are questions: answered at once, never stored. Also bindings posted as objects, and tokens.
 
 use jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Api, Target, Writer, meta, new_object};
 use crate::admission::{self, Operation};
@@ -26,7 +26,10 @@ pub async fn answer(
     let user = &writer.user;
     let reviewed = match target.kind.kind.as_str() {
         "TokenReview" => api.authenticator.token_review(object).await?,
-        "SelfSubjectReview" => api.authenticator.self_subject_review(user, object),
+        "SelfSubjectReview" => {
+            object["metadata"] = json!({ "creationTimestamp": meta::format_time(Timestamp::now()) });
+            api.authenticator.self_subject_review(user, object)
+        }
         "SubjectAccessReview" => api.authorizer.subject_access_review(object).await?,
         "SelfSubjectAccessReview" => api.authorizer.self_subject_access_review(user, object).await?,
         "LocalSubjectAccessReview" => {

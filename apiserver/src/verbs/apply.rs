@@ -32,6 +32,10 @@ pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) ->
             target.name
         )));
     }
+    if let Some(kind) = object["kind"].as_str().filter(|kind| *kind != target.kind.kind) {
+        let version = target.kind.api_version();
+        return Err(ApiError::bad_request(format!("invalid object type: {version}, Kind={kind}")));
+    }
     meta::metadata_mut(&mut object).insert("name".into(), target.name.clone().into());
     let may_create = target.subresource.is_empty() && meta::text(&object, "resourceVersion").is_empty();
     let uid = if target.subresource.is_empty() { meta::text(&object, "uid") } else { "" };
@@ -97,6 +101,6 @@ fn merged(
         managed_fields::apply(kind, Some(&live), applied, &manager(target, writer, "Apply"), force)?;
     kind.default(&mut new);
     kind.to_hub(&mut new);
-    meta::keep_system_fields(&mut new, old);
+    update::keep_system_fields(target, &mut new, old)?;
     Ok(new)
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::update;
 use crate::cache::CachedObject;
-use crate::error::ApiError;
+use crate::error::{ApiError, FieldError, GroupKind};
 use crate::kinds::Kind;
 use crate::pipeline::change::{Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, body, meta};
@@ -74,8 +74,9 @@ fn patched(
     let mut served = old.clone();
     kind.from_hub(&mut served);
     let raw = apply_to(kind, patch, &served)?;
+    refuse_another_type(&raw, &served)?;
     let (mut new, warnings) = body::recheck(kind, raw, patch.validation)?;
-    refuse_renaming(target, &new)?;
+    update::settle(target, &mut new)?;
     if let Some(version) = meta::resource_version(&new)?
         && version != base.revision
     {
@@ -84,7 +85,7 @@ fn patched(
     update::check_uid(target, &new, base)?;
     kind.default(&mut new);
     kind.to_hub(&mut new);
-    meta::keep_system_fields(&mut new, old);
+    update::keep_system_fields(target, &mut new, old)?;
     Ok((new, warnings))
 }
 
@@ -97,13 +98,15 @@ pub fn apply_to(kind: &Kind, patch: &Patch<'_>, served: &Value) -> Result<Value,
     }
 }
 
-fn refuse_renaming(target: &Target, new: &Value) -> Result<(), ApiError> {
-    let name = meta::text(new, "name");
-    if name == target.name {
-        return Ok(());
+fn refuse_another_type(patched: &Value, served: &Value) -> Result<(), ApiError> {
+    for member in ["apiVersion", "kind"] {
+        if let Some(sent) =
+            patched[member].as_str().filter(|sent| !sent.is_empty() && served[member] != *sent)
+        {
+            let error =
+                FieldError::invalid("patch", sent, format!("{member} must remain {}", served[member]));
+            return Err(ApiError::invalid(&GroupKind::new("", ""), "", vec![error]));
+        }
     }
-    Err(ApiError::bad_request(format!(
-        "the name of the object ({name}) does not match the name on the URL ({})",
-        target.name
-    )))
+    Ok(())
 }

@@ -45,12 +45,15 @@ pub fn aspect_of(target: &Target) -> Aspect {
     }
 }
 
-fn settle(target: &Target, object: &mut Value) -> Result<(), ApiError> {
+/// The body must name the object that the path names.
+pub(super) fn settle(target: &Target, object: &mut Value) -> Result<(), ApiError> {
     new_object::settle_namespace(target, object)?;
     let name = meta::text(object, "name");
     if name.is_empty() {
-        let errors = vec![FieldError::required("metadata.name", "name must be provided")];
-        return Err(ApiError::invalid(&target.group_kind(), "", errors));
+        return Err(ApiError::bad_request(format!(
+            "the name of the object ({} based on URL) was undeterminable: name must be provided",
+            target.name
+        )));
     }
     if name != target.name {
         return Err(ApiError::bad_request(format!(
@@ -75,8 +78,26 @@ fn replacement(target: &Target, wanted: &Value, base: &CachedObject, old: &Value
     }
     check_uid(target, wanted, base)?;
     let mut new = wanted.clone();
-    meta::keep_system_fields(&mut new, old);
+    keep_system_fields(target, &mut new, old)?;
     Ok(new)
+}
+
+/// Restores the metadata that only the server sets. A write that tries to begin a deletion or to change its grace period is
+/// refused, so that the client does not believe that it did. Subresources ignore both fields.
+pub(super) fn keep_system_fields(target: &Target, new: &mut Value, old: &Value) -> Result<(), ApiError> {
+    let changed = |member: &str| {
+        let sent = new["metadata"]
+            .get(member)
+            .filter(|sent| !sent.is_null() && **sent != old["metadata"][member])?;
+        Some(FieldError::invalid(format!("metadata.{member}"), sent.clone(), "field is immutable"))
+    };
+    let time = changed("deletionTimestamp").filter(|_| !meta::is_deleting(old));
+    let errors: Vec<_> = time.into_iter().chain(changed("deletionGracePeriodSeconds")).collect();
+    if !errors.is_empty() && target.subresource.is_empty() {
+        return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
+    }
+    meta::keep_system_fields(new, old);
+    Ok(())
 }
 
 /// A uid in the wanted object is a precondition.
