@@ -188,13 +188,28 @@ impl Change<'_> {
         }
         canonicalize(hub, &mut new);
         if self.ownership == Ownership::Track {
-            managed_fields::update(hub, Some(old), &mut new, &manager(self.target, self.writer, "Update"));
+            self.track(&mut new, old);
         }
         check_nesting(&new)?;
         let charge = api.charge(self.target, self.writer, &new, Some(old)).await?;
         claims.renew.clone_from(&charge.renewals);
         let new = versions::stored(&api.cache, &self.target.kind, new).await?;
         Ok(Prepared { new, claims, charge })
+    }
+
+    /// Gives the changed fields to the writer, under the names that they have in the version of the request.
+    fn track(&self, new: &mut Value, old: &Value) {
+        let (kind, manager) = (&*self.target.kind, manager(self.target, self.writer, "Update"));
+        if kind.is_working_form() {
+            return managed_fields::update(kind, Some(old), new, &manager);
+        }
+        let (mut served, mut served_old) = (new.clone(), old.clone());
+        kind.from_hub(&mut served);
+        kind.from_hub(&mut served_old);
+        managed_fields::update(kind, Some(&served_old), &mut served, &manager);
+        let metadata = meta::metadata_mut(new);
+        metadata.remove("managedFields");
+        metadata.extend(meta::metadata_mut(&mut served).remove_entry("managedFields"));
     }
 
     /// Takes back what this sort of change may not touch.

@@ -67,9 +67,14 @@ pub async fn make(
     applied: bool,
 ) -> Result<(), ApiError> {
     target.kind.default(object);
+    set_system_fields(object);
+    // The writer owns what it sent and its defaults, under the field names of its version. It does not own what admission
+    // adds: its next apply would remove that.
+    if !applied {
+        managed_fields::update(&*target.kind, None, object, &manager(target, writer, "Update"));
+    }
     target.kind.to_hub(object);
     let hub = target.kind.working();
-    set_system_fields(object);
     hub.prepare_create(object);
     drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     let context = api.admission_context(Operation::Create, target, writer);
@@ -78,6 +83,7 @@ pub async fn make(
         api.let_change(&context, Some(object), None).await
     };
     if api.step(Step::Admit, &context, admitted).await? {
+        managed_fields::drop_if_malformed(object);
         set_system_fields(object);
         admission::set_requester(&context, object);
         hub.prepare_create(object);
@@ -93,9 +99,6 @@ pub async fn make(
     api.require_signer_rights(&context, object, None).await?;
     api.judge(&context, Some(object), None).await?;
     canonicalize(hub, object);
-    if !applied {
-        managed_fields::update(hub, None, object, &manager(target, writer, "Update"));
-    }
     check_nesting(object)
 }
 

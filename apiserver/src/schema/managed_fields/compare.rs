@@ -8,7 +8,7 @@ use super::path::Step;
 use super::set::{Place, Set};
 use super::shape::{Shape, element_step, elements, member_type, members, shape};
 use crate::schema::Typed;
-use crate::schema::types::{List, Type};
+use crate::schema::types::{List, Scalar, Type};
 
 #[derive(Debug, Default)]
 pub(super) struct Comparison {
@@ -67,7 +67,13 @@ fn add_embedded(object: &mut Map<String, Value>, ty: Typed<'_>) {
     for field in ty.as_struct().into_iter().flat_map(|shape| &shape.fields) {
         let present = match field.ty {
             Type::Struct(_) if field.embedded => Value::Object(Map::new()),
-            Type::List(_) | Type::Map(_) if field.required => Value::Null,
+            Type::List(_) | Type::Map(_) if field.required && field.keeps_zero => Value::Null,
+            // Go writes null for a time that is unset and no pointer.
+            Type::Scalar(Scalar::Time | Scalar::MicroTime)
+                if !field.keeps_zero && field.name != "creationTimestamp" =>
+            {
+                Value::Null
+            }
             Type::Struct(_) | Type::List(_) | Type::Map(_) | Type::Scalar(_) | Type::Any => continue,
         };
         object.entry(field.name.as_str()).or_insert(present);

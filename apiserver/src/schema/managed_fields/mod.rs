@@ -31,6 +31,7 @@ mod managed_fields_test;
 
 pub use apply::{apply, apply_body};
 pub use overlay::overlay;
+pub(crate) use update::drop_if_malformed;
 pub use update::update;
 
 use jiff::Timestamp;

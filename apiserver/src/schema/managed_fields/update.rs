@@ -21,6 +21,13 @@ pub fn update<'k>(kind: impl Into<Gvk<'k>>, old: Option<&Value>, new: &mut Value
     entries::set(new, entries::encode(&known));
 }
 
+/// Removes a list that a webhook or policy has made unreadable, as it would make every apply fail.
+pub(crate) fn drop_if_malformed(object: &mut Value) {
+    if entries::decode(entries::of(object)).is_none() {
+        entries::set(object, None);
+    }
+}
+
 /// Attributes every change from `old` to `new` to the manager.
 pub(super) fn record(
     known: &mut Entries,
