@@ -1,8 +1,10 @@
 //! Questions and answers as a table, against a real server on a loopback port.
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use balsa_proto::client::ObjectKey;
+use balsa_proto::listener::Limits;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use k8s_openapi::api::core::v1::Service;
@@ -200,6 +202,67 @@ async fn foreign_names_and_external_names_come_from_upstream() {
         text(&ask(server, "outside.default.svc.cluster.local.", RecordType::A).await),
         "A 192.0.2.7, CNAME 192-0-2-7.x.pod.test."
     );
+    shutdown.cancel();
+}
+
+#[tokio::test]
+async fn each_pod_of_a_headless_service_comes_first_at_times() {
+    let shutdown = CancellationToken::new();
+    let server = serve(zone(), Vec::new(), &shutdown).await;
+    for record_type in [RecordType::A, RecordType::SRV] {
+        let mut first = BTreeSet::new();
+        // All 64 answers begin alike in one of 10¹⁹ runs.
+        for _ in 0..64 {
+            first.insert(
+                ask(server, "db.default.svc.cluster.local.", record_type).await.answers[0].data.to_string(),
+            );
+        }
+        assert_eq!(first.len(), 2, "{first:?}");
+    }
+    shutdown.cancel();
+}
+
+#[tokio::test]
+async fn a_client_with_slow_queries_leaves_room_for_others() {
+    let (shutdown, upstream) = (CancellationToken::new(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let server = serve(zone(), vec![upstream.local_addr().unwrap()], &shutdown).await;
+    let (greedy, other) =
+        (UdpSocket::bind("127.0.0.1:0").await.unwrap(), UdpSocket::bind("127.0.0.2:0").await.unwrap());
+    let slow = query("slow.test.", RecordType::A);
+    // A blocking task keeps the paused clock still, so no query times out.
+    tokio::time::pause();
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv());
+    let is_forwarded = async |client: &UdpSocket| {
+        client.send_to(&slow, server).await.unwrap();
+        let (mut forwarded, mut answer) = ([0; 512], [0; 512]);
+        tokio::select! {
+            _ = upstream.recv(&mut forwarded) => true,
+            _ = client.recv(&mut answer) => false,
+        }
+    };
+    for _ in 0..crate::limits::DNS_FORWARDED_PER_CLIENT {
+        assert!(is_forwarded(&greedy).await);
+    }
+    assert!(!is_forwarded(&greedy).await && is_forwarded(&other).await);
+    shutdown.cancel();
+}
+
+#[tokio::test]
+async fn too_many_connections_of_a_client_displace_its_oldest() {
+    let shutdown = CancellationToken::new();
+    let server = serve(zone(), Vec::new(), &shutdown).await;
+    tokio::time::pause();
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv());
+    let mut silent = Vec::new();
+    for _ in 0..=Limits::FEW_CLIENTS.anonymous_per_address {
+        silent.push(TcpStream::connect(server).await.unwrap());
+    }
+    assert!(silent[0].read_u8().await.is_err());
+    tokio::time::advance(crate::limits::DNS_TCP_TIMEOUT).await;
+    tokio::time::resume();
+    assert!(silent.last_mut().unwrap().read_u8().await.is_err());
     shutdown.cancel();
 }
 

@@ -9,6 +9,7 @@ mod dns_test;
 mod name;
 mod records;
 mod server;
+mod tcp;
 mod upstream;
 mod zone;
 

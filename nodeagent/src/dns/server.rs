@@ -1,8 +1,7 @@
 //! The DNS server on the cluster DNS address, over UDP and TCP.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use hickory_proto::op::{Edns, Header, HeaderCounts, Message, Metadata, OpCode, Query, ResponseCode};
@@ -10,19 +9,15 @@ use hickory_proto::rr::{Name, Record, RecordType};
 use hickory_server::net::runtime::Time;
 use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponseBuilder;
+use rand::seq::SliceRandom;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use super::{Answer, Upstreams, Zone};
+use super::{Answer, Upstreams, Zone, tcp};
+use crate::limits::{DNS_FORWARDED, DNS_FORWARDED_PER_CLIENT};
 
-/// Idle TCP clients are let go after this.
-const TCP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Answers queued per TCP connection.
-const TCP_RESPONSES: usize = 32;
-/// Foreign queries in flight; more are refused, so that a dead upstream cannot pile up sockets.
-const MAX_FORWARDED: usize = 1000;
 /// Largest UDP answer we send: fits every path that carries IPv6 (DNS flag day 2020).
 const UDP_PAYLOAD_BYTES: u16 = 1232;
 
@@ -46,6 +41,8 @@ pub enum Error {
 /// Bound, but not yet serving.
 pub struct Server {
     inner: hickory_server::Server<Handler>,
+    tcp: TcpListener,
+    handler: Handler,
     udp_address: SocketAddr,
 }
 
@@ -58,11 +55,15 @@ impl Server {
         // With port 0 both must share the port that the first one got.
         let address = tcp.local_addr().map_err(|source| listen_error(config.listen, source))?;
         let udp = UdpSocket::bind(address).await.map_err(|source| listen_error(address, source))?;
-        let handler = Handler { zone, upstreams, forwarded: Arc::new(Semaphore::new(MAX_FORWARDED)) };
-        let mut inner = hickory_server::Server::new(handler);
+        let handler = Handler(Arc::new(Resolver {
+            zone,
+            upstreams,
+            forwarded: Semaphore::new(DNS_FORWARDED),
+            forwarded_by_client: std::array::from_fn(|_| Semaphore::new(DNS_FORWARDED_PER_CLIENT)),
+        }));
+        let mut inner = hickory_server::Server::new(handler.clone());
         inner.register_socket(udp);
-        inner.register_listener(tcp, TCP_TIMEOUT, TCP_RESPONSES);
-        Ok(Self { inner, udp_address: address })
+        Ok(Self { inner, tcp, handler, udp_address: address })
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -73,14 +74,20 @@ impl Server {
         tokio::select! {
             () = shutdown.cancelled() => self.inner.shutdown_gracefully().await.map_err(Error::Stopped),
             ended = self.inner.block_until_done() => ended.map_err(Error::Stopped),
+            () = tcp::serve(self.tcp, self.handler) => Ok(()),
         }
     }
 }
 
-struct Handler {
+#[derive(Clone)]
+struct Handler(Arc<Resolver>);
+
+struct Resolver {
     zone: Zone,
     upstreams: Upstreams,
-    forwarded: Arc<Semaphore>,
+    forwarded: Semaphore,
+    /// By the last byte of the client's address, in which the pods of a node usually differ.
+    forwarded_by_client: [Semaphore; 256],
 }
 
 /// What goes out, whoever knew it.
@@ -100,12 +107,23 @@ impl RequestHandler for Handler {
         request: &Request,
         response: R,
     ) -> ResponseInfo {
-        let reply = self.reply(request).await;
+        let mut reply = self.0.reply(request).await;
+        shuffle(&mut reply.answers);
         send(request, response, &reply).await
     }
 }
 
-impl Handler {
+/// Most clients take the first record, so the order spreads them over the pods of a headless Service. A CNAME stays before
+/// the records that it leads to.
+fn shuffle(answers: &mut [Record]) {
+    for set in
+        answers.chunk_by_mut(|one, next| one.name == next.name && one.record_type() == next.record_type())
+    {
+        set.shuffle(&mut rand::rng());
+    }
+}
+
+impl Resolver {
     async fn reply(&self, request: &Request) -> Reply {
         if request.metadata.op_code != OpCode::Query {
             return Reply { code: ResponseCode::NotImp, ..Reply::default() };
@@ -113,18 +131,23 @@ impl Handler {
         let Ok(info) = request.request_info() else {
             return Reply { code: ResponseCode::FormErr, ..Reply::default() };
         };
-        let record_type = info.query.query_type();
+        let (record_type, client) = (info.query.query_type(), request.src().ip());
         match self.zone.answer(&info.query.name().to_string(), record_type) {
-            Answer::Foreign => self.forward(request.as_slice()).await,
-            Answer::External { records, target } => self.chase(records, target, record_type).await,
+            Answer::Foreign => self.forward(request.as_slice(), client).await,
+            Answer::External { records, target } => self.chase(records, target, record_type, client).await,
             Answer::Ours { code, records, additionals, authorities } => {
                 Reply { code, is_authoritative: true, answers: records, authorities, additionals }
             }
         }
     }
 
-    async fn forward(&self, query: &[u8]) -> Reply {
-        let Ok(_permit) = self.forwarded.try_acquire() else {
+    async fn forward(&self, query: &[u8], client: IpAddr) -> Reply {
+        let last_byte = match client {
+            IpAddr::V4(address) => address.octets()[3],
+            IpAddr::V6(address) => address.octets()[15],
+        };
+        let own = self.forwarded_by_client[usize::from(last_byte)].try_acquire();
+        let Ok(_permits) = own.and_then(|own| Ok((own, self.forwarded.try_acquire()?))) else {
             return Reply { code: ResponseCode::Refused, ..Reply::default() };
         };
         match self.upstreams.ask(query).await {
@@ -140,7 +163,13 @@ impl Handler {
     }
 
     /// Stub resolvers do not follow a CNAME by themselves, so the target's records go with it.
-    async fn chase(&self, cname: Vec<Record>, target: Name, record_type: RecordType) -> Reply {
+    async fn chase(
+        &self,
+        cname: Vec<Record>,
+        target: Name,
+        record_type: RecordType,
+        client: IpAddr,
+    ) -> Reply {
         let mut reply = Reply { is_authoritative: true, answers: cname, ..Reply::default() };
         if record_type == RecordType::CNAME {
             return reply;
@@ -152,7 +181,7 @@ impl Handler {
                 query.add_query(Query::query(target, record_type));
                 query.metadata.recursion_desired = true;
                 if let Ok(bytes) = query.to_vec() {
-                    let found = self.forward(&bytes).await;
+                    let found = self.forward(&bytes, client).await;
                     reply.answers.extend(found.answers);
                     reply.authorities = found.authorities;
                 }

@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use hickory_proto::op::{Message, MessageType};
-use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 const PORT: u16 = 53;
@@ -46,7 +46,7 @@ impl Upstreams {
 
     /// The first usable answer to `query`, a whole DNS message.
     pub async fn ask(&self, query: &[u8]) -> Option<Message> {
-        for server in self.servers() {
+        for server in self.servers().await {
             if let Ok(Ok(answer)) = timeout(SERVER_TIMEOUT, exchange(server, query)).await {
                 return Some(answer);
             }
@@ -54,18 +54,21 @@ impl Upstreams {
         None
     }
 
-    fn servers(&self) -> Vec<SocketAddr> {
+    async fn servers(&self) -> Vec<SocketAddr> {
         match &self.source {
             Source::Fixed(servers) => servers.clone(),
             Source::ResolvConf(path) => {
-                let mut read = self.read.lock();
+                let mut read = self.read.lock().await;
                 if let Some((at, servers)) = &*read
                     && at.elapsed() < REREAD
                 {
                     return servers.clone();
                 }
-                let text = std::fs::read_to_string(path).unwrap_or_default();
-                let servers = servers_of(&text, &self.own);
+                let servers = match tokio::fs::read(path).await {
+                    Ok(text) => servers_of(&String::from_utf8_lossy(&text), &self.own),
+                    Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+                    Err(_) => read.take().map(|(_, former)| former).unwrap_or_default(),
+                };
                 *read = Some((Instant::now(), servers.clone()));
                 servers
             }
