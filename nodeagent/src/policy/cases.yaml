@@ -49,6 +49,22 @@
         - to: [{ipBlock: {cidr: 10.1.0.4/32}}, {ipBlock: {cidr: "fd01::4/128"}}]
   open: [a far 80, a c 80]
   shut: [a b 80, a node 80]
+- name: one block's exception does not hide another block, and exceptions may lie at the ends
+  policies:
+    - policyTypes: [Egress]
+      egress:
+        - to:
+            - ipBlock: {cidr: 0.0.0.0/0, except: [0.0.0.0/8, 10.0.0.0/8, 255.255.255.255/32]}
+            - ipBlock: {cidr: "::/0", except: ["::/8", "fc00::/6"]}
+            - ipBlock: {cidr: 10.1.0.4/31, except: [10.1.0.5/32]}
+            - ipBlock: {cidr: "fd01::4/127"}
+          ports: [{port: 80}, {port: 82, endPort: 65535}]
+  open: [a c 80, a c 65535]
+  shut: [a c 81, a b 80, a far 80]
+- name: a rule for all peers is not narrowed by one with the same ports
+  policies: [{policyTypes: [Ingress], ingress: [{ports: [{port: 80}]}, {from: [{podSelector: {}}], ports: [{port: 80}]}]}]
+  open: [far a 80, b a 80]
+  shut: [b a 81]
 - name: the usual rule for CoreDNS opens the node's DNS and nothing else of the node
   policies:
     - policyTypes: [Egress]

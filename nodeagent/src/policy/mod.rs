@@ -1,7 +1,7 @@
 //! Enforces NetworkPolicy for the pods of this node, in the table `inet balsa-policy`.
 //!
 //! ```text
-//!  policies, namespaces, pod addresses ──► plan (pure) ──► rules ──► one transaction of nft
+//!  policies, namespaces, pod addresses ──► plan (pure) ──► rules ──► table ──► one transaction of nft
 //!  a worker with a new sandbox ──► Policies::protect ──┘
 //! ```
 //! Promised: a pod that a known policy selects starts no container before its rules are in the kernel. The rules stay
@@ -15,6 +15,8 @@ mod plan;
 mod policy_test;
 mod rules;
 mod run;
+mod spans;
+mod table;
 
 use std::sync::Arc;
 
@@ -63,7 +65,7 @@ impl Policies {
 
 /// Takes the table away: all traffic is allowed again.
 pub(crate) async fn remove() -> Result<(), proxy::Error> {
-    match proxy::apply_rules(rules::REMOVAL).await {
+    match table::Table::default().write(None).await {
         Err(proxy::Error::NftMissing) => Ok(()),
         outcome => outcome,
     }

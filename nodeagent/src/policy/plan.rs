@@ -8,12 +8,13 @@ use std::sync::Arc;
 
 use balsa_proto::client::{ObjectKey, Store};
 use balsa_proto::meta::Selector;
-use ipnet::IpNet;
 use k8s_openapi::api::networking::v1::{IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::peer::{Labels, Peer, protocol};
+use super::spans::{Blocks, Span, merged};
+use crate::limits::POLICY_RULES_PER_NAMESPACE;
 
 pub struct World<'a> {
     pub node: &'a str,
@@ -31,83 +32,124 @@ pub struct Plan {
     pub ingress: Side,
     pub egress: Side,
     pub dns: Vec<IpAddr>,
+    /// The namespaces of which some rules were left out.
+    pub over_limit: BTreeSet<String>,
 }
 
 #[derive(Debug, Default)]
 pub struct Side {
     /// These pods get only what is allowed.
     pub isolated: BTreeSet<IpAddr>,
-    pub allowed: BTreeSet<Allowance>,
+    pub policies: Vec<PolicyRules>,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
+pub struct PolicyRules {
+    pub key: ObjectKey,
+    /// The pods of this node that the policy selects.
+    pub subjects: BTreeSet<IpAddr>,
+    /// Their number and order depend on the policy alone, not on the pods.
+    pub allowed: Vec<Allowance>,
+}
+
+#[derive(Debug)]
 pub struct Allowance {
-    pub policy: ObjectKey,
-    pub from: Addresses,
-    pub to: Addresses,
+    pub peers: Addresses,
     pub ports: Ports,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug)]
 pub enum Addresses {
     Any,
-    Pods(BTreeSet<IpAddr>),
-    Block { range: IpNet, except: Vec<IpNet> },
+    /// `selection` is the same for all rules with the same selectors.
+    Pods {
+        selection: String,
+        addresses: Arc<BTreeSet<IpAddr>>,
+    },
+    Blocks(Arc<Blocks>),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 pub enum Ports {
     Any,
-    /// First and last ports.
+    /// There is at least one range.
     Ranges {
         protocol: &'static str,
-        ranges: BTreeSet<(u16, u16)>,
+        ranges: Vec<Span>,
     },
     /// A name may stand for another number in each pod.
     Named(BTreeSet<(IpAddr, &'static str, u16)>),
 }
 
+/// The peers and ports of an ingress or egress rule.
+type Rule<'a> = (&'a Option<Vec<NetworkPolicyPeer>>, &'a Option<Vec<NetworkPolicyPort>>);
+
 pub fn plan(world: &World) -> Plan {
     let pods = Pods::of(world);
     let mut plan = Plan { dns: world.dns.to_vec(), ..Plan::default() };
-    for policy in world.policies {
-        let (key, Some(spec)) = (ObjectKey::of(&**policy), &policy.spec) else { continue };
+    let mut rules_by_namespace = BTreeMap::<String, usize>::new();
+    let policies: BTreeMap<_, _> =
+        world.policies.iter().map(|policy| (ObjectKey::of(&**policy), policy)).collect();
+    for (key, policy) in policies {
+        let Some(spec) = &policy.spec else { continue };
         let selector = subjects_of(policy);
         let subjects = pods.in_namespace(&key.namespace, &selector).filter(|(_, pod)| pod.node == world.node);
         let subjects: BTreeSet<_> = subjects.map(|(address, _)| *address).collect();
         if subjects.is_empty() {
             continue;
         }
-        let has = |kind: &str| spec.policy_types.iter().flatten().any(|one| one == kind);
-        let own = Addresses::Pods(subjects.clone());
-        let allow = |side: &mut Side, from: &Addresses, to: &Addresses, ports: &Option<Vec<_>>| {
-            for ports in pods.ports(ports.as_deref().unwrap_or_default(), to) {
-                side.allowed.insert(Allowance {
-                    policy: key.clone(),
-                    from: from.clone(),
-                    to: to.clone(),
-                    ports,
-                });
+        let ingress: Vec<Rule> =
+            spec.ingress.iter().flatten().map(|rule| (&rule.from, &rule.ports)).collect();
+        let egress: Vec<Rule> = spec.egress.iter().flatten().map(|rule| (&rule.to, &rule.ports)).collect();
+        let sides = [
+            ("Ingress", &mut plan.ingress, ingress, Some(&subjects)),
+            ("Egress", &mut plan.egress, egress, None),
+        ];
+        for (kind, side, rules, receivers) in sides {
+            if !spec.policy_types.iter().flatten().any(|one| one == kind) {
+                continue;
             }
-        };
-        if has("Ingress") {
-            plan.ingress.isolated.extend(&subjects);
-            for rule in spec.ingress.iter().flatten() {
-                for from in pods.peers(&key.namespace, rule.from.as_deref().unwrap_or_default()) {
-                    allow(&mut plan.ingress, &from, &own, &rule.ports);
-                }
-            }
-        }
-        if has("Egress") {
-            plan.egress.isolated.extend(&subjects);
-            for rule in spec.egress.iter().flatten() {
-                for to in pods.peers(&key.namespace, rule.to.as_deref().unwrap_or_default()) {
-                    allow(&mut plan.egress, &own, &to, &rule.ports);
-                }
-            }
+            let count = rules_by_namespace.entry(key.namespace.clone()).or_default();
+            let mut all = pods.allowances(&key.namespace, rules, receivers);
+            let allowed: Vec<_> = all.by_ref().take(POLICY_RULES_PER_NAMESPACE - *count).collect();
+            *count += allowed.len();
+            plan.over_limit.extend(all.next().map(|_| key.namespace.clone()));
+            side.isolated.extend(&subjects);
+            side.policies.push(PolicyRules { key: key.clone(), subjects: subjects.clone(), allowed });
         }
     }
     plan
+}
+
+/// Joins the rules that have the same ports, and drops repeated peers. `None` stands for all peers.
+fn by_ports<'a>(rules: Vec<Rule<'a>>) -> impl Iterator<Item = (Option<Peers<'a>>, &'a [NetworkPolicyPort])> {
+    let mut joined = BTreeMap::new();
+    for (peers, ports) in rules {
+        let (peers, ports) = (peers.as_deref().unwrap_or_default(), ports.as_deref().unwrap_or_default());
+        let (known, _) = joined.entry(json_of(&ports)).or_insert((Some(Peers::default()), ports));
+        match known {
+            Some(known) if !peers.is_empty() => {
+                known.blocks.extend(peers.iter().filter_map(|peer| peer.ip_block.as_ref()));
+                let selecting = peers
+                    .iter()
+                    .filter(|peer| peer.pod_selector.is_some() || peer.namespace_selector.is_some());
+                known.selecting.extend(selecting.map(|peer| (json_of(peer), peer)));
+            }
+            _ => *known = None,
+        }
+    }
+    joined.into_values()
+}
+
+#[derive(Default)]
+struct Peers<'a> {
+    blocks: Vec<&'a IPBlock>,
+    /// By their JSON.
+    selecting: BTreeMap<String, &'a NetworkPolicyPeer>,
+}
+
+fn json_of(value: &impl serde::Serialize) -> String {
+    serde_json::to_string(value).expect("the types of the API serialize")
 }
 
 pub fn selects(policy: &NetworkPolicy, pod: &Peer) -> bool {
@@ -159,13 +201,36 @@ impl<'a> Pods<'a> {
         self.by_namespace.get(name).into_iter().flatten().filter(|(_, pod)| selector.matches(&pod.labels))
     }
 
-    fn peers(&self, home: &str, peers: &[NetworkPolicyPeer]) -> Vec<Addresses> {
-        if peers.is_empty() {
-            return vec![Addresses::Any];
-        }
-        let pods = peers.iter().filter_map(|peer| self.selected(home, peer)).flatten().collect();
-        let blocks = peers.iter().filter_map(|peer| block(peer.ip_block.as_ref()?));
-        blocks.chain([Addresses::Pods(pods)]).collect()
+    /// `receivers` are the pods whose named ports count; without them, those of the peers do.
+    fn allowances<'r>(
+        &'r self,
+        home: &'r str,
+        rules: Vec<Rule<'r>>,
+        receivers: Option<&'r BTreeSet<IpAddr>>,
+    ) -> impl Iterator<Item = Allowance> {
+        let pairs = by_ports(rules).flat_map(move |(peers, ports)| {
+            self.addresses(home, peers).into_iter().map(move |peers| (peers, ports))
+        });
+        pairs.flat_map(move |(peers, ports)| {
+            let receives = |address: &IpAddr| {
+                receivers.map_or_else(|| peers.contains(address), |pods| pods.contains(address))
+            };
+            let ports = self.ports(ports, receives);
+            ports.into_iter().map(move |ports| Allowance { peers: peers.clone(), ports })
+        })
+    }
+
+    fn addresses(&self, home: &str, peers: Option<Peers>) -> Vec<Addresses> {
+        let Some(Peers { blocks, selecting }) = peers else { return vec![Addresses::Any] };
+        let blocks =
+            (!blocks.is_empty()).then(|| Addresses::Blocks(Arc::new(Blocks::of(blocks.into_iter()))));
+        let pods = (!selecting.is_empty()).then(|| Addresses::Pods {
+            selection: [home].into_iter().chain(selecting.keys().map(String::as_str)).collect(),
+            addresses: Arc::new(
+                selecting.values().filter_map(|peer| self.selected(home, peer)).flatten().collect(),
+            ),
+        });
+        blocks.into_iter().chain(pods).collect()
     }
 
     fn selected(&self, home: &str, peer: &NetworkPolicyPeer) -> Option<Vec<IpAddr>> {
@@ -184,33 +249,36 @@ impl<'a> Pods<'a> {
         Some(pods.map(|(address, _)| *address).collect())
     }
 
-    fn ports(&self, ports: &[NetworkPolicyPort], to: &Addresses) -> Vec<Ports> {
+    fn ports(&self, ports: &[NetworkPolicyPort], receives: impl Fn(&IpAddr) -> bool) -> Vec<Ports> {
         if ports.is_empty() {
             return vec![Ports::Any];
         }
-        let (mut numbered, mut named) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeSet::new());
+        let (mut numbered, mut names) = (BTreeMap::<_, Vec<Span>>::new(), BTreeSet::new());
         for port in ports {
             let Some(protocol) = protocol(port.protocol.as_deref()) else { continue };
-            match &port.port {
-                None => numbered.entry(protocol).or_default().extend([(0, u16::MAX)]),
-                Some(IntOrString::Int(first)) => {
-                    let range =
-                        u16::try_from(*first).ok().zip(port.end_port.unwrap_or(*first).try_into().ok());
-                    numbered.entry(protocol).or_default().extend(range.filter(|(first, last)| first <= last));
-                }
+            let (first, last) = match &port.port {
+                None => (0, u16::MAX.into()),
+                Some(IntOrString::Int(first)) => (*first, port.end_port.unwrap_or(*first)),
                 Some(IntOrString::String(name)) => {
-                    for (address, pod) in
-                        self.by_namespace.values().flatten().filter(|(at, _)| to.contains(at))
-                    {
-                        let found =
-                            pod.ports.iter().filter(|one| one.name == *name && one.protocol == protocol);
-                        named.extend(found.map(|one| (*address, protocol, one.number)));
-                    }
+                    names.insert((name.as_str(), protocol));
+                    continue;
                 }
+            };
+            if let (Ok(first), Ok(last)) = (u16::try_from(first), u16::try_from(last))
+                && first <= last
+            {
+                numbered.entry(protocol).or_default().push((first.into(), last.into()));
             }
         }
-        let numbered = numbered.into_iter().map(|(protocol, ranges)| Ports::Ranges { protocol, ranges });
-        numbered.chain([Ports::Named(named)]).collect()
+        let named = (!names.is_empty()).then(|| {
+            let pods = self.by_namespace.values().flatten().filter(|(address, _)| receives(address));
+            let ports = pods.flat_map(|(address, pod)| pod.ports.iter().map(move |port| (*address, port)));
+            let ports = ports.filter(|(_, port)| names.contains(&(port.name.as_str(), port.protocol)));
+            Ports::Named(ports.map(|(address, port)| (address, port.protocol, port.number)).collect())
+        });
+        let numbered =
+            numbered.into_iter().map(|(protocol, ranges)| Ports::Ranges { protocol, ranges: merged(ranges) });
+        numbered.chain(named).collect()
     }
 }
 
@@ -218,17 +286,8 @@ impl Addresses {
     fn contains(&self, address: &IpAddr) -> bool {
         match self {
             Self::Any => true,
-            Self::Pods(pods) => pods.contains(address),
-            Self::Block { range, except } => {
-                range.contains(address) && !except.iter().any(|part| part.contains(address))
-            }
+            Self::Pods { addresses, .. } => addresses.contains(address),
+            Self::Blocks(blocks) => blocks.contains(*address),
         }
     }
-}
-
-fn block(block: &IPBlock) -> Option<Addresses> {
-    let read = |text: &String| text.parse::<IpNet>().ok().map(|range| range.trunc());
-    let range = read(&block.cidr)?;
-    let except = block.except.iter().flatten().map(|text| read(text).filter(|part| range.contains(part)));
-    Some(Addresses::Block { range, except: IpNet::aggregate(&except.collect::<Option<_>>()?) })
 }

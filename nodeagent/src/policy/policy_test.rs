@@ -16,6 +16,9 @@ use serde_json::json;
 use super::peer::Peer;
 use super::plan::{Plan, World, plan};
 use super::rules;
+use super::table::{self, Table};
+use crate::limits::POLICY_RULES_PER_NAMESPACE;
+use crate::proxy::{apply_rules, tool};
 
 /// Name, subnet and number of each address. `far` is a pod of another node, and `dns` an address of the node.
 const HOSTS: [(&str, u8, u8); 6] =
@@ -59,9 +62,9 @@ fn pods() -> [Peer; 4] {
 }
 
 fn planned(specs: &[NetworkPolicySpec], pods: &[Peer], own: &[Arc<Peer>]) -> Plan {
-    let policy = |spec| json!({"metadata": {"namespace": "x", "name": "n".repeat(253)}, "spec": spec});
+    let policy = |(index, spec)| json!({"metadata": {"namespace": "x", "name": format!("{index:n>253}")}, "spec": spec});
     let policies: Vec<Arc<NetworkPolicy>> =
-        specs.iter().map(|spec| serde_json::from_value(policy(spec)).unwrap()).collect();
+        specs.iter().enumerate().map(|spec| serde_json::from_value(policy(spec)).unwrap()).collect();
     let namespaces = ["x", "other", "kube-system"]
         .map(|name| (ObjectKey::new("", name), [("name".into(), name.into())].into()));
     plan(&World {
@@ -88,7 +91,7 @@ struct Servers {
 impl Hosts {
     fn new() -> Self {
         let make = |name| {
-            unshare(CloneFlags::CLONE_NEWNET).unwrap();
+            unshare(CloneFlags::CLONE_NEWNET).expect("this test needs root");
             std::fs::write("/proc/sys/net/ipv6/conf/default/accept_dad", "0").unwrap();
             (name, File::open("/proc/thread-self/ns/net").unwrap())
         };
@@ -169,24 +172,109 @@ fn ip(lines: &str) {
 
 #[tokio::test]
 async fn connections_are_open_or_shut_as_the_policies_say() {
-    if !nix::unistd::geteuid().is_root() || !std::path::Path::new("/proc/sys/net/bridge").exists() {
-        return eprintln!("not root, or no bridge netfilter: nothing was sent");
-    }
+    assert!(std::path::Path::new("/proc/sys/net/bridge").exists(), "this test needs: modprobe br_netfilter");
     let home = File::open("/proc/thread-self/ns/net").unwrap();
-    let (hosts, mut servers) = (Hosts::new(), Servers::default());
-    for case in serde_saphyr::from_str::<Vec<Case>>(include_str!("cases.yaml")).unwrap() {
-        let text = rules::transaction(&planned(&case.policies, &pods(), &[]));
-        hosts.enter("node");
-        crate::proxy::apply_rules(&text).await.unwrap_or_else(|error| panic!("{error}\n{text}"));
-        // The kernel answers within the call that sends, so a short silence means a drop.
-        for (lines, is_open, patience) in [(&case.open, true, 30_000), (&case.shut, false, 20)] {
-            for line in lines {
-                let got = hosts.connect(&mut servers, line, Duration::from_millis(patience));
-                assert!(got.iter().all(|got| *got == is_open), "{}: {line}: {got:?}\n{text}", case.name);
+    let (hosts, mut servers, mut in_force) = (Hosts::new(), Servers::default(), Table::default());
+    let mut cases = serde_saphyr::from_str::<Vec<Case>>(include_str!("cases.yaml")).unwrap();
+    let (open, shut) =
+        (vec!["far a 80".to_owned(), "b a 80".to_owned()], vec!["c a 80".to_owned(), "b a 81".to_owned()]);
+    cases.insert(1, Case { name: "a large policy".to_owned(), policies: vec![large_policy()], open, shut });
+    for case in cases {
+        // The table is reached by a change of policies, then of pods, and then by a rewrite as after a restart.
+        for (pods, is_restart) in [(&pods()[..1], false), (&pods()[..], false), (&pods()[..], true)] {
+            let table = rules::table(&planned(&case.policies, pods, &[]));
+            hosts.enter("node");
+            let text = table.changes_from(&in_force);
+            let written = if is_restart || table.is_empty() || in_force.is_empty() {
+                table.write(None).await
+            } else {
+                apply_rules(&text).await
+            };
+            written.unwrap_or_else(|error| panic!("{}: {error}\n{text:.5000}", case.name));
+            assert_eq!(table::is_in_place().await, !table.is_empty());
+            in_force = table;
+            // The kernel answers within the call that sends, so a short silence means a drop.
+            for (lines, is_open, patience) in [(&case.open, true, 30_000), (&case.shut, false, 20)] {
+                for line in lines.iter().filter(|_| pods.len() > 1) {
+                    let got = hosts.connect(&mut servers, line, Duration::from_millis(patience));
+                    assert!(got.iter().all(|got| *got == is_open), "{}: {line}: {got:?}", case.name);
+                }
             }
         }
     }
     setns(home, CloneFlags::CLONE_NEWNET).unwrap();
+}
+
+#[tokio::test]
+async fn a_table_that_is_not_as_expected_is_rewritten_without_leftovers() {
+    let home = File::open("/proc/thread-self/ns/net").unwrap();
+    unshare(CloneFlags::CLONE_NEWNET).expect("this test needs root");
+    let table = |peer: &str| {
+        let from = json!([{"podSelector": {"matchLabels": {"app": peer}}}]);
+        let spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": from}]});
+        rules::table(&planned(&[serde_json::from_value(spec).unwrap()], &pods(), &[]))
+    };
+    let list = async || {
+        let listed = tool::run("nft", "list ruleset", "").await.unwrap();
+        let mut words: Vec<_> =
+            listed.split([' ', '\n', '\t', ',']).filter(|word| !word.is_empty()).map(str::to_owned).collect();
+        words.sort();
+        words
+    };
+    table("a").write(None).await.unwrap();
+    let expected = list().await;
+    table("b").write(None).await.unwrap();
+    apply_rules(
+        "add element inet balsa-policy to-pods-isolated-ip { 192.0.2.1 }; add chain inet balsa-policy old",
+    )
+    .await
+    .unwrap();
+    table("a").write(Some(&table("c"))).await.unwrap();
+    assert_eq!(list().await, expected);
+    setns(home, CloneFlags::CLONE_NEWNET).unwrap();
+}
+
+/// 3,000 blocks, selectors and ports in one rule, and 3,000 further rules. It lets `far` and `b` reach port 80.
+fn large_policy() -> NetworkPolicySpec {
+    let block = |cidr: String| json!({"ipBlock": {"cidr": cidr}});
+    let blocks = |net: u8| (0..3000).map(move |at| block(format!("{net}.{}.{}.0/25", at / 256, at % 256)));
+    let selectors = (0..3000).map(|at| json!({"podSelector": {"matchLabels": {"app": at.to_string()}}}));
+    let real = [block("10.2.0.0/24".into()), block("fd02::/64".into()), json!({"podSelector": {}})];
+    let ports: Vec<_> = (1..=3000).map(|at| json!({"port": 2 * at})).collect();
+    let mut rules =
+        vec![json!({"from": blocks(11).chain(selectors).chain(real).collect::<Vec<_>>(), "ports": ports})];
+    rules.extend(blocks(12).map(|block| json!({"from": [block], "ports": [{"port": "web"}]})));
+    serde_json::from_value(json!({"policyTypes": ["Ingress"], "ingress": rules})).unwrap()
+}
+
+#[test]
+fn a_large_policy_has_few_rules_and_a_pod_changes_only_elements() {
+    let [without, with] =
+        [&pods()[..1], &pods()[..]].map(|pods| rules::table(&planned(&[large_policy()], pods, &[])));
+    let rules: usize = with.chains.values().map(|rules| rules.lines().count()).sum();
+    assert!(rules < 50, "{rules} rules");
+    for (change, verb) in
+        [(with.changes_from(&without), "add element"), (without.changes_from(&with), "delete element")]
+    {
+        assert!(
+            (1..2000).contains(&change.len()) && change.lines().all(|line| line.starts_with(verb)),
+            "{change:.5000}"
+        );
+    }
+}
+
+#[test]
+fn rules_beyond_the_limit_allow_nothing() {
+    let rules: Vec<_> =
+        (0..=POLICY_RULES_PER_NAMESPACE).map(|at| json!({"ports": [{"port": at + 1}]})).collect();
+    let specs = [
+        json!({"policyTypes": ["Ingress"], "ingress": rules}),
+        json!({"policyTypes": ["Egress"], "egress": [{}]}),
+    ];
+    let plan = planned(&specs.map(|spec| serde_json::from_value(spec).unwrap()), &pods(), &[]);
+    assert_eq!(plan.ingress.policies[0].allowed.len(), POLICY_RULES_PER_NAMESPACE);
+    assert!(plan.egress.policies[0].allowed.is_empty() && !plan.egress.isolated.is_empty());
+    assert_eq!(Vec::from_iter(plan.over_limit), ["x"]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The task that owns the table: it writes the rules after each change, and then lets waiting pods start.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
@@ -14,9 +15,10 @@ use tracing::warn;
 use super::peer::Peer;
 use super::peer_watch::PeerWatch;
 use super::plan::{self, World};
+use super::table::{Table, is_in_place};
 use super::{Policies, Request, rules};
 use crate::limits;
-use crate::proxy::{self, RulesetWatch};
+use crate::proxy::RulesetWatch;
 
 pub(crate) struct Enforcer {
     client: Client,
@@ -28,8 +30,10 @@ pub(crate) struct Enforcer {
     /// Present while any policy exists.
     peers: Option<PeerWatch>,
     changed: Arc<Notify>,
-    /// The transaction that is in force.
-    written: Option<String>,
+    /// The table that is in force.
+    written: Option<Table>,
+    /// The namespaces that had too many rules in the last plan.
+    over_limit: BTreeSet<String>,
     /// Present while there are rules, which another program may flush.
     ruleset: Option<RulesetWatch>,
     /// Set after a failure, and if the ruleset cannot be watched.
@@ -50,6 +54,7 @@ impl Enforcer {
             peers: None,
             changed: Arc::default(),
             written: None,
+            over_limit: BTreeSet::new(),
             ruleset: None,
             rewrite_at: None,
         };
@@ -121,8 +126,8 @@ impl Enforcer {
                 continue;
             }
             let (began, policies) = (Instant::now(), store.list());
-            let outcome = match self.transaction(policies.clone()).await {
-                Some(text) => Some(self.write(text).await),
+            let outcome = match self.plan(policies.clone()).await {
+                Some(table) => Some(self.write(table).await),
                 None => None,
             };
             let is_selected = |pod: &Peer| policies.iter().any(|policy| plan::selects(policy, pod));
@@ -155,10 +160,10 @@ impl Enforcer {
     }
 
     /// Returns nothing while the pods are not known; the rules of an earlier start then stay.
-    async fn transaction(&mut self, policies: Vec<Arc<NetworkPolicy>>) -> Option<String> {
+    async fn plan(&mut self, policies: Vec<Arc<NetworkPolicy>>) -> Option<Table> {
         if policies.is_empty() {
             self.peers = None;
-            return Some(rules::REMOVAL.to_owned());
+            return Some(Table::default());
         }
         let start = || PeerWatch::start(self.client.clone(), self.changed.clone());
         let (pods, namespaces) = self.peers.get_or_insert_with(start).stores()?;
@@ -173,30 +178,36 @@ impl Enforcer {
                 own: &own,
                 dns: &dns,
             };
-            rules::transaction(&plan::plan(&world))
+            let plan = plan::plan(&world);
+            (rules::table(&plan), plan.over_limit)
         });
-        planning.await.ok()
+        let (table, over_limit) = planning.await.ok()?;
+        for namespace in over_limit.difference(&self.over_limit) {
+            let limit = limits::POLICY_RULES_PER_NAMESPACE;
+            warn!(
+                namespace,
+                limit,
+                "network policies have too many rules, and the further ones allow nothing: list the same ports in rules that differ only in their peers"
+            );
+        }
+        self.over_limit = over_limit;
+        Some(table)
     }
 
-    async fn write(&mut self, text: String) -> Result<(), String> {
-        if self.written.as_ref() == Some(&text) {
+    async fn write(&mut self, table: Table) -> Result<(), String> {
+        if self.written.as_ref() == Some(&table) {
             return Ok(());
         }
-        let has_rules = text != rules::REMOVAL;
+        let has_rules = !table.is_empty();
         self.ruleset = has_rules.then(|| self.ruleset.take().or_else(|| RulesetWatch::open().ok())).flatten();
-        if let Err(error) = proxy::apply_rules(&text).await {
+        if let Err(error) = table.write(self.written.as_ref()).await {
             warn!(%error, "the rules of network policies were not written; tried again");
             (self.written, self.rewrite_at) = (None, Some(Instant::now() + limits::POLICY_RETRY));
             return Err(error.to_string());
         }
         self.rewrite_at =
             (has_rules && self.ruleset.is_none()).then(|| Instant::now() + limits::POLICY_RETRY);
-        self.written = Some(text);
+        self.written = Some(table);
         Ok(())
     }
-}
-
-async fn is_in_place() -> bool {
-    let listed = proxy::tool::run("nft", "--terse list chain inet balsa-policy leaving", "").await;
-    listed.is_ok_and(|chain| chain.contains("jump to-pods"))
 }

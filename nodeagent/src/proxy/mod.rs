@@ -47,6 +47,7 @@ pub(crate) use self::ruleset_watch::RulesetWatch;
 pub use self::run::Proxy;
 pub(crate) use self::settings::ipvs_scheduler;
 pub use self::settings::{ProxyMode, ProxySettings};
+pub(crate) use self::tally::content_name;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

@@ -8,11 +8,11 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use serde_json::{Value, from_value, json};
 
 use super::ledger::Ledger;
-use super::model::{Family, Route};
+use super::model::{Change, Family, Route};
 use super::nftables::{Layout, write_change};
 use super::settings::RuleConfig;
 use super::tally::Tally;
-use super::{NodeView, Packed, ProxyMode, ProxySettings, plan};
+use super::{NodeView, Packed, ProxyMode, ProxySettings, iptables, plan};
 
 /// A `loadBalancerIP` is granted.
 pub fn service(name: &str, mut spec: Value, extra: Value) -> Service {
@@ -179,4 +179,28 @@ fn source_ranges_never_admit_more_than_they_name() {
         service.metadata.annotations = Some([(plan::SOURCE_RANGES.into(), "192.0.2.0/24".into())].into());
         assert_eq!(format!("{:?}", routes(service, pods(&[]))[1].sources), admitted);
     }
+}
+
+#[test]
+fn many_source_ranges_are_one_rule_and_stay_when_endpoints_change() {
+    let ranges: Vec<_> = (0..3000).map(|at| format!("11.{}.{}.0/25", at / 256, at % 256)).collect();
+    let spec = json!({"loadBalancerSourceRanges": ranges, "loadBalancerIP": "203.0.113.1"});
+    let [old, new] = ["10.244.0.5", "10.244.0.6"].map(|pod| web(spec.clone(), &[pod]));
+    let (config, mut in_nft, mut in_iptables) = (config(), Tally::default(), Tally::default());
+    let changes = [Change { old: Vec::new(), new: old.clone() }, Change { old, new }];
+    let [(first, _), (second, iptables_rules)] = changes.map(|change| {
+        let (mut script, mut rules) = (String::new(), 0);
+        write_change(&mut script, Layout { config: &config, has_ipvs: false }, &mut in_nft, &change);
+        in_iptables.apply(
+            &change,
+            |route| iptables::layout::items(&config, route),
+            |_, item| match item {
+                iptables::layout::Item::Chain { rules: of_chain, .. } => rules += of_chain.len(),
+                iptables::layout::Item::Rule(..) => rules += 1,
+            },
+        );
+        (script, rules)
+    });
+    assert_eq!(first.lines().filter(|line| line.contains("/25")).count(), 1);
+    assert!(!second.contains("/25") && iptables_rules < 50, "{iptables_rules} rules\n{second:.2000}");
 }

@@ -28,13 +28,14 @@ pub struct Net {
 
 impl Net {
     /// Moves the calling thread to the node. Needs root and bridge netfilter.
-    pub fn enter(family: Family) -> Option<Self> {
-        std::fs::metadata("/proc/sys/net/bridge").ok()?;
+    pub fn enter(family: Family) -> Self {
+        std::fs::metadata("/proc/sys/net/bridge").expect("this test needs: modprobe br_netfilter");
         let mut net = Self { family, hosts: BTreeMap::new() };
         for host in ["pod1", "pod2", "outside", "node"] {
-            unshare(CloneFlags::CLONE_NEWNET).ok()?;
+            unshare(CloneFlags::CLONE_NEWNET).expect("this test needs root");
             if family == Family::V6 {
-                std::fs::write("/proc/sys/net/ipv6/conf/default/accept_dad", "0").ok()?;
+                std::fs::write("/proc/sys/net/ipv6/conf/default/accept_dad", "0")
+                    .expect("this test needs IPv6");
             }
             net.hosts.insert(host, File::open("/proc/thread-self/ns/net").unwrap());
         }
@@ -61,7 +62,7 @@ impl Net {
         {
             net.connect(from, to);
         }
-        Some(net)
+        net
     }
 
     fn plug(&self, host: &str, address: &str, gateway: &str) {

@@ -75,7 +75,7 @@ async fn fronts_lead_where_the_service_says(net: &Net, backend: Backend) {
         local,
         "10.244.0.6@n2",
     );
-    agent.set(5, json!({"loadBalancerSourceRanges": ["192.0.2.0/24"]}), BOTH);
+    agent.set(5, json!({"loadBalancerSourceRanges": ["192.0.2.0/24", "198.51.100.0/24"]}), BOTH);
     agent.set(6, json!({"sessionAffinity": "ClientIP"}), POD2).sync().await;
     for (from, to, expected) in [
         ("pod1", "10.96.1.1:80", FROM_POD1),
@@ -174,18 +174,16 @@ async fn only_our_rules_are_removed(net: &Net, backend: Backend) {
 }
 
 async fn steps(backend: Backend, family: Family) {
-    let Some(net) = Net::enter(family) else {
-        return eprintln!("no network namespaces or no bridge netfilter: nothing was sent");
-    };
+    let net = Net::enter(family);
     let mode = match backend {
         Backend::Nftables => Ok(ProxyMode::Auto),
         Backend::Iptables => iptables::probe().await.map(|()| ProxyMode::Iptables),
         Backend::Ipvs => ipvs::prepare().await.map(|()| ProxyMode::Ipvs),
     };
-    match mode {
-        Ok(mode) => assert_eq!(Backend::choose(mode).await.unwrap(), backend),
-        Err(error) => return eprintln!("{error}: nothing was sent"),
-    }
+    let mode = mode.unwrap_or_else(|error| {
+        panic!("this test needs the tools and kernel modules of {backend:?}: {error}")
+    });
+    assert_eq!(Backend::choose(mode).await.unwrap(), backend);
     fronts_lead_where_the_service_says(&net, backend).await;
     endpoints_drain_and_flows_move(&net, backend).await;
     settings_hold_after_a_flush(&net, backend).await;
@@ -213,6 +211,7 @@ fn in_iptables() {
 }
 
 #[test]
+#[ignore = "needs ipvsadm and a kernel with IPVS, which many virtual machines lack: run it with --ignored"]
 fn in_ipvs() {
     check(Backend::Ipvs);
 }

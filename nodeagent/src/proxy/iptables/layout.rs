@@ -121,13 +121,15 @@ pub fn items(config: &RuleConfig, route: &Route) -> Vec<Item> {
         items.push(Item::Rule(Filter, format!("{front} -j DROP")));
     }
     if !route.endpoints.is_empty() {
-        let target = add_chain(front_rules(config, route, &mut items), &mut items);
-        match &route.sources {
-            Some(ranges) => items.extend(
-                ranges.iter().map(|range| Item::Rule(Nat, format!("{front} -s {range} -j {target}"))),
-            ),
-            None => items.push(Item::Rule(Nat, format!("{front} -j {target}"))),
-        }
+        // The ranges have a chain of their own, which stays when endpoints change. ACCEPT leaves a packet untranslated,
+        // and the filter table then drops it.
+        let firewall = route.sources.as_ref().map(|ranges| {
+            let allowed = ranges.iter().map(|range| format!("-s {range} -j RETURN"));
+            format!("-j {}", add_chain(allowed.chain(["-j ACCEPT".to_owned()]).collect(), &mut items))
+        });
+        let rules = firewall.into_iter().chain(front_rules(config, route, &mut items)).collect();
+        let target = add_chain(rules, &mut items);
+        items.push(Item::Rule(Nat, format!("{front} -j {target}")));
     }
     items
 }

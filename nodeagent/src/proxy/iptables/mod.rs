@@ -2,7 +2,7 @@
 //!
 //! The tables are shared with other programs, so only these chains and the jumps to them are ever touched.
 
-mod layout;
+pub(super) mod layout;
 
 use std::collections::BTreeSet;
 

@@ -151,8 +151,10 @@ impl Layout<'_> {
             (true, Some(_)) => entry("masquerade-node", front, ""),
         }];
         if let Some(ranges) = &route.sources {
-            let allowed = ranges.iter().map(|range| format!("{} saddr {range} return", self.ip()));
-            let name = add_chain("firewall", allowed.chain(["drop".into()]).collect(), &mut items);
+            let list = ranges.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            let allowed = (!list.is_empty()).then(|| format!("{} saddr {{ {list} }} return", self.ip()));
+            let name =
+                add_chain("firewall", allowed.into_iter().chain(["drop".into()]).collect(), &mut items);
             items.push(entry("firewall", front, &format!("goto {name}")));
         }
         if route.endpoints.is_empty() {
