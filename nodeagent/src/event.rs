@@ -98,7 +98,9 @@ impl Recorder {
         self.send(about, level, reason, message.into());
     }
 
-    fn send(&self, about: About, level: Level, reason: &str, message: String) {
+    fn send(&self, about: About, level: Level, reason: &str, mut message: String) {
+        message.truncate(message.floor_char_boundary(limits::EVENT_MESSAGE_BYTES));
+        message.shrink_to_fit();
         debug!(pod = %about.name, reason, message, "event");
         if self.queue.try_send(Fact { about, level, reason: reason.to_owned(), message }).is_err() {
             warn!(reason, "event dropped: the queue is full");
@@ -191,5 +193,17 @@ impl Poster {
             reporting_instance: Some(self.node_name.clone()),
             ..Event::default()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_message_is_cut_between_characters() {
+        let (recorder, mut poster) = recorder(Arc::new(crate::api_link::Offline), "node");
+        recorder.pod(&Pod::default(), Level::Warning, "Failed", format!("a{}", "é".repeat(1 << 20)));
+        assert_eq!(poster.queue.try_recv().unwrap().message.len(), limits::EVENT_MESSAGE_BYTES - 1);
     }
 }

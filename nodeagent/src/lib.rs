@@ -34,6 +34,7 @@ pub mod run;
 
 pub mod admission;
 pub mod api_link;
+mod blocking;
 pub mod cgroup;
 mod command;
 pub mod devices;
@@ -47,6 +48,7 @@ pub mod observe;
 pub mod placement;
 mod plugins;
 pub mod pod;
+mod regular_file;
 pub mod remove_tree;
 pub mod resources;
 pub mod rotation;

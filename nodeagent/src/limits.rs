@@ -154,13 +154,15 @@ pub const TERMINATION_LOG_BYTES: usize = 2048;
 pub const TERMINATION_LOG_LINES: usize = 80;
 /// Requests of one probe or hook; the last one must not be redirected again (stock, by way of Go's client).
 pub const PROBE_REDIRECTS: usize = 10;
-/// A probe's output in an event (stock limit: 10 KiB).
+/// The output of a probe or hook in an event (upstream's limit: 10 KiB).
 pub const PROBE_OUTPUT_BYTES: usize = 10 << 10;
 
 /// Messages of a pod's inbox; senders wait beyond it.
 pub const WORKER_INBOX: usize = 64;
 /// Events waiting for the API server; beyond it they are dropped and counted, a pod never waits for its events.
 pub const EVENT_QUEUE: usize = 1000;
+/// The message of an event: a probe's output and the sentence around it. Containers and registries choose parts of messages.
+pub(crate) const EVENT_MESSAGE_BYTES: usize = PROBE_OUTPUT_BYTES + (2 << 10);
 /// Distinct events remembered, so that a repeat raises a count.
 pub const EVENT_MEMORY: usize = 4096;
 /// Status writes in flight.
@@ -205,6 +207,16 @@ pub(crate) const CACHED_CREDENTIALS: usize = 512;
 pub(crate) const ANSWER_BYTES: u64 = 1 << 20;
 /// A file of `fileKeyRef`. The kernel takes about as much for a whole environment.
 pub(crate) const ENV_FILE_BYTES: u64 = 2 << 20;
+/// The environment, command and arguments of a container after `$(NAME)` is expanded. With the default stack size the kernel
+/// starts no process with more (`ARG_MAX`).
+pub(crate) const PROCESS_ARGUMENT_BYTES: usize = 2 << 20;
+/// An expanded `subPathExpr` (`PATH_MAX`).
+pub(crate) const SUB_PATH_BYTES: usize = 4096;
+/// The configMap, secret, downwardAPI and projected volumes of one pod. A pod can name one key of 1 MiB thousands of times,
+/// and most of these files are in memory that no pod's cgroup is charged for.
+pub(crate) const VOLUME_FILES_BYTES: usize = 64 << 20;
+/// Each such file counts for this much more than its content, so a pod has at most 65,536.
+pub(crate) const VOLUME_FILE_OVERHEAD_BYTES: usize = 1 << 10;
 /// A hung runtime delays the Node's status by this much.
 pub(crate) const RUNTIME_FEATURES: Duration = Duration::from_secs(2);
 /// The figures of a volume are used again for this long (stock's `volumeStatsAggPeriod`).
@@ -235,6 +247,8 @@ pub const EVICTION_GRACE_SECONDS: i64 = 1;
 pub const EVICTION_END: Duration = Duration::from_secs(30);
 /// The files of one pod that are counted for its disk usage; this many take some seconds.
 pub const EVICTION_FILES: usize = 1_000_000;
+/// Levels of folders that are measured; each holds two file descriptors. A pod that nests more counts as over its limits.
+pub(crate) const EVICTION_DEPTH: usize = 200;
 /// This long after its grace period a victim has been killed: [`LEAST_GRACE`] and a margin.
 pub(crate) const EVICTION_KILLED: Duration = Duration::from_secs(3);
 /// Disk space that is held back; the runtime writes a few KiB for each container that ends.

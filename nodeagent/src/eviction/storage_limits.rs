@@ -89,14 +89,18 @@ fn container_limits(pod: &Pod) -> impl Iterator<Item = (&str, Quantity)> {
 /// Stock's message for the first limit that the pod exceeds.
 fn offence(pod: &Pod, used: &Storage) -> Option<String> {
     let exceeds = |bytes: Option<&u64>, limit: &Quantity| {
-        bytes.is_some_and(|bytes| bytes.cast_signed() > limit.value())
+        bytes.is_some_and(|bytes| i128::from(*bytes) > limit.value().into())
     };
     if let Some((name, limit)) =
         volume_limits(pod).find(|(name, limit)| exceeds(used.volumes.get(*name), limit))
     {
         return Some(format!("Usage of EmptyDir volume \"{name}\" exceeds the limit \"{limit}\". "));
     }
-    let total = used.volumes.values().chain(used.containers.values()).sum();
+    let total = used
+        .volumes
+        .values()
+        .chain(used.containers.values())
+        .fold(used.hosts, |sum, it| sum.saturating_add(*it));
     let of_pod = resources::total(pod, Side::Limits).remove(RESOURCE);
     if let Some(limit) = of_pod.filter(|limit| !limit.is_zero() && exceeds(Some(&total), limit)) {
         return Some(format!(
@@ -122,15 +126,17 @@ mod tests {
         let pod = serde_json::from_value(json!({ "spec": { "containers": containers, "volumes": volumes } }))
             .unwrap();
         assert!(has_limit(&pod) && !has_limit(&Pod::default()));
-        for (volume, container, message) in [
-            (2048, 2048, ""),
-            (3073, 0, "Usage of EmptyDir volume \"v\" exceeds the limit \"3Ki\". "),
-            (3072, 1025, "Pod ephemeral local storage usage exceeds the total limit of containers 4Ki. "),
-            (0, 2049, "Container b exceeded its local ephemeral storage limit \"2Ki\". "),
+        for (volume, container, hosts, message) in [
+            (2048, 2048, 0, ""),
+            (0, 0, 4097, "Pod ephemeral local storage usage exceeds the total limit of containers 4Ki. "),
+            (3073, 0, 0, "Usage of EmptyDir volume \"v\" exceeds the limit \"3Ki\". "),
+            (3072, 1025, 0, "Pod ephemeral local storage usage exceeds the total limit of containers 4Ki. "),
+            (0, 2049, 0, "Container b exceeded its local ephemeral storage limit \"2Ki\". "),
         ] {
             let used = Storage {
                 volumes: [("v".into(), volume)].into(),
                 containers: [("b".into(), container)].into(),
+                hosts,
             };
             assert_eq!(offence(&pod, &used).unwrap_or_default(), message);
         }

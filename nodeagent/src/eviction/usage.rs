@@ -1,13 +1,15 @@
 //! Measures how much of a scarce resource a pod uses. It reads folders, so it blocks.
 
 use std::collections::{BTreeMap, HashSet};
-use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt;
+use std::fs::{self, Metadata, OpenOptions};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use balsa_proto::cri::ContainerStats;
 use balsa_proto::meta::Quantity;
 use k8s_openapi::api::core::v1::Pod;
+use nix::fcntl::OFlag;
 
 use super::signals::{Disk, Signal};
 use crate::limits;
@@ -26,8 +28,10 @@ pub struct Meter<'a> {
 pub struct Storage {
     /// emptyDirs.
     pub volumes: BTreeMap<String, u64>,
-    /// Logs and writable layers.
+    /// Logs, termination messages and writable layers.
     pub containers: BTreeMap<String, u64>,
+    /// The `/etc/hosts` that the containers share.
+    pub hosts: u64,
 }
 
 impl Meter<'_> {
@@ -54,13 +58,16 @@ impl Meter<'_> {
     pub fn storage(&self, pod: &Pod) -> Storage {
         let folder = self.shared.paths.volumes(facts::uid(pod)).join(empty_dir::KIND);
         let volumes = facts::spec(pod).volumes.iter().flatten().filter(|volume| volume.empty_dir.is_some());
+        let ephemeral: Vec<_> = facts::ephemeral_containers(pod).collect();
         Storage {
             volumes: volumes
-                .map(|it| (it.name.clone(), total(vec![folder.join(&it.name)], device(&folder), bytes)))
+                .map(|it| (it.name.clone(), charged(vec![folder.join(&it.name)], device(&folder), bytes)))
                 .collect(),
             containers: facts::all_containers(pod)
+                .chain(&ephemeral)
                 .map(|it| (it.name.clone(), self.written(pod, &it.name)))
                 .collect(),
+            hosts: self.hosts(pod).map_or(0, |file| bytes(&file)),
         }
     }
 
@@ -101,16 +108,28 @@ impl Meter<'_> {
             .stats_of(pod, Some(container))
             .filter_map(|it| Some(it.writable_layer.as_ref()?.used_bytes?.value));
         let logs = self.shared.paths.logs(pod);
-        layers.sum::<u64>() + total(vec![logs.join(container)], device(&logs), bytes)
+        let messages = self.shared.paths.termination_messages(facts::uid(pod), container);
+        layers.sum::<u64>()
+            + charged(vec![logs.join(container)], device(&logs), bytes)
+            + charged(vec![messages], device(&self.shared.paths.root_dir), bytes)
     }
 
-    /// Logs, emptyDirs and writable layers count if they lie on the file system that is short.
+    fn hosts(&self, pod: &Pod) -> Option<Metadata> {
+        self.shared.paths.etc_hosts(facts::uid(pod)).symlink_metadata().ok()
+    }
+
+    /// The files that a pod can write count if they lie on the file system that is short.
     fn on_disk(&self, pod: &Pod, disk: Disk, in_layers: u64, weigh: fn(&Metadata) -> u64) -> u64 {
         let paths = &self.shared.paths;
         let of_images = device(self.image_fs.unwrap_or(&paths.root_dir));
         let short = if disk == Disk::Image { of_images } else { device(&paths.root_dir) };
-        let folders = vec![paths.logs(pod), paths.volumes(facts::uid(pod)).join(empty_dir::KIND)];
-        total(folders, short, weigh) + if short == of_images { in_layers } else { 0 }
+        let uid = facts::uid(pod);
+        let mut folders = vec![paths.logs(pod), paths.volumes(uid).join(empty_dir::KIND)];
+        let ephemeral: Vec<_> = facts::ephemeral_containers(pod).collect();
+        let containers = facts::all_containers(pod).chain(&ephemeral);
+        folders.extend(containers.map(|it| paths.termination_messages(uid, &it.name)));
+        let hosts = self.hosts(pod).filter(|file| Some(file.dev()) == short).map_or(0, |file| weigh(&file));
+        charged(folders, short, weigh) + hosts + if short == of_images { in_layers } else { 0 }
     }
 }
 
@@ -122,22 +141,98 @@ fn device(path: &Path) -> Option<u64> {
     path.metadata().ok().map(|folder| folder.dev())
 }
 
+/// A tree that is too deep to be measured could hide any amount, so it is charged more than a disk holds.
+fn charged(folders: Vec<PathBuf>, device: Option<u64>, weigh: fn(&Metadata) -> u64) -> u64 {
+    const PEBIBYTE: u64 = 1 << 50;
+    let walk = Walk::over(folders, device, weigh);
+    if walk.is_too_deep { PEBIBYTE } else { walk.total }
+}
+
 /// Follows no link and enters no other file system.
-pub(crate) fn total(mut folders: Vec<PathBuf>, device: Option<u64>, weigh: fn(&Metadata) -> u64) -> u64 {
-    let (mut total, mut left) = (0, limits::EVICTION_FILES);
-    let mut linked = HashSet::new();
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).into_iter().flatten().take(left).flatten() {
-            left -= 1;
-            let Some(file) = entry.metadata().ok().filter(|file| Some(file.dev()) == device) else {
+pub(crate) fn total(folders: Vec<PathBuf>, device: Option<u64>, weigh: fn(&Metadata) -> u64) -> u64 {
+    Walk::over(folders, device, weigh).total
+}
+
+/// Enters folders by handle, so that neither a path beyond `PATH_MAX` nor a folder that is swapped for a link misleads it.
+struct Walk {
+    device: Option<u64>,
+    weigh: fn(&Metadata) -> u64,
+    total: u64,
+    files_left: usize,
+    /// The inodes of files with several names, which take their space once.
+    linked: HashSet<u64>,
+    is_too_deep: bool,
+}
+
+impl Walk {
+    fn over(folders: Vec<PathBuf>, device: Option<u64>, weigh: fn(&Metadata) -> u64) -> Self {
+        let files_left = limits::EVICTION_FILES;
+        let mut walk =
+            Self { device, weigh, total: 0, files_left, linked: HashSet::new(), is_too_deep: false };
+        folders.iter().for_each(|folder| walk.enter(folder, 0));
+        walk
+    }
+
+    fn enter(&mut self, path: &Path, depth: usize) {
+        let flags = (OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW).bits();
+        let Ok(folder) = OpenOptions::new().read(true).custom_flags(flags).open(path) else { return };
+        for entry in
+            fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd())).into_iter().flatten().flatten()
+        {
+            let Some(left) = self.files_left.checked_sub(1) else { return };
+            self.files_left = left;
+            let Some(file) = entry.metadata().ok().filter(|file| Some(file.dev()) == self.device) else {
                 continue;
             };
-            // A file with several names takes its space once.
-            if file.is_dir() || file.nlink() == 1 || linked.insert(file.ino()) {
-                total += weigh(&file);
+            if file.is_dir() || file.nlink() == 1 || self.linked.insert(file.ino()) {
+                self.total += (self.weigh)(&file);
             }
-            folders.extend(file.is_dir().then(|| entry.path()));
+            if file.is_dir() && depth == limits::EVICTION_DEPTH {
+                self.is_too_deep = true;
+            } else if file.is_dir() {
+                self.enter(&entry.path(), depth + 1);
+            }
         }
     }
-    total
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::resources::test_node::TestNode;
+
+    #[tokio::test]
+    async fn every_file_that_a_container_can_write_is_counted() {
+        let node = TestNode::new();
+        let pod = node.run("web", json!({})).await;
+        let (meter, paths) = (Meter { shared: &node.shared, stats: &[], image_fs: None }, &node.shared.paths);
+        // Random, so that a file system cannot compress it.
+        let mebibyte: Vec<u8> = (0..1 << 20).map(|_| rand::random()).collect();
+        for file in [paths.etc_hosts("web"), paths.termination_message("web", "web", 0)] {
+            fs::write(&file, &mebibyte).unwrap();
+            fs::File::open(file).unwrap().sync_all().unwrap();
+        }
+        let used = meter.storage(&pod);
+        assert_eq!((used.hosts >> 20, used.containers["web"] >> 20), (1, 1));
+        assert_eq!(meter.used(&pod, Signal::Bytes(Disk::Node)) >> 20, 2);
+    }
+
+    #[test]
+    fn long_paths_and_deep_folders_hide_nothing() {
+        let root = tempfile::tempdir().unwrap();
+        let (tree, outer) = (root.path().join("tree"), root.path().join("outer"));
+        fs::create_dir(&tree).unwrap();
+        let count = || charged(vec![tree.clone()], device(&tree), |_| 1);
+        let nest = || {
+            fs::create_dir(&outer).unwrap();
+            fs::rename(&tree, outer.join("n".repeat(200))).unwrap();
+            fs::rename(&outer, &tree).unwrap();
+        };
+        (0..limits::EVICTION_DEPTH).for_each(|_| nest());
+        assert_eq!(count(), limits::EVICTION_DEPTH as u64);
+        nest();
+        assert!(count() > 1 << 40);
+    }
 }

@@ -149,7 +149,10 @@ impl Prober {
     async fn attempt(&self) -> Outcome {
         let timeout = seconds(self.probe.timeout_seconds, 1);
         if let Some(action) = &self.probe.exec {
-            return self.exec(&crate::pod::env::probe_command(action, &self.container), timeout).await;
+            return match crate::pod::env::probe_command(action, &self.container) {
+                Ok(command) => self.exec(&command, timeout).await,
+                Err(error) => Outcome::Broken(error.to_string()),
+            };
         }
         match tokio::time::timeout(timeout, self.over_network()).await {
             Ok(outcome) => outcome,

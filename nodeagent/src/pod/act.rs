@@ -3,7 +3,7 @@
 //! A step that fails leaves a hold with the reason that the status shows, and ends the round: the next plan decides.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::PathBuf;
 
 use balsa_proto::cri as api;
 use jiff::{SignedDuration, Timestamp};
@@ -19,8 +19,8 @@ use super::kill::Kill;
 use super::observed::{Observed, Sandbox};
 use super::plan::{ENDING, Hold, KillReason, RuntimeOp, SANDBOX, VOLUMES};
 use super::sandbox_config::{self, SandboxInput};
-use super::worker::Worker;
-use super::{env_file, facts, hosts, log_links, resources, restart, storage};
+use super::worker::{Shared, Worker};
+use super::{container_files, env_file, facts, log_links, resources, restart, storage};
 use crate::event::Level;
 use crate::volume;
 
@@ -122,9 +122,8 @@ impl Worker {
     async fn mount_volumes(&mut self) -> bool {
         let uid = facts::uid(&self.pod).to_owned();
         self.memory.needs_release = true;
-        let pod_dir = self.shared.paths.pod(&uid);
-        if let Err(error) = std::fs::create_dir_all(&pod_dir) {
-            self.back_off(VOLUMES, "FailedMount", format!("create {}: {error}", pod_dir.display()));
+        if let Err(message) = self.create_folder(self.shared.paths.pod(&uid)).await {
+            self.back_off(VOLUMES, "FailedMount", message);
             return false;
         }
         match self.shared.volumes.mount(&self.pod, &[]).await {
@@ -218,8 +217,7 @@ impl Worker {
 
     async fn try_create_sandbox(&self, attempt: u32) -> Result<String, String> {
         let config = self.confined_sandbox(attempt).await?;
-        let logs = self.shared.paths.logs(&self.pod);
-        std::fs::create_dir_all(&logs).map_err(|error| format!("create {}: {error}", logs.display()))?;
+        self.create_folder(self.shared.paths.logs(&self.pod)).await?;
         self.ensure_cgroup(&self.pod).await?;
         let handler = self.runtime_handler().await?;
         let slot = self.shared.sandbox_slots.acquire().await.map_err(|error| error.to_string())?;
@@ -314,7 +312,10 @@ impl Worker {
             }
         }
         // Of the first one that the runtime knows.
-        let attempt = if attempt == 0 { self.shared.paths.next_log_attempt(&pod, name) } else { attempt };
+        let attempt = match (attempt, name.to_owned()) {
+            (0, name) => self.with_files(move |shared, pod| shared.paths.next_log_attempt(pod, &name)).await,
+            (attempt, _) => attempt,
+        };
         match self.try_start(&spec, attempt, sandbox, observed).await {
             Ok(()) => {
                 // Counted only when it was really tried, so that a failing pull does not use up the crash loop.
@@ -437,7 +438,7 @@ impl Worker {
         let environment = env::environment(shared.link.as_ref(), &input).await;
         let environment: BTreeMap<String, String> = environment.map_err(|error| error.to_string())?;
         let mounts = self.bind(spec.clone(), environment.clone()).await.map_err(|error| error.to_string())?;
-        self.prepare_files(spec, attempt, sandbox).map_err(|error| error.to_string())?;
+        self.prepare_files(spec, attempt, sandbox).await.map_err(|error| error.to_string())?;
         let mut config = container_config::build(&ContainerInput {
             pod: &self.pod,
             container: spec,
@@ -461,24 +462,30 @@ impl Worker {
         spec: Spec,
         environment: BTreeMap<String, String>,
     ) -> Result<Vec<BoundMount>, volume::Error> {
-        let (shared, pod, mounted) = (self.shared.clone(), self.pod.clone(), self.mounted.clone());
-        let held = shared.volumes.locks.hold(facts::uid(&pod)).await;
-        held.blocking(move || shared.volumes.bind(&pod, &spec, &mounted, &environment)).await
+        let mounted = self.mounted.clone();
+        self.with_files(move |shared, pod| shared.volumes.bind(pod, &spec, &mounted, &environment)).await
     }
 
-    /// The files that are bound into every container: hosts, termination message; and the log's folder.
-    fn prepare_files(&self, spec: &Spec, attempt: u32, sandbox: &Sandbox) -> std::io::Result<()> {
-        use std::os::unix::fs::PermissionsExt;
-        let paths = &self.shared.paths;
-        let uid = facts::uid(&self.pod);
-        let message = paths.termination_message(uid, &spec.name, attempt);
-        std::fs::create_dir_all(message.parent().unwrap_or(Path::new("/")))?;
-        std::fs::write(&message, "")?;
-        // The container's user is not known to be root.
-        std::fs::set_permissions(&message, std::fs::Permissions::from_mode(0o666))?;
-        std::fs::create_dir_all(paths.logs(&self.pod).join(&spec.name))?;
-        let content = hosts::content(&self.pod, &sandbox.ips, &self.shared.dns.domain);
-        hosts::write(&paths.etc_hosts(uid), &content)
+    async fn prepare_files(&self, spec: &Spec, attempt: u32, sandbox: &Sandbox) -> std::io::Result<()> {
+        let (name, ips) = (spec.name.clone(), sandbox.ips.clone());
+        self.with_files(move |shared, pod| container_files::prepare(shared, pod, &name, attempt, &ips)).await
+    }
+
+    async fn create_folder(&self, path: PathBuf) -> Result<(), String> {
+        self.with_files(move |_, _| {
+            std::fs::create_dir_all(&path).map_err(|error| format!("create {}: {error}", path.display()))
+        })
+        .await
+    }
+
+    /// Runs file calls off the async threads. The pod's lock keeps a call that was interrupted ahead of the clean-up.
+    async fn with_files<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Shared, &Pod) -> T + Send + 'static,
+    ) -> T {
+        let (shared, pod) = (self.shared.clone(), self.pod.clone());
+        let held = shared.volumes.locks.hold(facts::uid(&pod)).await;
+        held.blocking(move || work(&shared, &pod)).await
     }
 
     /// Nothing runs: gives back what the pod held, then lets the API server forget it.
@@ -507,7 +514,7 @@ impl Worker {
             let removed = self.shared.runtime.remove_sandbox(&sandbox.id).await;
             removed.map_err(|error| format!("remove sandbox: {error}"))?;
         }
-        super::paths::removed(&self.shared.paths.logs(&self.pod));
+        self.with_files(|shared, pod| super::paths::removed(&shared.paths.logs(pod))).await;
         storage::remove(&self.shared, uid).await
     }
 }

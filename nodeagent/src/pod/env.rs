@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use balsa_proto::client::ObjectKey;
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ExecAction, Pod, Service};
 
-use super::expand::expand;
+use super::expand::{Budget, TooLarge, expanded_len};
 use super::{downward, facts};
 use crate::api_link::ApiLink;
 
@@ -20,6 +20,8 @@ pub enum Error {
     Downward(#[from] downward::Error),
     #[error("env variable {name}: {source_name} is not supported by this node agent")]
     Unsupported { name: String, source_name: &'static str },
+    #[error(transparent)]
+    TooLarge(#[from] TooLarge),
 }
 
 pub struct EnvInput<'a> {
@@ -29,51 +31,84 @@ pub struct EnvInput<'a> {
     pub pod_ips: &'a [String],
 }
 
+/// Variables that are overridden count too, which bounds the work as well as the result.
+struct Environment {
+    variables: BTreeMap<String, String>,
+    budget: Budget,
+}
+
+impl Environment {
+    fn set(&mut self, name: String, value: String) -> Result<(), TooLarge> {
+        self.budget.take(name.len() + value.len())?;
+        self.variables.insert(name, value);
+        Ok(())
+    }
+
+    fn set_expanded(&mut self, name: &str, text: &str) -> Result<(), TooLarge> {
+        self.budget.take(name.len())?;
+        let value = self.budget.expand(text, &self.variables)?;
+        self.variables.insert(name.to_owned(), value);
+        Ok(())
+    }
+}
+
+/// Fails if the variables and the container's expanded command and arguments would not fit into a process.
 pub async fn environment(
     link: &dyn ApiLink,
     input: &EnvInput<'_>,
 ) -> Result<BTreeMap<String, String>, Error> {
-    let mut variables = BTreeMap::new();
+    let mut environment = Environment { variables: BTreeMap::new(), budget: Budget::new() };
     let links = facts::spec(input.pod).enable_service_links != Some(false);
     for service in link.services(facts::namespace(input.pod)).await {
         let is_apiserver = service.metadata.name.as_deref() == Some("kubernetes")
             && service.metadata.namespace.as_deref() == Some("default");
         if links || is_apiserver {
-            variables.extend(service_variables(&service));
+            service_variables(&service)
+                .into_iter()
+                .try_for_each(|(name, value)| environment.set(name, value))?;
         }
     }
-    env_from(link, input, &mut variables).await?;
-    for variable in input.container.env.iter().flatten() {
-        if let Some(value) = value(link, input, variable, &variables).await? {
-            variables.insert(variable.name.clone(), value);
+    env_from(link, input, &mut environment).await?;
+    for EnvVar { name, value, value_from } in input.container.env.iter().flatten() {
+        match value_from {
+            None => environment.set_expanded(name, value.as_deref().unwrap_or_default())?,
+            Some(source) => {
+                if let Some(value) = from_source(link, input, name, source).await? {
+                    environment.set(name.clone(), value)?;
+                }
+            }
         }
     }
+    let Environment { variables, mut budget } = environment;
+    let mut words = input.container.command.iter().chain(&input.container.args).flatten();
+    words.try_for_each(|word| budget.take(expanded_len(word, &variables)))?;
     Ok(variables)
 }
 
 /// Expands `$(NAME)` in the command of a probe. As in stock, only the values that stand in the spec count.
-pub(crate) fn probe_command(action: &ExecAction, container: &Container) -> Vec<String> {
+pub(crate) fn probe_command(action: &ExecAction, container: &Container) -> Result<Vec<String>, TooLarge> {
     let known = container
         .env
         .iter()
         .flatten()
         .map(|it| (it.name.clone(), it.value.clone().unwrap_or_default()))
         .collect();
-    action.command.iter().flatten().map(|word| expand(word, &known)).collect()
+    let mut budget = Budget::new();
+    action.command.iter().flatten().map(|word| budget.expand(word, &known)).collect()
 }
 
 async fn env_from(
     link: &dyn ApiLink,
     input: &EnvInput<'_>,
-    variables: &mut BTreeMap<String, String>,
+    environment: &mut Environment,
 ) -> Result<(), Error> {
     let namespace = facts::namespace(input.pod);
     for source in input.container.env_from.iter().flatten() {
         let prefix = source.prefix.as_deref().unwrap_or_default();
-        let mut add = |key: &String, value: String| drop(variables.insert(format!("{prefix}{key}"), value));
+        let mut add = |key: &String, value: String| environment.set(format!("{prefix}{key}"), value);
         if let Some(reference) = &source.config_map_ref {
             match link.config_map(&ObjectKey::new(namespace, &reference.name)).await {
-                Some(map) => map.data.iter().flatten().for_each(|(k, v)| add(k, v.clone())),
+                Some(map) => map.data.iter().flatten().try_for_each(|(k, v)| add(k, v.clone()))?,
                 None if reference.optional == Some(true) => {}
                 None => return Err(not_found("configmap", &reference.name)),
             }
@@ -81,7 +116,7 @@ async fn env_from(
         if let Some(reference) = &source.secret_ref {
             match link.secret(&ObjectKey::new(namespace, &reference.name)).await {
                 Some(secret) => {
-                    secret.data.iter().flatten().for_each(|(k, v)| add(k, text(&v.0)));
+                    secret.data.iter().flatten().try_for_each(|(k, v)| add(k, text(&v.0)))?;
                 }
                 None if reference.optional == Some(true) => {}
                 None => return Err(not_found("secret", &reference.name)),
@@ -100,18 +135,6 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// `None`: an optional source that is not there leaves the variable out.
-async fn value(
-    link: &dyn ApiLink,
-    input: &EnvInput<'_>,
-    variable: &EnvVar,
-    known: &BTreeMap<String, String>,
-) -> Result<Option<String>, Error> {
-    match &variable.value_from {
-        None => Ok(Some(expand(variable.value.as_deref().unwrap_or_default(), known))),
-        Some(source) => from_source(link, input, &variable.name, source).await,
-    }
-}
-
 async fn from_source(
     link: &dyn ApiLink,
     input: &EnvInput<'_>,

@@ -2,7 +2,7 @@
 //!
 //! The pod controls the file, so it is read only if it is a regular file inside the volume, and errors never quote it.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
@@ -11,15 +11,17 @@ use std::path::Path;
 use k8s_openapi::api::core::v1::{Container, EnvVar, FileKeySelector};
 use nix::fcntl::OFlag;
 
-use crate::limits;
+use super::expand::Budget;
 use crate::volume::Mounted;
+use crate::{blocking, limits};
 
 /// Returns the container with plain values in place of its `fileKeyRef`s.
 pub async fn resolved(mut spec: Container, mounted: &Mounted) -> Result<Container, String> {
+    let mut budget = Budget::new();
     for variable in spec.env.take().unwrap_or_default() {
         let variable = match variable.value_from.as_ref().and_then(|it| it.file_key_ref.as_ref()) {
             // Plain values are expanded later, and this one must stay as it is.
-            Some(source) => value(source, mounted).await?.map(|text| EnvVar {
+            Some(source) => value(source, mounted, &mut budget).await?.map(|text| EnvVar {
                 value: Some(text.replace('$', "$$")),
                 value_from: None,
                 ..variable
@@ -31,14 +33,28 @@ pub async fn resolved(mut spec: Container, mounted: &Mounted) -> Result<Containe
     Ok(spec)
 }
 
-async fn value(source: &FileKeySelector, mounted: &Mounted) -> Result<Option<String>, String> {
+async fn value(
+    source: &FileKeySelector,
+    mounted: &Mounted,
+    budget: &mut Budget,
+) -> Result<Option<String>, String> {
     let FileKeySelector { key, optional, path, volume_name } = source;
     let volume = mounted.paths.get(volume_name).cloned();
     let volume =
         volume.ok_or_else(|| format!("cannot find the volume {volume_name:?} referenced by FileKeyRef"))?;
     let file = volume.join(path.trim_start_matches('/'));
-    let text =
-        tokio::task::spawn_blocking(move || read(&volume, &file)).await.map_err(|it| it.to_string())?;
+    let (key, path, optional) = (key.clone(), path.clone(), *optional == Some(true));
+    let found = blocking::run(move || look_up(read(&volume, &file), &path, &key, optional)).await?;
+    budget.take(found.as_ref().map_or(0, String::len)).map_err(|error| error.to_string())?;
+    Ok(found)
+}
+
+fn look_up(
+    text: io::Result<String>,
+    path: &str,
+    key: &str,
+    optional: bool,
+) -> Result<Option<String>, String> {
     let text = match text {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         other => {
@@ -46,9 +62,7 @@ async fn value(source: &FileKeySelector, mounted: &Mounted) -> Result<Option<Str
         }
     };
     match find(&text, key).map_err(|why| format!("couldn't parse env file {path:?}: {why}"))? {
-        None if *optional != Some(true) => {
-            Err(format!("environment variable key {key:?} not found in file {path:?}"))
-        }
+        None if !optional => Err(format!("environment variable key {key:?} not found in file {path:?}")),
         found => Ok(found.map(str::to_owned)),
     }
 }
@@ -63,7 +77,9 @@ fn read(volume: &Path, file: &Path) -> io::Result<String> {
     if place.metadata()?.len() > limits::ENV_FILE_BYTES {
         return Err(io::Error::other(format!("it may have at most {} bytes", limits::ENV_FILE_BYTES)));
     }
-    io::read_to_string(File::open(handle)?.take(limits::ENV_FILE_BYTES))
+    // Without O_NONBLOCK a lease of the container would hold the call.
+    let file = OpenOptions::new().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(handle)?;
+    io::read_to_string(file.take(limits::ENV_FILE_BYTES))
 }
 
 /// The first assignment counts. An empty value counts as missing, as in stock.

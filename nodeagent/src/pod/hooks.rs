@@ -42,7 +42,8 @@ impl Hooks<'_> {
         match self.runtime.exec_sync(self.container_id, command, Duration::ZERO).await {
             Ok(answer) if answer.exit_code == 0 => Ok(()),
             Ok(answer) => {
-                let output = String::from_utf8_lossy(&answer.stderr).into_owned();
+                let shown = answer.stderr.len().min(limits::PROBE_OUTPUT_BYTES);
+                let output = String::from_utf8_lossy(&answer.stderr[..shown]);
                 Err(format!("command '{}' exited with {}: {output}", command.join(" "), answer.exit_code))
             }
             Err(error) => Err(error.to_string()),

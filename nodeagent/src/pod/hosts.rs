@@ -1,18 +1,37 @@
 //! The `/etc/hosts` of a pod's containers.
 
+use std::io;
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::Pod;
 
 use super::{dns, facts};
+use crate::regular_file;
 
-/// The file's content. Pods on the host's network start from the host's file.
+/// The file's content, without the host's entries if those cannot be read. Blocks.
 pub fn content(pod: &Pod, pod_ips: &[String], domain: &str) -> String {
+    compose(pod, pod_ips, domain, &of_host(pod).unwrap_or_default())
+}
+
+/// Fails if the host's entries cannot be read, so that running containers do not lose them. Blocks.
+pub(super) fn try_content(pod: &Pod, pod_ips: &[String], domain: &str) -> io::Result<String> {
+    Ok(compose(pod, pod_ips, domain, &of_host(pod)?))
+}
+
+/// Pods on the host's network start from the host's file.
+fn of_host(pod: &Pod) -> io::Result<String> {
+    if !facts::uses_host_network(pod) {
+        return Ok(String::new());
+    }
+    match std::fs::read("/etc/hosts") {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        read => Ok(String::from_utf8_lossy(&read?).into_owned()),
+    }
+}
+
+fn compose(pod: &Pod, pod_ips: &[String], domain: &str, of_host: &str) -> String {
     let mut text = match facts::uses_host_network(pod) {
-        true => {
-            let hosts = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
-            format!("# Kubernetes-managed hosts file (host network).\n{hosts}")
-        }
+        true => format!("# Kubernetes-managed hosts file (host network).\n{of_host}"),
         false => own(pod, pod_ips, domain),
     };
     let aliases = facts::spec(pod).host_aliases.as_deref().unwrap_or_default();
@@ -43,9 +62,9 @@ fn own(pod: &Pod, pod_ips: &[String], domain: &str) -> String {
 }
 
 /// Written in place: containers hold the file by a bind mount, so it must stay the same inode.
-pub fn write(path: &Path, content: &str) -> std::io::Result<()> {
-    if std::fs::read_to_string(path).is_ok_and(|old| old == content) {
+pub fn write(path: &Path, content: &str) -> io::Result<()> {
+    if regular_file::has_content(path, content.as_bytes()) {
         return Ok(());
     }
-    std::fs::write(path, content)
+    regular_file::overwrite(path, content.as_bytes()).map(drop)
 }

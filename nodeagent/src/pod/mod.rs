@@ -31,6 +31,7 @@ pub mod worker;
 pub mod backoff;
 mod confinement;
 pub mod container_config;
+mod container_files;
 pub(crate) mod credential_provider;
 pub mod dns;
 pub mod downward;
@@ -50,6 +51,8 @@ pub mod settings;
 pub mod sysctls;
 mod termination_message;
 
+#[cfg(test)]
+mod bounds_test;
 #[cfg(test)]
 mod fault_test;
 #[cfg(test)]

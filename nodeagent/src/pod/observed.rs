@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use balsa_proto::cri as api;
 
 use super::termination_message;
+use crate::blocking;
 use crate::runtime::{Result, Runtime, label};
 
 #[derive(Debug, Clone, Default)]
@@ -103,7 +104,10 @@ pub async fn observe(runtime: &dyn Runtime, pod_uid: &str, ends: bool) -> Result
     }
     for listed in runtime.list_containers(Some(pod_uid)).await? {
         match runtime.container_status(&listed.id).await {
-            Ok(status) => observed.containers.push(container(listed.pod_sandbox_id, status)),
+            Ok(status) => {
+                let status = with_termination_message(pod_uid, status).await;
+                observed.containers.push(container(listed.pod_sandbox_id, status));
+            }
             Err(error) if error.is_not_found() => {}
             Err(_) if ends => observed.containers.push(listed_container(listed)),
             Err(error) => return Err(error),
@@ -112,6 +116,18 @@ pub async fn observe(runtime: &dyn Runtime, pod_uid: &str, ends: bool) -> Result
     observed.sandboxes.sort_by_key(|sandbox| std::cmp::Reverse(sandbox.attempt));
     observed.containers.sort_by_key(|container| std::cmp::Reverse((container.attempt, container.created_at)));
     Ok(observed)
+}
+
+async fn with_termination_message(pod_uid: &str, status: api::ContainerStatus) -> api::ContainerStatus {
+    if status.state() != api::ContainerState::ContainerExited || was_cancelled(&status) {
+        return status;
+    }
+    let uid = pod_uid.to_owned();
+    blocking::run(move || api::ContainerStatus {
+        message: termination_message::read(&uid, &status),
+        ..status
+    })
+    .await
 }
 
 fn sandbox(status: api::PodSandboxStatus) -> Sandbox {
@@ -160,10 +176,6 @@ fn container(sandbox_id: String, status: api::ContainerStatus) -> Container {
         api::ContainerState::ContainerExited => State::Exited,
         api::ContainerState::ContainerUnknown => State::Unknown,
     };
-    let message = match state {
-        State::Exited => termination_message::read(&status),
-        State::Created | State::Running | State::Unknown => status.message.clone(),
-    };
     let metadata = status.metadata.clone().unwrap_or_default();
     let name = status.labels.get(label::CONTAINER_NAME).cloned().unwrap_or(metadata.name);
     Container {
@@ -174,7 +186,7 @@ fn container(sandbox_id: String, status: api::ContainerStatus) -> Container {
         started_at: time(status.started_at),
         finished_at: time(status.finished_at),
         exit_code: status.exit_code,
-        message,
+        message: status.message,
         image: status.image.clone().map(|image| image.image).unwrap_or_default(),
         hash: status.annotations.get(label::CONTAINER_HASH).cloned().unwrap_or_default(),
         round: status

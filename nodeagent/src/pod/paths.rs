@@ -8,6 +8,8 @@ use tracing::warn;
 use super::facts;
 use crate::remove_tree::remove_tree;
 
+const MESSAGES: &str = "containers";
+
 #[derive(Debug, Clone)]
 pub struct Paths {
     pub root_dir: PathBuf,
@@ -52,7 +54,17 @@ impl Paths {
 
     /// One termination message file per attempt.
     pub fn termination_message(&self, uid: &str, container: &str, attempt: u32) -> PathBuf {
-        self.pod(uid).join("containers").join(container).join(format!("{attempt}.message"))
+        self.pod(uid).join(Self::termination_message_in_pod(container, attempt))
+    }
+
+    /// Relative to [`Paths::pod`].
+    pub(crate) fn termination_message_in_pod(container: &str, attempt: u32) -> PathBuf {
+        Path::new(MESSAGES).join(container).join(format!("{attempt}.message"))
+    }
+
+    /// The folder of a container's termination message files.
+    pub(crate) fn termination_messages(&self, uid: &str, container: &str) -> PathBuf {
+        self.pod(uid).join(MESSAGES).join(container)
     }
 
     pub fn logs(&self, pod: &Pod) -> PathBuf {

@@ -1,19 +1,21 @@
 //! What a container said on its way out: the file at its terminationMessagePath, or the end of its log.
 
-use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
 use balsa_proto::cri::ContainerStatus;
 
-use crate::limits;
+use super::paths::Paths;
 use crate::runtime::label;
 use crate::serve::log_line;
+use crate::{limits, regular_file};
 
-/// The message of an ended container; the runtime's own words where the container left none.
-pub fn read(status: &ContainerStatus) -> String {
-    let path = status.annotations.get(label::TERMINATION_MESSAGE_PATH);
-    let mount = status.mounts.iter().find(|mount| Some(&mount.container_path) == path);
-    let written = mount.map(|mount| file(Path::new(&mount.host_path))).unwrap_or_default();
+/// The message of an ended container; the runtime's own words where the container left none. Blocks.
+pub fn read(pod_uid: &str, status: &ContainerStatus) -> String {
+    let written = own_file(pod_uid, status).and_then(|path| {
+        let tail = regular_file::tail(path, limits::TERMINATION_MESSAGE_BYTES).ok()?;
+        Some(String::from_utf8_lossy(&tail.bytes).into_owned())
+    });
+    let written = written.unwrap_or_default();
     if !written.is_empty() {
         return written;
     }
@@ -28,26 +30,21 @@ pub fn read(status: &ContainerStatus) -> String {
     status.message.clone()
 }
 
-fn file(path: &Path) -> String {
-    let Ok(file) = std::fs::File::open(path) else { return String::new() };
-    let mut content = Vec::new();
-    let read = file.take(limits::TERMINATION_MESSAGE_BYTES as u64).read_to_end(&mut content);
-    read.map(|_| String::from_utf8_lossy(&content).into_owned()).unwrap_or_default()
+/// The file that the agent made for this attempt. The pod can mount a volume at the same path in the container, so the
+/// mount is recognized by its source.
+fn own_file<'a>(pod_uid: &str, status: &'a ContainerStatus) -> Option<&'a Path> {
+    let metadata = status.metadata.as_ref()?;
+    let own = Path::new(pod_uid).join(Paths::termination_message_in_pod(&metadata.name, metadata.attempt));
+    status.mounts.iter().map(|mount| Path::new(&mount.host_path)).find(|source| source.ends_with(&own))
 }
 
 /// The last lines of a log, without its framing.
 fn log_tail(path: &Path) -> String {
     // Framing adds some 45 bytes to a line, so a window twice the limit holds what can be shown of ordinary lines.
-    let window = (limits::TERMINATION_LOG_BYTES + limits::TERMINATION_LOG_LINES * 64) as u64;
-    let Ok(mut file) = std::fs::File::open(path) else { return String::new() };
-    let length = file.metadata().map(|meta| meta.len()).unwrap_or_default();
-    let start = length.saturating_sub(window);
-    let mut raw = Vec::new();
-    if file.seek(SeekFrom::Start(start)).and_then(|_| file.read_to_end(&mut raw)).is_err() {
-        return String::new();
-    }
-    let mut lines: Vec<&[u8]> = raw.split_inclusive(|byte| *byte == b'\n').collect();
-    if start > 0 && !lines.is_empty() {
+    let window = limits::TERMINATION_LOG_BYTES + limits::TERMINATION_LOG_LINES * 64;
+    let Ok(raw) = regular_file::tail(path, window) else { return String::new() };
+    let mut lines: Vec<&[u8]> = raw.bytes.split_inclusive(|byte| *byte == b'\n').collect();
+    if raw.is_cut && !lines.is_empty() {
         lines.remove(0);
     }
     let from = lines.len().saturating_sub(limits::TERMINATION_LOG_LINES);

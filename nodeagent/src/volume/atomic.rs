@@ -16,6 +16,7 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use super::payload::Files;
+use crate::regular_file;
 use crate::remove_tree::remove_tree;
 
 const DATA: &str = "..data";
@@ -76,7 +77,7 @@ fn holds_exactly(folder: &Path, files: &Files) -> bool {
     list(folder, "", &mut found);
     found.len() == files.len()
         && files.iter().all(|(path, file)| {
-            found.contains(path) && std::fs::read(folder.join(path)).is_ok_and(|have| have == file.content)
+            found.contains(path) && regular_file::has_content(&folder.join(path), &file.content)
         })
 }
 

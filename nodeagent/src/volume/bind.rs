@@ -6,8 +6,9 @@ use balsa_proto::cri;
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 
 use super::{Error, Mounted, Reason, Volumes, sub_path};
+use crate::limits;
 use crate::pod::container_config::BoundMount;
-use crate::pod::expand::expand;
+use crate::pod::expand::{expand, expanded_len};
 use crate::pod::facts;
 
 impl Volumes {
@@ -64,6 +65,10 @@ pub fn sub_path_of(
     let mut names = references.filter_map(|rest| Some(rest.split_once(')')?.0));
     match names.find(|name| environment.get(*name).is_none_or(String::is_empty)) {
         Some(name) => Err(Reason::Refused(format!("missing value for {name}"))),
+        None if expanded_len(pattern, environment) > limits::SUB_PATH_BYTES => Err(Reason::Refused(format!(
+            "subPathExpr expands to more than {} bytes, which is too long for a path",
+            limits::SUB_PATH_BYTES
+        ))),
         None => Ok(Some(expand(pattern, environment))),
     }
 }

@@ -26,7 +26,9 @@ pub async fn set_up(
     let Volumes { node, link, tokens, .. } = site.volumes;
     let context =
         payload::Context { pod: site.pod, node, pod_ips: site.pod_ips, link: link.as_ref(), tokens };
-    let Some((kind, payload)) = payload::collect(&context, volume).await? else { return Ok(None) };
+    let Some((kind, payload)) = payload::collect_within(&context, volume, site.files).await? else {
+        return Ok(None);
+    };
     mounted.renew_at = mounted.renew_at.into_iter().chain(payload.renew_at).min();
     let (path, group) = (site.folder(kind, site.name), site.fs_group());
     let write = move || {

@@ -35,13 +35,15 @@ impl ByRuntime {
     }
 
     pub fn add_mounts(&self, container: &Container, config: &mut cri::ContainerConfig) -> Result<(), Reason> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let variables =
+            config.envs.iter().map(|it| (it.key.clone(), String::from_utf8_lossy(&it.value).into_owned()));
+        let variables = variables.collect();
         for mount in container.volume_mounts.iter().flatten() {
             let Some(id) = self.0.get(&mount.name) else { continue };
-            let variables = config
-                .envs
-                .iter()
-                .map(|it| (it.key.clone(), String::from_utf8_lossy(&it.value).into_owned()));
-            let image_sub_path = bind::sub_path_of(mount, &variables.collect())?.unwrap_or_default();
+            let image_sub_path = bind::sub_path_of(mount, &variables)?.unwrap_or_default();
             sub_path::check_relative(&image_sub_path)?;
             config.mounts.push(cri::Mount {
                 container_path: absolute(&mount.mount_path),

@@ -7,7 +7,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use tokio::sync::{Mutex, OwnedMutexGuard};
-use tokio::task::JoinHandle;
+
+use crate::blocking::{self, joined};
 
 #[derive(Default)]
 pub struct Locks(parking_lot::Mutex<HashMap<String, Weak<Mutex<()>>>>);
@@ -32,10 +33,10 @@ impl Held {
     /// Runs `work` off the async threads.
     pub async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let guard = self.0.clone();
-        joined(tokio::task::spawn_blocking(move || {
+        blocking::run(move || {
             let _guard = guard;
             work()
-        }))
+        })
         .await
     }
 
@@ -47,14 +48,5 @@ impl Held {
             work.await
         }))
         .await
-    }
-}
-
-async fn joined<T>(task: JoinHandle<T>) -> T {
-    match task.await {
-        Ok(value) => value,
-        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        // The runtime is shutting down, and drops the caller too.
-        Err(_) => std::future::pending().await,
     }
 }

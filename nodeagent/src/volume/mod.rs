@@ -163,12 +163,12 @@ impl Volumes {
         is_wanted: fn(&Volume) -> bool,
     ) -> Result<Mounted, Error> {
         let held = self.locks.hold(facts::uid(pod)).await;
-        let (mut mounted, mut failure) = (Mounted::default(), None);
+        let (mut mounted, mut failure, files) = (Mounted::default(), None, payload::Budget::default());
         for volume in facts::spec(pod).volumes.iter().flatten() {
             if !is_wanted(volume) {
                 continue;
             }
-            let site = Site { volumes: self, pod, pod_ips, name: &volume.name, held: &held };
+            let site = Site { volumes: self, pod, pod_ips, name: &volume.name, held: &held, files: &files };
             match set_up(&site, volume, &mut mounted).await {
                 Ok(path) => drop(mounted.paths.insert(volume.name.clone(), path)),
                 Err(reason) => failure = failure.or(Some(Error { volume: volume.name.clone(), reason })),

@@ -4,7 +4,9 @@
 //! joined to its source: what is mounted below the one appears below the other, and an unmount of the whole tree unmounts
 //! it at the source, too. So a mount is cut off from its source before it is unmounted (`mount_namespaces(7)`).
 
+use std::ffi::OsString;
 use std::io;
+use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -84,28 +86,28 @@ pub(super) fn remove_mount_point(path: &Path) -> io::Result<()> {
 
 /// Of this thread's mount namespace; a path is named once for each mount on it.
 fn mount_points() -> io::Result<Vec<PathBuf>> {
-    let text = std::fs::read_to_string("/proc/thread-self/mountinfo")?;
-    let points = text.lines().filter_map(|line| line.split(' ').nth(4));
-    Ok(points.map(|raw| PathBuf::from(unescape(raw))).collect())
+    // Not UTF-8: the table also names the source of each subPath, and a container chooses that name.
+    let table = std::fs::read("/proc/thread-self/mountinfo")?;
+    let lines = table.split(|byte| *byte == b'\n');
+    Ok(lines.filter_map(|line| line.split(|byte| *byte == b' ').nth(4)).map(unescape).collect())
 }
 
 /// The kernel writes space, tab, newline and backslash as `\040` and so on.
-fn unescape(raw: &str) -> String {
+fn unescape(raw: &[u8]) -> PathBuf {
     let mut out = Vec::new();
-    let bytes = raw.as_bytes();
     let mut at = 0;
-    while at < bytes.len() {
-        let octal = (bytes[at] == b'\\').then(|| raw.get(at + 1..at + 4)).flatten();
-        match octal.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
+    while at < raw.len() {
+        let octal = (raw[at] == b'\\').then(|| raw.get(at + 1..at + 4)).flatten();
+        match octal.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 8).ok()) {
             Some(byte) => {
                 out.push(byte);
                 at += 4;
             }
             None => {
-                out.push(bytes[at]);
+                out.push(raw[at]);
                 at += 1;
             }
         }
     }
-    String::from_utf8_lossy(&out).into_owned()
+    OsString::from_vec(out).into()
 }

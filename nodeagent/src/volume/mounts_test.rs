@@ -90,3 +90,17 @@ fn files_pipes_and_sockets_are_bound_as_they_are() {
         assert!(is_whole(&volume));
     });
 }
+
+#[test]
+fn a_sub_path_to_a_name_that_is_not_utf_8_breaks_no_other_mount() {
+    use std::os::unix::ffi::OsStrExt;
+    in_own_namespace(|folder| {
+        let (volume, other) = (folder.join("volume"), folder.join("other pod"));
+        let odd = volume.join(std::ffi::OsStr::from_bytes(b"\xff"));
+        [&odd, &other].into_iter().try_for_each(fs::create_dir_all).unwrap();
+        std::os::unix::fs::symlink(&odd, volume.join("link")).unwrap();
+        sub_path::bind(&volume, "link", &folder.join("pod/0")).unwrap();
+        mounts::tmpfs(&other, None).unwrap();
+        assert!(mounts::is_mount_point(&other).unwrap());
+    });
+}

@@ -1,6 +1,7 @@
 //! Which files a configMap, secret, downwardAPI or projected volume holds.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use balsa_proto::client::ObjectKey;
 use jiff::Timestamp;
@@ -10,6 +11,7 @@ use k8s_openapi::api::core::v1::{
 
 use super::token::{self, Tokens};
 use crate::api_link::ApiLink;
+use crate::limits;
 use crate::pod::downward::{self, NodeFacts};
 use crate::pod::facts;
 
@@ -29,6 +31,12 @@ pub enum Error {
     UnsupportedSource(&'static str),
     #[error("invalid path {0}: must be relative and without ..")]
     BadPath(String),
+    #[error(
+        "the pod's configMap, secret, downwardAPI and projected volumes take more than {} MiB: mount each object once, or \
+         use an image volume or a claim",
+        limits::VOLUME_FILES_BYTES >> 20
+    )]
+    TooLarge,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,31 +64,61 @@ pub struct Context<'a> {
     pub tokens: &'a Tokens,
 }
 
+/// The bytes that the files of one pod's volumes have taken so far.
+#[derive(Default)]
+pub(super) struct Budget(AtomicUsize);
+
+/// A payload that is being collected.
+struct Collected<'a> {
+    payload: Payload,
+    budget: &'a Budget,
+}
+
+impl Collected<'_> {
+    fn add(&mut self, path: String, file: File) -> Result<(), Error> {
+        let bytes = path.len() + file.content.len() + limits::VOLUME_FILE_OVERHEAD_BYTES;
+        if self.budget.0.fetch_add(bytes, Ordering::Relaxed) + bytes > limits::VOLUME_FILES_BYTES {
+            return Err(Error::TooLarge);
+        }
+        self.payload.files.insert(path, file);
+        Ok(())
+    }
+}
+
 /// The plugin's folder name and the files; `None` for a volume that is not of files.
 pub async fn collect(
     context: &Context<'_>,
     volume: &Volume,
 ) -> Result<Option<(&'static str, Payload)>, Error> {
-    let mut payload = Payload::default();
+    collect_within(context, volume, &Budget::default()).await
+}
+
+pub(super) async fn collect_within(
+    context: &Context<'_>,
+    volume: &Volume,
+    budget: &Budget,
+) -> Result<Option<(&'static str, Payload)>, Error> {
+    let mut files = Collected { payload: Payload::default(), budget };
     let kind = if let Some(source) = &volume.config_map {
         let wanted = Wanted::new(&source.name, source.items.as_deref(), source.optional, source.default_mode);
-        config_map(context, &wanted, &mut payload.files).await?;
+        config_map(context, &wanted, &mut files).await?;
         "kubernetes.io~configmap"
     } else if let Some(source) = &volume.secret {
         let name = source.secret_name.clone().unwrap_or_default();
         let wanted = Wanted::new(&name, source.items.as_deref(), source.optional, source.default_mode);
-        secret(context, &wanted, &mut payload.files).await?;
+        secret(context, &wanted, &mut files).await?;
         "kubernetes.io~secret"
     } else if let Some(source) = &volume.downward_api {
         let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
-        downward_files(context, source.items.as_deref(), mode, &mut payload.files)?;
+        downward_files(context, source.items.as_deref(), mode, &mut files)?;
         "kubernetes.io~downward-api"
     } else if let Some(source) = &volume.projected {
-        projected(context, &volume.name, source, &mut payload).await?;
+        projected(context, &volume.name, source, &mut files).await?;
         "kubernetes.io~projected"
     } else {
         return Ok(None);
     };
+    let payload = files.payload;
     match payload.files.keys().find(|path| !is_safe(path)) {
         Some(path) => Err(Error::BadPath(path.clone())),
         None => Ok(Some((kind, payload))),
@@ -105,7 +143,11 @@ impl<'a> Wanted<'a> {
     }
 }
 
-async fn config_map(context: &Context<'_>, wanted: &Wanted<'_>, files: &mut Files) -> Result<(), Error> {
+async fn config_map(
+    context: &Context<'_>,
+    wanted: &Wanted<'_>,
+    files: &mut Collected<'_>,
+) -> Result<(), Error> {
     let key = ObjectKey::new(facts::namespace(context.pod), wanted.name);
     match context.link.config_map(&key).await {
         Some(map) => select("config", wanted, |key| config_map_key(&map, key), config_map_keys(&map), files),
@@ -124,7 +166,7 @@ fn config_map_keys(map: &ConfigMap) -> Vec<String> {
     text.chain(map.binary_data.iter().flatten().map(|(key, _)| key.clone())).collect()
 }
 
-async fn secret(context: &Context<'_>, wanted: &Wanted<'_>, files: &mut Files) -> Result<(), Error> {
+async fn secret(context: &Context<'_>, wanted: &Wanted<'_>, files: &mut Collected<'_>) -> Result<(), Error> {
     let key = ObjectKey::new(facts::namespace(context.pod), wanted.name);
     let value = |secret: &Secret, key: &str| secret.data.as_ref()?.get(key).map(|bytes| bytes.0.clone());
     match context.link.secret(&key).await {
@@ -143,12 +185,12 @@ fn select(
     wanted: &Wanted<'_>,
     value: impl Fn(&str) -> Option<Vec<u8>>,
     keys: Vec<String>,
-    files: &mut Files,
+    files: &mut Collected<'_>,
 ) -> Result<(), Error> {
     let Some(items) = wanted.items.filter(|items| !items.is_empty()) else {
         for key in keys {
             let content = value(&key).unwrap_or_default();
-            files.insert(key, File { content, mode: mode(wanted.mode), owner: None });
+            files.add(key, File { content, mode: mode(wanted.mode), owner: None })?;
         }
         return Ok(());
     };
@@ -156,7 +198,7 @@ fn select(
         match value(&item.key) {
             Some(content) => {
                 let mode = mode(item.mode.unwrap_or(wanted.mode));
-                files.insert(item.path.clone(), File { content, mode, owner: None });
+                files.add(item.path.clone(), File { content, mode, owner: None })?;
             }
             None if wanted.optional => {}
             None => return Err(Error::NoKey { kind, key: item.key.clone() }),
@@ -173,7 +215,7 @@ fn downward_files(
     context: &Context<'_>,
     items: Option<&[DownwardAPIVolumeFile]>,
     default_mode: i32,
-    files: &mut Files,
+    files: &mut Collected<'_>,
 ) -> Result<(), Error> {
     for item in items.unwrap_or_default() {
         let text = if let Some(field) = &item.field_ref {
@@ -184,7 +226,7 @@ fn downward_files(
             continue;
         };
         let mode = mode(item.mode.unwrap_or(default_mode));
-        files.insert(item.path.clone(), File { content: text.into_bytes(), mode, owner: None });
+        files.add(item.path.clone(), File { content: text.into_bytes(), mode, owner: None })?;
     }
     Ok(())
 }
@@ -202,27 +244,27 @@ async fn projected(
     context: &Context<'_>,
     volume: &str,
     source: &ProjectedVolumeSource,
-    payload: &mut Payload,
+    files: &mut Collected<'_>,
 ) -> Result<(), Error> {
     let default_mode = source.default_mode.unwrap_or(DEFAULT_MODE);
     for part in source.sources.iter().flatten() {
         if let Some(from) = &part.config_map {
             let wanted = Wanted::new(&from.name, from.items.as_deref(), from.optional, Some(default_mode));
-            config_map(context, &wanted, &mut payload.files).await?;
+            config_map(context, &wanted, files).await?;
         } else if let Some(from) = &part.secret {
             let wanted = Wanted::new(&from.name, from.items.as_deref(), from.optional, Some(default_mode));
-            secret(context, &wanted, &mut payload.files).await?;
+            secret(context, &wanted, files).await?;
         } else if let Some(from) = &part.downward_api {
-            downward_files(context, from.items.as_deref(), default_mode, &mut payload.files)?;
+            downward_files(context, from.items.as_deref(), default_mode, files)?;
         } else if let Some(from) = &part.service_account_token {
             let token = context.tokens.get(context.pod, volume, from).await?;
-            payload.renew_at =
-                Some(payload.renew_at.map_or(token.renew_at, |earlier| earlier.min(token.renew_at)));
+            files.payload.renew_at =
+                Some(files.payload.renew_at.map_or(token.renew_at, |earlier| earlier.min(token.renew_at)));
             let owner = sole_user(context.pod);
             let is_private = owner.is_some() || super::fs_group(context.pod).is_some();
             let mode = if is_private { 0o600 } else { mode(default_mode) };
             let file = File { content: token.token.into_bytes(), mode, owner };
-            payload.files.insert(from.path.clone(), file);
+            files.add(from.path.clone(), file)?;
         } else if part.cluster_trust_bundle.is_some() {
             return Err(Error::UnsupportedSource("clusterTrustBundle"));
         } else if part.pod_certificate.is_some() {

@@ -7,8 +7,8 @@ use super::{Mounted, csi, is_filled_by_agent, local};
 use crate::pod::paths::Paths;
 
 pub async fn volumes(paths: &Paths, uid: &str, mounted: &Mounted) -> BTreeSet<String> {
-    let mounts = tokio::fs::read_to_string("/proc/thread-self/mounts").await.unwrap_or_default();
-    choose(&paths.volumes(uid), mounted, &mounts)
+    let mounts = tokio::fs::read("/proc/thread-self/mounts").await.unwrap_or_default();
+    choose(&paths.volumes(uid), mounted, &String::from_utf8_lossy(&mounts))
 }
 
 fn choose(folder: &Path, mounted: &Mounted, mounts: &str) -> BTreeSet<String> {

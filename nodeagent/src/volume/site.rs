@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use k8s_openapi::api::core::v1::Pod;
 use tokio::process::Command;
 
-use super::{Held, Reason, Volumes, io, make_dir, mounts};
+use super::{Held, Reason, Volumes, io, make_dir, mounts, payload};
 use crate::command;
 use crate::pod::facts;
 
@@ -17,6 +17,8 @@ pub struct Site<'a> {
     pub name: &'a str,
     /// The pod's lock.
     pub held: &'a Held,
+    /// Shared by all volumes of the pod.
+    pub(super) files: &'a payload::Budget,
 }
 
 impl Site<'_> {

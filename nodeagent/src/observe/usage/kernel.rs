@@ -38,7 +38,9 @@ pub fn add(snapshot: &mut Snapshot, shared: &Shared, pods: &Pods, image_fs: &Pat
             unit.image = facts::find_container(pod, name).and_then(|it| it.image.clone()).unwrap_or_default();
             unit.disk = snapshot.image_fs.map(|whole| whole.used_by(unit.disk));
             unit.logs = Space::of_folder(&shared.paths.logs(pod).join(name));
+            usage.own_files.extend(Space::of_folder(&shared.paths.termination_messages(&uid, name)));
         }
+        usage.own_files.extend(Space::of_file(&shared.paths.etc_hosts(&uid)));
         snapshot.pods.insert(uid, usage);
     }
 }

@@ -36,6 +36,8 @@ pub struct PodUsage {
     /// By name.
     pub containers: BTreeMap<String, Unit>,
     pub volumes: Vec<VolumeUsage>,
+    /// The pod's `/etc/hosts` and termination messages.
+    pub own_files: Vec<Space>,
 }
 
 /// A node, pod, sandbox or container.

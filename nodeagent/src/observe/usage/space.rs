@@ -43,6 +43,15 @@ impl Space {
         })
     }
 
+    /// Has only the used figures.
+    pub fn of_file(path: &Path) -> Option<Self> {
+        Some(Self {
+            used_bytes: path.symlink_metadata().ok()?.blocks() * 512,
+            inodes_used: 1,
+            ..Self::default()
+        })
+    }
+
     /// This file system, with only `parts` counted as used.
     pub fn used_by(self, parts: impl IntoIterator<Item = Self>) -> Self {
         let (used_bytes, inodes_used) =

@@ -47,6 +47,7 @@ fn pod(snapshot: &Snapshot, uid: &str, pod: &PodUsage) -> Value {
     });
     let in_volumes = pod.volumes.iter().filter(|it| it.of.is_ephemeral_storage).map(|it| it.space);
     let stored = pod.containers.values().flat_map(|it| [it.disk, it.logs]).flatten().chain(in_volumes);
+    let stored = stored.chain(pod.own_files.iter().copied());
     let processes: Option<u64> = pod.containers.values().map(|it| it.counters.get(Figure::Processes)).sum();
     let own = json!({
         "podRef": { "name": pod.name, "namespace": pod.namespace, "uid": uid },
