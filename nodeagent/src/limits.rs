@@ -43,6 +43,8 @@ pub const CONTAINERD_STOP: Duration = Duration::from_secs(10);
 pub const CONTAINERD_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
 /// An imported image shows up in the CRI image store through an event, a moment later.
 pub const IMPORT_VISIBLE: Duration = Duration::from_secs(10);
+/// The index of an image archive, which has some hundred bytes for each image.
+pub(crate) const IMAGE_INDEX_BYTES: u64 = 16 << 20;
 /// Unix socket paths must fit `sockaddr_un.sun_path` (108 bytes with the NUL); `.ttrpc` is appended by containerd.
 pub const SOCKET_PATH_BYTES: usize = 108 - 1 - ".ttrpc".len();
 /// containerd's own log file is started anew beyond this size.

@@ -180,6 +180,9 @@ async fn pods_run_and_survive_the_agent_and_containerd() {
         output: config.images_dir.join("busybox.tar"),
     };
     image_archive::run(archive).unwrap();
+    // It is read first, and must stop neither the start nor the next import.
+    let whole = std::fs::read(config.images_dir.join("busybox.tar")).unwrap();
+    std::fs::write(config.images_dir.join("a-truncated.tar"), &whole[..whole.len() / 2]).unwrap();
     let containerd = Containerd::start(config.clone()).await.unwrap();
     let runtime: Arc<dyn Runtime> = Arc::new(Cri::new(&containerd.socket()));
 

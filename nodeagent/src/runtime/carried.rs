@@ -4,6 +4,8 @@
 //! Imports go through containerd's own `ctr`, which Debian ships with it. CRI's image store learns of an import by an
 //! event, so an import is done only when CRI shows the image.
 
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -11,12 +13,12 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::Instant;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::Runtime;
 use super::archive::{self, Archive, Entry, ImageSource};
 use super::cri::{Cri, is_version_1};
-use crate::{command, limits};
+use crate::{blocking, command, limits, regular_file};
 
 /// The name under which containerd's configuration knows the sandbox image.
 pub const PAUSE_IMAGE: &str = "balsa.local/pause:1";
@@ -75,53 +77,70 @@ impl Importer {
         if self.shows(PAUSE_IMAGE, Some(&archive.image_id)).await {
             return Ok(());
         }
-        self.import(&archive.tar).await?;
+        self.import(Stdio::piped(), &archive.tar).await?;
         self.wait_visible(PAUSE_IMAGE, Some(&archive.image_id)).await
     }
 
-    /// Imports every `*.tar` of `folder` whose image ids the runtime lacks. A folder that is not there is empty.
+    /// Imports every `*.tar` of `folder` whose image ids the runtime lacks. A folder that is not there is empty. An archive
+    /// that cannot be imported is skipped with a warning: it must not keep the node, or the other archives, from working.
     pub async fn import_folder(&self, folder: &Path) -> Result<usize, Error> {
+        let listed = folder.to_owned();
+        let paths = blocking::run(move || archives(&listed)).await.unwrap_or_else(|error| {
+            warn!(folder = %folder.display(), %error, "image archives cannot be listed, so none is imported");
+            Vec::new()
+        });
         let mut imported = 0;
-        for path in archives(folder) {
-            imported += usize::from(self.import_file(&path).await?);
+        for path in paths {
+            match self.import_file(&path).await {
+                Ok(is_imported) => imported += usize::from(is_imported),
+                Err(error) => warn!(
+                    archive = %path.display(),
+                    error = &error as &dyn std::error::Error,
+                    "image archive skipped; replace it and restart the node agent"
+                ),
+            }
         }
         Ok(imported)
     }
 
     async fn import_file(&self, path: &Path) -> Result<bool, Error> {
-        let read = |source| Error::Read { path: path.to_path_buf(), source };
-        let content = tokio::fs::read(path).await.map_err(read)?;
-        let names = image_names(&content).map_err(read)?;
+        let opened = path.to_owned();
+        let opened = blocking::run(move || ArchiveFile::open(&opened)).await;
+        let ArchiveFile { file, names, stamp } =
+            opened.map_err(|source| Error::Read { path: path.to_owned(), source })?;
         let mut missing = false;
         for name in &names {
             missing |= !self.shows(name, None).await;
         }
         // Newer content under an old name is told by the marker beside the archive.
         let marker = path.with_extension("imported");
-        let stamp = format!("{} bytes, {:?}", content.len(), modified(path));
         let is_known = tokio::fs::read_to_string(&marker).await.is_ok_and(|text| text == stamp);
         if is_known && !missing {
             return Ok(false);
         }
-        self.import(&content).await?;
+        self.import(file.into(), &[]).await?;
         for name in &names {
             self.wait_visible(name, None).await?;
         }
-        tokio::fs::write(&marker, stamp).await.map_err(read)?;
+        if let Err(error) = tokio::fs::write(&marker, stamp).await {
+            warn!(marker = %marker.display(), %error, "the archive will be imported again at the next start");
+        }
         info!(archive = %path.display(), images = ?names, "image archive imported");
         Ok(true)
     }
 
-    async fn import(&self, tar: &[u8]) -> Result<(), Error> {
+    /// `ctr` reads the archive from `input`: a file, or a pipe into which `piped` is written.
+    async fn import(&self, input: Stdio, piped: &[u8]) -> Result<(), Error> {
         let mut ctr = Command::new("ctr");
         ctr.arg("--address").arg(&self.socket).args(["--namespace", "k8s.io", "images", "import"]);
         ctr.args(imports_by_transfer().await.then_some("--local"));
         ctr.args(["--snapshotter", self.snapshotter, "-"]);
-        ctr.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+        ctr.stdin(input).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
         let mut child = ctr.spawn().map_err(Error::StartCtr)?;
-        let mut stdin = child.stdin.take().expect("stdin is piped above");
-        let written = stdin.write_all(tar).await;
-        drop(stdin);
+        let written = match child.stdin.take() {
+            Some(mut pipe) => pipe.write_all(piped).await,
+            None => Ok(()),
+        };
         let output = child.wait_with_output().await.map_err(Error::StartCtr)?;
         if !output.status.success() || written.is_err() {
             let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
@@ -154,28 +173,50 @@ async fn imports_by_transfer() -> bool {
     said.is_ok_and(|said| !String::from_utf8_lossy(&said.stdout).split_whitespace().any(is_version_1))
 }
 
-fn archives(folder: &Path) -> Vec<PathBuf> {
-    let Ok(listing) = std::fs::read_dir(folder) else { return Vec::new() };
-    let paths = listing.flatten().map(|entry| entry.path());
-    let mut tars: Vec<_> = paths.filter(|path| path.extension().is_some_and(|ext| ext == "tar")).collect();
-    tars.sort();
-    tars
+fn archives(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths: Vec<_> = match std::fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        listing => listing?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?,
+    };
+    paths.retain(|path| path.extension().is_some_and(|ext| ext == "tar"));
+    paths.sort();
+    Ok(paths)
 }
 
-fn modified(path: &Path) -> Option<std::time::SystemTime> {
-    std::fs::metadata(path).and_then(|meta| meta.modified()).ok()
+/// An archive of which only the headers and the index were read.
+struct ArchiveFile {
+    /// Positioned at its start.
+    file: File,
+    names: Vec<String>,
+    /// Changes with the content.
+    stamp: String,
+}
+
+impl ArchiveFile {
+    fn open(path: &Path) -> io::Result<Self> {
+        // The operator may link to an archive on another disk.
+        let mut file = regular_file::open(&path.canonicalize()?)?;
+        let metadata = file.metadata()?;
+        let names = image_names(&file, metadata.len())?;
+        file.rewind()?;
+        Ok(Self { file, names, stamp: format!("{} bytes, {:?}", metadata.len(), metadata.modified().ok()) })
+    }
 }
 
 /// Names in an OCI layout's index, or in a docker archive's manifest.
-fn image_names(tar: &[u8]) -> std::io::Result<Vec<String>> {
+fn image_names(tar: &File, length: u64) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
-    for entry in tar::Archive::new(tar).entries()? {
+    for entry in tar::Archive::new(tar).entries_with_seek()? {
         let entry = entry?;
         let path = entry.path()?.to_string_lossy().into_owned();
+        if entry.raw_file_position().saturating_add(entry.header().entry_size()?) > length {
+            return Err(io::Error::other(format!("the file is truncated within {path}")));
+        }
         if path != "index.json" && path != "manifest.json" {
             continue;
         }
-        let document: serde_json::Value = serde_json::from_reader(entry)?;
+        let index = BufReader::new(entry.take(limits::IMAGE_INDEX_BYTES));
+        let document: serde_json::Value = serde_json::from_reader(index)?;
         let manifests = document["manifests"].as_array().into_iter().flatten();
         let annotated = manifests.filter_map(|m| m["annotations"]["io.containerd.image.name"].as_str());
         names.extend(annotated.map(str::to_owned));
@@ -184,4 +225,38 @@ fn image_names(tar: &[u8]) -> std::io::Result<Vec<String>> {
         names.extend(tags.filter_map(|tag| tag.as_str()).map(str::to_owned));
     }
     Ok(names)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn damaged_archives_are_skipped() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, whole) = (|name: &str| folder.path().join(name), pause_archive().unwrap().tar);
+        std::fs::write(path("in-a-blob.tar"), &whole[..3000]).unwrap();
+        std::fs::write(path("in-a-header.tar"), &whole[..100]).unwrap();
+        std::fs::write(path("text.tar"), "no archive\n".repeat(100)).unwrap();
+        std::fs::create_dir(path("folder.tar")).unwrap();
+        nix::unistd::mkfifo(&path("fifo.tar"), nix::sys::stat::Mode::S_IRWXU).unwrap();
+        for archive in archives(folder.path()).unwrap() {
+            assert!(ArchiveFile::open(&archive).is_err(), "{}", archive.display());
+        }
+        let importer = Importer::new(&path("no.sock"), "native");
+        assert_eq!(importer.import_folder(folder.path()).await.unwrap(), 0);
+    }
+
+    #[test]
+    fn an_archive_is_not_read_into_memory() {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        let mut header = tar::Header::new_gnu();
+        header.set_path("blobs/sha256/huge").unwrap();
+        header.set_size(1 << 40);
+        header.set_cksum();
+        io::Write::write_all(&mut file, header.as_bytes()).unwrap();
+        file.seek(io::SeekFrom::Current(1 << 40)).unwrap();
+        io::Write::write_all(&mut file, &pause_archive().unwrap().tar).unwrap();
+        assert_eq!(ArchiveFile::open(file.path()).unwrap().names, [PAUSE_IMAGE]);
+    }
 }
