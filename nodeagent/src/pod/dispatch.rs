@@ -3,6 +3,7 @@
 //! In: changes from the API server, sets of static pods, looks at the runtime. Out: the workers' `Desired` and signals,
 //! and a snapshot of the pods of this node for the agent's own server.
 //! A static pod whose manifest changed is another pod of the same name: it starts when the old one has ended.
+//! Invariant: a pod is static only if it came from a manifest, whatever its annotations say.
 //! Invariant: pods that only the runtime knows are ended only after every source has told all pods of this node, and only if
 //! they have a folder here or had one a moment ago: others may use the runtime, too.
 
@@ -45,8 +46,8 @@ pub struct Dispatch {
     ledger: Ledger,
     /// What the manifests say.
     static_set: Vec<Arc<Pod>>,
-    /// Mirror pods by the uid of their static pod.
-    mirrors: HashMap<String, Arc<Pod>>,
+    /// Mirror pods by namespace and name. Their hash is an annotation, which any pod can copy.
+    mirrors: HashMap<ObjectKey, Arc<Pod>>,
     /// Static pods whose mirror is being created, and whether the name came free meanwhile: the attempt under way may
     /// have met the mirror that is gone now.
     making_mirrors: HashMap<String, bool>,
@@ -129,13 +130,24 @@ impl Dispatch {
 
     fn take_change(&mut self, change: Change, shutdown: &CancellationToken) {
         match change {
-            Change::Pod(pod) if facts::is_mirror(&pod) => self.take_mirror(pod),
-            Change::Pod(pod) => self.apply(pod, shutdown),
-            Change::PodGone(pod) if facts::is_mirror(&pod) => self.mirror_gone(&pod, shutdown),
-            Change::PodGone(pod) => self.remove(facts::uid(&pod)),
+            Change::Pod(pod) if self.is_mirror(&pod) => self.take_mirror(pod),
+            Change::Pod(pod) => self.apply(from_api(pod), shutdown),
+            Change::PodGone(pod) if self.is_mirror(&pod) => self.mirror_gone(&pod, shutdown),
+            Change::PodGone(pod) => self.remove(facts::uid(&from_api(pod))),
             Change::PodsSynced => self.is_synced = true,
             Change::Reference(key) => self.tell_referrers(&key),
         }
+    }
+
+    /// A pod that already runs here does not become a mirror by an annotation: it would run on without its object.
+    fn is_mirror(&self, pod: &Pod) -> bool {
+        facts::is_mirror(pod) && !pod.metadata.uid.as_ref().is_some_and(|uid| self.pods.contains_key(uid))
+    }
+
+    /// Whether the mirror has the hash, the namespace and the name of a static pod of this node.
+    fn has_static_pod(pods: &HashMap<String, Entry>, mirror: &Pod) -> bool {
+        let pod = pods.get(facts::uid(mirror)).map(|entry| &entry.pod);
+        pod.is_some_and(|pod| facts::is_static(pod) && facts::key(pod) == facts::key(mirror))
     }
 
     fn apply(&mut self, pod: Arc<Pod>, shutdown: &CancellationToken) {
@@ -162,7 +174,10 @@ impl Dispatch {
     fn target(&self, pod: &Pod) -> Option<Target> {
         let key = facts::key(pod);
         let known = match facts::is_static(pod) {
-            true => self.mirrors.get(facts::uid(pod)).and_then(|mirror| mirror.metadata.uid.clone()),
+            true => {
+                let mirror = self.mirrors.get(&key).filter(|mirror| facts::uid(mirror) == facts::uid(pod));
+                mirror.and_then(|mirror| mirror.metadata.uid.clone())
+            }
             false => pod.metadata.uid.clone(),
         };
         known.map(|uid| Target { key, uid })
@@ -225,7 +240,7 @@ impl Dispatch {
         gone.iter().for_each(|uid| self.remove(uid));
         self.static_set = set;
         self.start_static(shutdown);
-        let stale = self.mirrors.extract_if(|uid, _| !self.pods.contains_key(uid));
+        let stale = self.mirrors.extract_if(|_, mirror| !Self::has_static_pod(&self.pods, mirror));
         let stale: Vec<_> = stale.map(|(_, mirror)| mirror).collect();
         stale.into_iter().for_each(|mirror| self.delete_mirror(mirror));
     }
@@ -266,11 +281,11 @@ impl Dispatch {
 
     fn take_mirror(&mut self, mirror: Arc<Pod>) {
         let uid = facts::uid(&mirror).to_owned();
-        let is_wanted = self.pods.contains_key(&uid) || !self.knows_static;
+        let is_wanted = Self::has_static_pod(&self.pods, &mirror) || !self.knows_static;
         if !is_wanted || mirror.metadata.deletion_timestamp.is_some() {
             return self.delete_mirror(mirror);
         }
-        self.mirrors.insert(uid.clone(), mirror);
+        self.mirrors.insert(facts::key(&mirror), mirror);
         if let Some(entry) = self.pods.get(&uid) {
             let target = self.target(&entry.pod);
             entry.handle.desired.send_modify(|desired| desired.target = target);
@@ -291,8 +306,11 @@ impl Dispatch {
 
     /// The name is free: for the same pod again, or for the one that took its place while we were away.
     fn mirror_gone(&mut self, mirror: &Pod, shutdown: &CancellationToken) {
-        self.mirrors.remove(facts::uid(mirror));
         let key = facts::key(mirror);
+        // The event of a replaced mirror may come after that of its successor.
+        if self.mirrors.get(&key).is_some_and(|known| known.metadata.uid == mirror.metadata.uid) {
+            self.mirrors.remove(&key);
+        }
         let now = self.static_set.iter().find(|pod| facts::key(pod) == key).cloned();
         let runs = |pod: &Arc<Pod>| self.pods.get(facts::uid(pod)).is_some_and(|entry| !entry.is_removed);
         if let Some(pod) = now.filter(runs) {
@@ -358,4 +376,14 @@ impl Dispatch {
         let pods = self.pods.values().map(|entry| (facts::key(&entry.pod), entry.pod.clone())).collect();
         self.snapshot.send_replace(Arc::new(pods));
     }
+}
+
+/// The rest of the agent reads a pod's source and identity from annotations, so those of the pod's author are overruled.
+fn from_api(mut pod: Arc<Pod>) -> Arc<Pod> {
+    if facts::is_static(&pod) || facts::is_mirror(&pod) {
+        let annotations = Arc::make_mut(&mut pod).metadata.annotations.get_or_insert_default();
+        annotations.insert(facts::CONFIG_SOURCE.to_owned(), facts::API_SOURCE.to_owned());
+        annotations.remove(facts::CONFIG_MIRROR);
+    }
+    pod
 }

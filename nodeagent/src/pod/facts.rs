@@ -13,6 +13,8 @@ use sha2::{Digest, Sha256};
 
 /// Where a pod comes from; on static pods.
 pub const CONFIG_SOURCE: &str = "kubernetes.io/config.source";
+/// Its value on a pod from the API server.
+pub(crate) const API_SOURCE: &str = "api";
 /// A static pod's hash, on itself and on its mirror.
 pub const CONFIG_HASH: &str = "kubernetes.io/config.hash";
 /// Marks a mirror pod.
@@ -87,8 +89,9 @@ pub fn is_mirror(pod: &Pod) -> bool {
     annotation(pod, CONFIG_MIRROR).is_some()
 }
 
+/// Only for pods that have passed the dispatcher, which overrules the annotation on pods from the API server.
 pub fn is_static(pod: &Pod) -> bool {
-    annotation(pod, CONFIG_SOURCE).is_some_and(|source| source != "api")
+    annotation(pod, CONFIG_SOURCE).is_some_and(|source| source != API_SOURCE)
 }
 
 pub fn spec(pod: &Pod) -> &PodSpec {

@@ -60,6 +60,8 @@ mod hooks_test;
 #[cfg(test)]
 mod plan_test;
 #[cfg(test)]
+mod source_test;
+#[cfg(test)]
 mod status_test;
 #[cfg(test)]
 mod worker_test;

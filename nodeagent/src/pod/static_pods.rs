@@ -95,6 +95,8 @@ fn parse(text: &str, node_name: &str) -> Result<Pod, String> {
     metadata.namespace.get_or_insert_with(|| "default".to_owned());
     metadata.uid = Some(hash.clone());
     let annotations = metadata.annotations.get_or_insert_default();
+    // A manifest that was copied from a mirror would take the identity of that pod.
+    annotations.remove(facts::CONFIG_MIRROR);
     annotations.insert(facts::CONFIG_SOURCE.to_owned(), "file".to_owned());
     annotations.insert(facts::CONFIG_HASH.to_owned(), hash);
     if metadata.name.is_none() {

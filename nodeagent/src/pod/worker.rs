@@ -192,6 +192,11 @@ impl Worker {
         if self.is_new && shutdown.run_until_cancelled(self.admit()).await.is_none() {
             return;
         }
+        // A start time in the status skips admission, but only a folder proves that the pod has run on this node.
+        let is_unproven = !self.is_new && !self.memory.needs_release && !facts::is_terminal(&self.pod);
+        if is_unproven && let Some(refusal) = self.forbidden_sysctl() {
+            self.refuse(refusal);
+        }
         self.memory.needs_release |= self.shared.devices.holds(facts::uid(&self.pod));
         loop {
             self.take_desired();
@@ -215,9 +220,7 @@ impl Worker {
     }
 
     async fn admit(&mut self) {
-        let shared = &self.shared;
-        let forbidden = shared.sysctls.refusal(&self.pod).map(|it| Refusal::new(sysctls::FORBIDDEN, it));
-        let verdict = match forbidden.or(self.unenforceable().await) {
+        let verdict = match self.forbidden_sysctl().or(self.unenforceable().await) {
             Some(refusal) => Err(refusal),
             None => tokio::select! {
                 biased;
@@ -225,11 +228,19 @@ impl Worker {
                 verdict = self.take_share() => verdict,
             },
         };
-        if let Err(Refusal { reason, message }) = verdict {
-            self.ticket.release();
-            self.event(Level::Warning, &reason, message.clone());
-            (self.memory.refusal_reason, self.memory.refusal) = (reason, Some(message));
+        if let Err(refusal) = verdict {
+            self.refuse(refusal);
         }
+    }
+
+    fn forbidden_sysctl(&self) -> Option<Refusal> {
+        self.shared.sysctls.refusal(&self.pod).map(|message| Refusal::new(sysctls::FORBIDDEN, message))
+    }
+
+    fn refuse(&mut self, Refusal { reason, message }: Refusal) {
+        self.ticket.release();
+        self.event(Level::Warning, &reason, message.clone());
+        (self.memory.refusal_reason, self.memory.refusal) = (reason, Some(message));
     }
 
     async fn take_share(&self) -> Result<(), Refusal> {
