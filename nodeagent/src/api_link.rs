@@ -5,7 +5,8 @@
 //!
 //! Contract: reads of ConfigMaps and Secrets are served from a watch of that one object, which starts at the first
 //! read and ends when no pod refers to it; a change of it is told as [`Change::Reference`]. When the API server is
-//! away, reads answer what was last seen, and nothing is ever reported as gone because of it.
+//! away, reads answer what was last seen, and nothing is ever reported as gone because of it: before the first
+//! answer, the `try_` reads fail with [`Unsynced`].
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -53,6 +54,13 @@ pub struct References {
     pub secrets: HashSet<ObjectKey>,
 }
 
+/// The API server has not answered yet, so it is not known whether the object exists.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("failed to sync {kind} cache: no answer from the API server in {} s", limits::REFERENCE_SYNC.as_secs())]
+pub struct Unsynced {
+    kind: &'static str,
+}
+
 /// What a node asks of its control plane. The defaults are the answers of a node that has none.
 #[async_trait]
 pub trait ApiLink: Send + Sync + 'static {
@@ -76,11 +84,22 @@ pub trait ApiLink: Send + Sync + 'static {
     async fn secret(&self, _key: &ObjectKey) -> Option<Arc<Secret>> {
         None
     }
+    /// `None` only if the API server says that there is no such object.
+    async fn try_config_map(&self, key: &ObjectKey) -> Result<Option<Arc<ConfigMap>>, Unsynced> {
+        Ok(self.config_map(key).await)
+    }
+    async fn try_secret(&self, key: &ObjectKey) -> Result<Option<Arc<Secret>>, Unsynced> {
+        Ok(self.secret(key).await)
+    }
     /// Ends the watches of everything else.
     fn retain(&self, _references: &References) {}
     /// Services of the namespace, and of `default` for the API server's own.
     async fn services(&self, _namespace: &str) -> Vec<Arc<Service>> {
         Vec::new()
+    }
+    /// The same, but fails until the API server has sent the whole list once.
+    async fn try_services(&self, namespace: &str) -> Result<Vec<Arc<Service>>, Unsynced> {
+        Ok(self.services(namespace).await)
     }
     async fn service_account(&self, _key: &ObjectKey) -> Result<ServiceAccount, Error> {
         nobody()
@@ -275,10 +294,11 @@ impl<K: Resource> Following<K> {
         Self { client, changes, news: Default::default(), followed: Mutex::default() }
     }
 
-    async fn get(&self, key: &ObjectKey) -> Option<Arc<K>> {
+    async fn get(&self, key: &ObjectKey, kind: &'static str) -> Result<Option<Arc<K>>, Unsynced> {
         let store = self.store(key);
         tokio::time::timeout(limits::REFERENCE_SYNC, store.wait_synced()).await.ok();
-        store.get(key)
+        // The wait also ends when the watch is stopped.
+        store.is_synced().then(|| store.get(key)).ok_or(Unsynced { kind })
     }
 
     fn store(&self, key: &ObjectKey) -> Store<K> {
@@ -390,11 +410,19 @@ impl ApiLink for Link {
     }
 
     async fn config_map(&self, key: &ObjectKey) -> Option<Arc<ConfigMap>> {
-        self.config_maps.get(key).await
+        self.try_config_map(key).await.ok().flatten()
+    }
+
+    async fn try_config_map(&self, key: &ObjectKey) -> Result<Option<Arc<ConfigMap>>, Unsynced> {
+        self.config_maps.get(key, "configmap").await
     }
 
     async fn secret(&self, key: &ObjectKey) -> Option<Arc<Secret>> {
-        self.secrets.get(key).await
+        self.try_secret(key).await.ok().flatten()
+    }
+
+    async fn try_secret(&self, key: &ObjectKey) -> Result<Option<Arc<Secret>>, Unsynced> {
+        self.secrets.get(key, "secret").await
     }
 
     fn retain(&self, references: &References) {
@@ -403,12 +431,19 @@ impl ApiLink for Link {
     }
 
     async fn services(&self, namespace: &str) -> Vec<Arc<Service>> {
+        self.try_services(namespace).await.unwrap_or_default()
+    }
+
+    async fn try_services(&self, namespace: &str) -> Result<Vec<Arc<Service>>, Unsynced> {
         tokio::time::timeout(limits::REFERENCE_SYNC, self.services.wait_synced()).await.ok();
+        if !self.services.is_synced() {
+            return Err(Unsynced { kind: "service" });
+        }
         let mut services = self.services.by_index("namespace", namespace);
         if namespace != "default" {
             services.extend(self.services.get(&ObjectKey::new("default", "kubernetes")));
         }
-        services.iter().filter_map(|service| service.unpack()).collect()
+        Ok(services.iter().filter_map(|service| service.unpack()).collect())
     }
 
     async fn service_account(&self, key: &ObjectKey) -> Result<ServiceAccount, Error> {
@@ -501,7 +536,7 @@ impl ApiLink for Link {
     }
 
     async fn followed_node(&self, name: &str) -> Option<Arc<Node>> {
-        self.nodes.get(&ObjectKey::new("", name)).await
+        self.nodes.get(&ObjectKey::new("", name), "node").await.ok().flatten()
     }
 
     fn node_changes(&self) -> tokio::sync::watch::Receiver<()> {

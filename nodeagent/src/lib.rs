@@ -57,6 +57,9 @@ pub mod serve;
 mod shutdown;
 pub mod volume;
 
+#[cfg(test)]
+mod absence_test;
+
 pub mod announce;
 pub mod dns;
 pub mod dual_stack;

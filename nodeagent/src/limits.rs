@@ -192,6 +192,11 @@ pub const REGISTER_RETRY: Duration = Duration::from_millis(200);
 /// Image names in the node's status (stock `nodeStatusMaxImages`).
 pub const NODE_STATUS_IMAGES: usize = 50;
 
+/// A static pod's manifest (upstream's limit).
+pub(crate) const MANIFEST_BYTES: u64 = 10 << 20;
+/// At the start, manifests that cannot be read are tried this often, a second apart, before the node goes on without them.
+pub(crate) const STATIC_POD_TRIES: usize = 30;
+
 /// Waiting for the first answer about a ConfigMap or Secret.
 pub const REFERENCE_SYNC: Duration = Duration::from_secs(10);
 /// Service account tokens: asked for again at this part of their life (and after 24 h at the latest, as in stock).

@@ -16,7 +16,7 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
     let config = &network::cni::folders::recalled(config).await;
     crate::eviction::spare::release_if_full(&config.root_dir).await;
     let removed = match &config.runtime {
-        RuntimeChoice::Supervised(containerd) if containerd.folder.exists() => {
+        RuntimeChoice::Supervised(containerd) if containerd.folder.try_exists().unwrap_or(true) => {
             let daemon = Containerd::start(containerd.clone()).await?;
             let removed = remove_pods(&Cri::new(&daemon.socket()), |_| true).await;
             let socket = daemon.socket();
@@ -53,7 +53,7 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
 /// What the agent and its containerd mount. Anything else below the node's folder, such as a disk for it, is the operator's.
 fn unmount(config: &Config) -> std::io::Result<()> {
     let paths = config.paths();
-    for uid in paths.pod_uids() {
+    for uid in paths.try_pod_uids()? {
         volume::mounts::unmount_below(&paths.pod(&uid))?;
     }
     volume::mounts::unmount_below(&paths.csi_staging())?;

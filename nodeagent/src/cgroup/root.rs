@@ -4,6 +4,7 @@ use std::path::Path;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::{Driver, Hierarchy, Tree};
 use crate::config::Config;
@@ -21,7 +22,9 @@ struct Record {
 
 /// Refuses another root or driver while pods run: the runtime could not start a container in their sandboxes.
 pub fn claim(config: &Config) -> Result<(), Error> {
-    let (old, uids) = (read(&config.root_dir).tree(), config.paths().pod_uids());
+    let paths = config.paths();
+    let uids = paths.try_pod_uids().map_err(|source| Error::Read { path: paths.pods(), source })?;
+    let old = read(&config.root_dir)?.tree();
     let new =
         Tree { driver: config.cgroup_driver, root: config.resources.cgroups.root.clone(), ..old.clone() };
     for used in old.with_each_driver().iter().filter(|tree| uids.iter().any(|uid| tree.processes(uid) > 0)) {
@@ -48,7 +51,12 @@ pub fn claim(config: &Config) -> Result<(), Error> {
 
 /// Removes the groups of a node whose pods have ended.
 pub async fn remove(config: &Config) {
-    let record = read(&config.root_dir);
+    let record = match read(&config.root_dir) {
+        Ok(record) => record,
+        Err(error) => {
+            return warn!(error = &error as &dyn std::error::Error, "the node's cgroups were not removed");
+        }
+    };
     let tree = record.tree();
     join_all(config.paths().pod_uids().iter().map(|uid| tree.remove_pod(uid))).await;
     tree.remove_classes().await;
@@ -57,8 +65,14 @@ pub async fn remove(config: &Config) {
     }
 }
 
-fn read(root_dir: &Path) -> Record {
-    serde_json::from_slice(&std::fs::read(root_dir.join(FILE)).unwrap_or_default()).unwrap_or_default()
+/// A file that a power cut has left incomplete counts as none: no pod runs after a reboot.
+fn read(root_dir: &Path) -> Result<Record, Error> {
+    let path = root_dir.join(FILE);
+    match std::fs::read(&path) {
+        Ok(bytes) => Ok(serde_json::from_slice(&bytes).unwrap_or_default()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Record::default()),
+        Err(source) => Err(Error::Read { path, source }),
+    }
 }
 
 impl Record {

@@ -53,7 +53,9 @@ impl Records {
 
     /// Blocks.
     pub fn load(&self) -> Result<(), Error> {
-        for uid in self.paths.pod_uids() {
+        for uid in
+            self.paths.try_pod_uids().map_err(|source| Error::Read { path: self.paths.pods(), source })?
+        {
             if let Some(record) = state_file::read(&self.file(&uid))? {
                 self.all.send_modify(|all| drop(all.insert(uid, Arc::new(record))));
             }

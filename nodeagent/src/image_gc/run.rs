@@ -34,7 +34,8 @@ impl Collector {
     pub fn new(config: &Config, shared: Arc<Shared>, pods: watch::Receiver<Pods>) -> Self {
         let record = Record::under(&config.root_dir);
         let is_own = matches!(config.runtime, RuntimeChoice::Supervised(_));
-        let is_upgraded = is_own && shared.paths.pods().exists() && !record.folder.exists();
+        let is_upgraded =
+            is_own && shared.paths.pods().exists() && matches!(record.folder.try_exists(), Ok(false));
         Self { shared, pods, policy: config.resources.image_gc, record, is_upgraded }
     }
 

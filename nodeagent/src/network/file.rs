@@ -36,13 +36,16 @@ pub async fn remove(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// Names and paths, sorted. A folder that cannot be read has none.
-pub async fn list(folder: &Path) -> Vec<(String, PathBuf)> {
+/// Names and paths, sorted. A missing folder has none.
+pub async fn list(folder: &Path) -> io::Result<Vec<(String, PathBuf)>> {
     let mut found = Vec::new();
-    let Ok(mut entries) = fs::read_dir(folder).await else { return found };
-    while let Ok(Some(entry)) = entries.next_entry().await {
+    let mut entries = match fs::read_dir(folder).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(found),
+        opened => opened?,
+    };
+    while let Some(entry) = entries.next_entry().await? {
         found.push((entry.file_name().to_string_lossy().into_owned(), entry.path()));
     }
     found.sort();
-    found
+    Ok(found)
 }

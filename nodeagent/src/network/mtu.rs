@@ -17,7 +17,7 @@ use super::{BRIDGE, Error};
 pub async fn adjust_pods(netlink: &Netlink, state_directory: &Path, mtu: u32) -> Result<(), Error> {
     let leases = Lease::list(state_directory).await;
     let mut result = Ok(());
-    for attachment in Attachment::list(Path::new(CACHE_DIR), NETWORK_NAME).await {
+    for attachment in Attachment::list(Path::new(CACHE_DIR), NETWORK_NAME).await.unwrap_or_default() {
         if leases.iter().any(|lease| lease.sandbox_id == attachment.container_id) {
             result = result.and(adjust(netlink, &attachment, mtu).await);
         }

@@ -357,7 +357,10 @@ impl Worker {
             NotStarted::new(reason, message)
         };
         let mut by_runtime = volume::image::ByRuntime::default();
-        for (target, wanted) in volume::image::missing(&shared.volumes, &self.pod, spec) {
+        let missing = volume::image::missing(&shared.volumes, &self.pod, spec).await;
+        for (target, wanted) in
+            missing.map_err(|error| failed("ImageVolumeMountFailed", error.to_string()))?
+        {
             let id = shared.images.ensure(&self.pod, &wanted, &sandbox_config).await?.id;
             if by_runtime.takes(shared.runtime.as_ref(), &target, &id).await {
                 continue;

@@ -326,11 +326,11 @@ impl Dispatch {
             return;
         }
         // Once: later a folder goes with its pod.
-        let left = if std::mem::replace(&mut self.has_swept, true) {
-            Vec::new()
-        } else {
-            self.shared.paths.pod_uids()
-        };
+        let left = if self.has_swept { Ok(Vec::new()) } else { self.shared.paths.try_pod_uids() };
+        self.has_swept = left.is_ok();
+        let left = left
+            .inspect_err(|error| warn!(%error, "the folders of pods cannot be listed"))
+            .unwrap_or_default();
         for uid in seen.all.into_iter().chain(left) {
             let is_orphan = !self.pods.contains_key(&uid)
                 && (self.shared.paths.holds(&uid) || self.lately_ended.contains(&uid));

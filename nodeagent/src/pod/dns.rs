@@ -23,7 +23,13 @@ pub struct ClusterDns {
 
 /// Reads the node's file; a node without one has no resolver to offer.
 pub fn node_resolver(path: &Path) -> DnsConfig {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let bytes = std::fs::read(path).unwrap_or_else(|error| {
+        if error.kind() != std::io::ErrorKind::NotFound {
+            tracing::warn!(path = %path.display(), %error, "pods get no name server or search domain of the node");
+        }
+        Vec::new()
+    });
+    let text = String::from_utf8_lossy(&bytes);
     let mut config = DnsConfig::default();
     for line in text.lines() {
         let mut words = line.split_whitespace();

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ExecAction, Po
 
 use super::expand::{Budget, TooLarge, expanded_len};
 use super::{downward, facts};
-use crate::api_link::ApiLink;
+use crate::api_link::{ApiLink, Unsynced};
 
 /// Why a container cannot be configured; the text of its waiting state.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -22,6 +22,8 @@ pub enum Error {
     Unsupported { name: String, source_name: &'static str },
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
+    #[error(transparent)]
+    Unsynced(#[from] Unsynced),
 }
 
 pub struct EnvInput<'a> {
@@ -59,7 +61,12 @@ pub async fn environment(
 ) -> Result<BTreeMap<String, String>, Error> {
     let mut environment = Environment { variables: BTreeMap::new(), budget: Budget::new() };
     let links = facts::spec(input.pod).enable_service_links != Some(false);
-    for service in link.services(facts::namespace(input.pod)).await {
+    let services = match link.try_services(facts::namespace(input.pod)).await {
+        // A static pod may be the API server.
+        Err(_) if facts::is_static(input.pod) => Vec::new(),
+        listed => listed?,
+    };
+    for service in services {
         let is_apiserver = service.metadata.name.as_deref() == Some("kubernetes")
             && service.metadata.namespace.as_deref() == Some("default");
         if links || is_apiserver {
@@ -107,14 +114,14 @@ async fn env_from(
         let prefix = source.prefix.as_deref().unwrap_or_default();
         let mut add = |key: &String, value: String| environment.set(format!("{prefix}{key}"), value);
         if let Some(reference) = &source.config_map_ref {
-            match link.config_map(&ObjectKey::new(namespace, &reference.name)).await {
+            match link.try_config_map(&ObjectKey::new(namespace, &reference.name)).await? {
                 Some(map) => map.data.iter().flatten().try_for_each(|(k, v)| add(k, v.clone()))?,
                 None if reference.optional == Some(true) => {}
                 None => return Err(not_found("configmap", &reference.name)),
             }
         }
         if let Some(reference) = &source.secret_ref {
-            match link.secret(&ObjectKey::new(namespace, &reference.name)).await {
+            match link.try_secret(&ObjectKey::new(namespace, &reference.name)).await? {
                 Some(secret) => {
                     secret.data.iter().flatten().try_for_each(|(k, v)| add(k, text(&v.0)))?;
                 }
@@ -157,7 +164,7 @@ async fn from_source(
         return Ok(Some(value));
     }
     if let Some(from) = &source.config_map_key_ref {
-        let map = link.config_map(&ObjectKey::new(namespace, &from.name)).await;
+        let map = link.try_config_map(&ObjectKey::new(namespace, &from.name)).await?;
         let value = map.as_ref().and_then(|map| map.data.as_ref()?.get(&from.key).cloned());
         return match (value, map, from.optional == Some(true)) {
             (Some(value), _, _) => Ok(Some(value)),
@@ -167,7 +174,7 @@ async fn from_source(
         };
     }
     if let Some(from) = &source.secret_key_ref {
-        let secret = link.secret(&ObjectKey::new(namespace, &from.name)).await;
+        let secret = link.try_secret(&ObjectKey::new(namespace, &from.name)).await?;
         let value =
             secret.as_ref().and_then(|secret| secret.data.as_ref()?.get(&from.key).map(|v| text(&v.0)));
         return match (value, secret, from.optional == Some(true)) {

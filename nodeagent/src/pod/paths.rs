@@ -1,5 +1,6 @@
 //! Where a pod's files are on the node; the stock layout, so that tools find them.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use k8s_openapi::api::core::v1::Pod;
@@ -91,16 +92,39 @@ impl Paths {
         attempts.max().map_or(0, |last| last.saturating_add(1))
     }
 
-    /// Uids of the pods that have a folder here.
+    /// Uids of the pods that have a folder here; none if the folders cannot be listed.
     pub fn pod_uids(&self) -> Vec<String> {
-        let listing = std::fs::read_dir(self.pods()).into_iter().flatten().flatten();
-        listing.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+        self.try_pod_uids().unwrap_or_default()
+    }
+
+    pub(crate) fn try_pod_uids(&self) -> io::Result<Vec<String>> {
+        let mut uids = Vec::new();
+        match std::fs::read_dir(self.pods()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            listing => {
+                for entry in listing? {
+                    uids.extend(entry?.file_name().into_string());
+                }
+            }
+        }
+        Ok(uids)
     }
 
     /// Whether the pod is, or was, one of this node: its folder is the proof. A uid comes from labels that anybody may have
     /// written in a runtime that others use, too; one that is empty or a path has no folder.
     pub fn holds(&self, uid: &str) -> bool {
-        is_name(uid) && self.pod(uid).is_dir()
+        self.try_holds(uid).unwrap_or(false)
+    }
+
+    /// For callers that take `false` to mean that nothing is left to clean up.
+    pub(crate) fn try_holds(&self, uid: &str) -> io::Result<bool> {
+        if !is_name(uid) {
+            return Ok(false);
+        }
+        match std::fs::metadata(self.pod(uid)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            found => Ok(found?.is_dir()),
+        }
     }
 
     /// By the uid alone, which ends the names of log folders, when nothing else is known of the pod any more.

@@ -2,7 +2,10 @@
 //!
 //! The folder is read at start and after every change that inotify tells. A pod's identity is a hash of its manifest, so
 //! an edited manifest is another pod. Each gets a mirror pod on the API server, which only shows it.
+//! A manifest that cannot be read is not taken for a deleted one.
 
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -18,7 +21,18 @@ use tracing::{debug, warn};
 
 use super::facts;
 use crate::api_link::ApiLink;
-use crate::limits;
+use crate::{blocking, limits};
+
+type Changes = inotify::EventStream<Vec<u8>>;
+
+/// The folder as it was last read.
+struct Manifests {
+    folder: PathBuf,
+    node_name: String,
+    pods: BTreeMap<PathBuf, Arc<Pod>>,
+    /// False: a read failed, and the pods concerned are those of the read before.
+    is_complete: bool,
+}
 
 /// Sends the whole set at start and after each change.
 pub async fn run(
@@ -27,17 +41,25 @@ pub async fn run(
     sets: mpsc::Sender<Vec<Arc<Pod>>>,
     shutdown: CancellationToken,
 ) {
-    let watch = watch(&folder);
-    if sets.send(read(&folder, &node_name)).await.is_err() {
-        return;
-    }
-    let mut changes = match watch {
-        Ok(changes) => changes,
-        Err(error) => return warn!(folder = %folder.display(), %error, "static pods are not watched"),
-    };
+    let watched = folder.clone();
+    let watch = blocking::run(move || watch(&watched)).await;
+    let changes =
+        watch.inspect_err(|error| warn!(folder = %folder.display(), %error, "static pods are not watched"));
+    let manifests = Manifests { folder, node_name, pods: BTreeMap::new(), is_complete: true };
+    shutdown.run_until_cancelled(follow(manifests, changes.ok(), sets)).await;
+}
+
+async fn follow(mut manifests: Manifests, mut changes: Option<Changes>, sets: mpsc::Sender<Vec<Arc<Pod>>>) {
+    // The first set ends the running pods that it lacks. But no other pod is admitted before it, so the wait has an end.
+    let mut tries_left = limits::STATIC_POD_TRIES;
     loop {
-        tokio::select! {
-            event = changes.next() => match event {
+        manifests = blocking::run(move || manifests.read()).await;
+        tries_left = if manifests.is_complete { 0 } else { tries_left.saturating_sub(1) };
+        if tries_left == 0 && sets.send(manifests.pods.values().cloned().collect()).await.is_err() {
+            return;
+        }
+        match changes.as_mut().filter(|_| manifests.is_complete) {
+            Some(changes) => match changes.next().await {
                 Some(Ok(_)) => {}
                 Some(Err(error)) => {
                     warn!(%error, "watch of static pods");
@@ -45,15 +67,13 @@ pub async fn run(
                 }
                 None => return,
             },
-            () = shutdown.cancelled() => return,
-        }
-        if sets.send(read(&folder, &node_name)).await.is_err() {
-            return;
+            None if manifests.is_complete => return,
+            None => tokio::time::sleep(limits::RELIST).await,
         }
     }
 }
 
-fn watch(folder: &Path) -> std::io::Result<inotify::EventStream<Vec<u8>>> {
+fn watch(folder: &Path) -> io::Result<Changes> {
     std::fs::create_dir_all(folder)?;
     let inotify = Inotify::init()?;
     let mask = WatchMask::CLOSE_WRITE | WatchMask::MOVED_TO | WatchMask::MOVED_FROM | WatchMask::DELETE;
@@ -61,27 +81,73 @@ fn watch(folder: &Path) -> std::io::Result<inotify::EventStream<Vec<u8>>> {
     inotify.into_event_stream(vec![0; limits::LOG_CHUNKS * 4096])
 }
 
-fn read(folder: &Path, node_name: &str) -> Vec<Arc<Pod>> {
-    let Ok(listing) = std::fs::read_dir(folder) else { return Vec::new() };
-    let mut paths: Vec<_> =
-        listing.flatten().map(|entry| entry.path()).filter(|path| is_manifest(path)).collect();
-    paths.sort();
-    let mut pods = Vec::new();
-    for path in paths {
-        match std::fs::read_to_string(&path)
-            .map_err(|error| error.to_string())
-            .and_then(|text| parse(&text, node_name))
-        {
-            Ok(pod) => pods.push(Arc::new(pod)),
-            Err(error) => warn!(path = %path.display(), error, "static pod manifest not read"),
+impl Manifests {
+    /// Blocks.
+    fn read(mut self) -> Self {
+        let was_complete = std::mem::replace(&mut self.is_complete, true);
+        let unreadable = |path: &Path, error: io::Error| {
+            if was_complete {
+                warn!(path = %path.display(), %error, "static pod manifests not read; their pods stay, and it is tried again");
+            }
+        };
+        let paths = match list(&self.folder) {
+            Ok(paths) => paths,
+            Err(error) => {
+                unreadable(&self.folder, error);
+                return Self { is_complete: false, ..self };
+            }
+        };
+        let mut earlier = std::mem::take(&mut self.pods);
+        for path in paths {
+            match content(&path).map(|bytes| bytes.map(|bytes| decode(&bytes, &self.node_name))) {
+                Ok(None) => {}
+                Ok(Some(Ok(pod))) => drop(self.pods.insert(path, Arc::new(pod))),
+                Ok(Some(Err(error))) if was_complete => {
+                    warn!(path = %path.display(), error, "static pod manifest not read")
+                }
+                Ok(Some(Err(_))) => {}
+                Err(error) => {
+                    unreadable(&path, error);
+                    self.is_complete = false;
+                    self.pods.extend(earlier.remove_entry(&path));
+                }
+            }
         }
+        self
     }
-    pods
 }
 
-fn is_manifest(path: &Path) -> bool {
-    let is_hidden = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
-    path.is_file() && !is_hidden
+/// The entries that are not hidden.
+fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths: Vec<_> = match std::fs::read_dir(folder) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Vec::new(),
+        listing => listing?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?,
+    };
+    paths.retain(|path| !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".")));
+    Ok(paths)
+}
+
+/// `None`: the entry is gone, or is no file.
+fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    let read = || {
+        if !std::fs::metadata(path)?.is_file() {
+            return Ok(None);
+        }
+        let mut bytes = Vec::new();
+        std::fs::File::open(path)?.take(limits::MANIFEST_BYTES + 1).read_to_end(&mut bytes)?;
+        io::Result::Ok(Some(bytes))
+    };
+    match read() {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        read => read,
+    }
+}
+
+fn decode(bytes: &[u8], node_name: &str) -> Result<Pod, String> {
+    if bytes.len() as u64 > limits::MANIFEST_BYTES {
+        return Err(format!("a manifest has at most {} bytes", limits::MANIFEST_BYTES));
+    }
+    parse(str::from_utf8(bytes).map_err(|error| error.to_string())?, node_name)
 }
 
 fn parse(text: &str, node_name: &str) -> Result<Pod, String> {

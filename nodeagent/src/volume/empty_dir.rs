@@ -47,7 +47,7 @@ fn make_huge(path: &Path, size: PageSize, fs_group: Option<u32>) -> Result<(), R
 }
 
 fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Result<(), Reason> {
-    if !path.exists() {
+    if !path.try_exists().map_err(io("find", path))? {
         // The folder gets its name last, so that a crash cannot leave it with the wrong mode. No volume's name has a dot.
         let draft = path.with_extension("new");
         make_dir(&draft)?;

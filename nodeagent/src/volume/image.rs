@@ -7,7 +7,8 @@ use std::sync::Arc;
 use balsa_proto::cri;
 use k8s_openapi::api::core::v1::{Container, Pod};
 
-use super::{Reason, Volumes, bind, entries, io, make_dir, mounts, sub_path};
+use super::{Reason, Volumes, bind, entries, io, mounts, sub_path};
+use crate::blocking;
 use crate::pod::container_config::absolute;
 use crate::pod::facts;
 use crate::runtime::{Runtime, features};
@@ -58,7 +59,25 @@ impl ByRuntime {
 }
 
 /// The image volumes of `container` that are not mounted yet. Each comes as a container, which is what pulls are made for.
-pub fn missing(volumes: &Volumes, pod: &Pod, container: &Container) -> Vec<(PathBuf, Container)> {
+pub async fn missing(
+    volumes: &Volumes,
+    pod: &Pod,
+    container: &Container,
+) -> Result<Vec<(PathBuf, Container)>, Reason> {
+    let mut missing = Vec::new();
+    for (target, image) in used(volumes, pod, container) {
+        let path = target.clone();
+        if !blocking::run(move || mounts::is_mount_point(&path))
+            .await
+            .map_err(io("look for a mount at", &target))?
+        {
+            missing.push((target, image));
+        }
+    }
+    Ok(missing)
+}
+
+fn used(volumes: &Volumes, pod: &Pod, container: &Container) -> Vec<(PathBuf, Container)> {
     let is_used = |name: &str| container.volume_mounts.iter().flatten().any(|mount| mount.name == name);
     let all = facts::spec(pod).volumes.iter().flatten().filter_map(|volume| {
         let source = volume.image.clone().filter(|_| is_used(&volume.name))?;
@@ -66,7 +85,7 @@ pub fn missing(volumes: &Volumes, pod: &Pod, container: &Container) -> Vec<(Path
         let target = volumes.paths.volume(facts::uid(pod), KIND, &volume.name);
         Some((target, Container { name, image, image_pull_policy, ..Container::default() }))
     });
-    all.filter(|(target, _)| !mounts::is_mount_point(target).unwrap_or(false)).collect()
+    all.collect()
 }
 
 pub async fn set_up(
@@ -78,19 +97,19 @@ pub async fn set_up(
 ) -> Result<(), Reason> {
     let work = async move {
         // A restart of the machine takes the mount and leaves the runtime's snapshot.
-        if target.exists() {
+        if tokio::fs::try_exists(&target).await.map_err(io("find", &target))? {
             runtime.unmount_image(&target).await.map_err(|error| Reason::Refused(error.message))?;
         }
-        make_dir(&target)?;
+        tokio::fs::create_dir_all(&target).await.map_err(io("create", &target))?;
         runtime.mount_image(&image_id, &target).await.map_err(|error| Reason::Refused(error.message))
     };
     volumes.locks.hold(uid).await.to_the_end(work).await
 }
 
 pub async fn tear_down(volumes: &Volumes, runtime: &dyn Runtime, uid: &str) -> Result<(), Reason> {
-    let _held = volumes.locks.hold(uid).await;
+    let held = volumes.locks.hold(uid).await;
     let folder = volumes.paths.volumes(uid).join(KIND);
-    for target in entries(&folder).map_err(io("list", &folder))? {
+    for target in held.blocking(move || entries(&folder).map_err(io("list", &folder))).await? {
         match runtime.unmount_image(&target).await {
             Err(error) if !error.is_unimplemented() => return Err(Reason::Refused(error.message)),
             Ok(()) | Err(_) => {}

@@ -41,15 +41,24 @@ pub fn unmount(path: &Path) -> io::Result<bool> {
 
 pub fn is_mount_point(path: &Path) -> io::Result<bool> {
     // The kernel lists paths without links. The last part is not resolved, because a dead server would hang the call.
-    let (Some(Ok(parent)), Some(name)) = (path.parent().map(Path::canonicalize), path.file_name()) else {
-        return Ok(false);
-    };
+    let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return Ok(false) };
+    let Some(parent) = resolved(parent)? else { return Ok(false) };
     Ok(mount_points()?.contains(&parent.join(name)))
+}
+
+/// `None`: there is no such folder.
+fn resolved(folder: &Path) -> io::Result<Option<PathBuf>> {
+    match folder.canonicalize() {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            Ok(None)
+        }
+        found => found.map(Some),
+    }
 }
 
 /// Everything that is mounted inside of `folder`; the folder itself may be somebody's own mount.
 pub fn unmount_below(folder: &Path) -> io::Result<()> {
-    let folder = &folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+    let Some(folder) = &resolved(folder)? else { return Ok(()) };
     let mut points = mount_points()?;
     points.retain(|point| point != folder && point.starts_with(folder));
     points.sort();

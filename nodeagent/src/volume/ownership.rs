@@ -25,7 +25,7 @@ pub async fn apply(site: &Site<'_>, volume: &Path) -> Result<(), Reason> {
         let root = volume.metadata().map_err(io("stat", &volume))?;
         let is_right = trusts_root && is_shared(&root, group);
         // A driver may have made the volume anew after a restart of the machine.
-        let was_applied = done.exists() && root.gid() == group;
+        let was_applied = done.try_exists().map_err(io("find", &done))? && root.gid() == group;
         if !is_right && !was_applied {
             share(&volume, group, root.dev(), 0).map_err(io("apply fsGroup to", &volume))?;
         }

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::{
 };
 
 use super::token::{self, Tokens};
-use crate::api_link::ApiLink;
+use crate::api_link::{ApiLink, Unsynced};
 use crate::limits;
 use crate::pod::downward::{self, NodeFacts};
 use crate::pod::facts;
@@ -37,6 +37,8 @@ pub enum Error {
         limits::VOLUME_FILES_BYTES >> 20
     )]
     TooLarge,
+    #[error(transparent)]
+    Unsynced(#[from] Unsynced),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,7 +151,7 @@ async fn config_map(
     files: &mut Collected<'_>,
 ) -> Result<(), Error> {
     let key = ObjectKey::new(facts::namespace(context.pod), wanted.name);
-    match context.link.config_map(&key).await {
+    match context.link.try_config_map(&key).await? {
         Some(map) => select("config", wanted, |key| config_map_key(&map, key), config_map_keys(&map), files),
         None if wanted.optional => Ok(()),
         None => Err(Error::NotFound { kind: "configmap", name: wanted.name.to_owned() }),
@@ -169,7 +171,7 @@ fn config_map_keys(map: &ConfigMap) -> Vec<String> {
 async fn secret(context: &Context<'_>, wanted: &Wanted<'_>, files: &mut Collected<'_>) -> Result<(), Error> {
     let key = ObjectKey::new(facts::namespace(context.pod), wanted.name);
     let value = |secret: &Secret, key: &str| secret.data.as_ref()?.get(key).map(|bytes| bytes.0.clone());
-    match context.link.secret(&key).await {
+    match context.link.try_secret(&key).await? {
         Some(found) => {
             let keys = found.data.iter().flatten().map(|(key, _)| key.clone()).collect();
             select("secret", wanted, |key| value(&found, key), keys, files)

@@ -13,7 +13,12 @@ impl Volumes {
         self.tokens.forget(uid);
         let held = self.locks.hold(uid).await;
         self.meters.forget(uid);
-        if !self.paths.holds(uid) {
+        let (paths, owned) = (self.paths.clone(), uid.to_owned());
+        if !held
+            .blocking(move || paths.try_holds(&owned))
+            .await
+            .map_err(super::io("find", &self.paths.pod(uid)))?
+        {
             return Ok(());
         }
         // A subPath would keep its volume's file system busy.
@@ -28,7 +33,7 @@ impl Volumes {
     /// Unmounts and removes everything of a pod on this node but its logs. Blocks. CSI volumes need [`Volumes::release`] first.
     pub fn remove(&self, uid: &str) -> io::Result<()> {
         self.tokens.forget(uid);
-        if !self.paths.holds(uid) {
+        if !self.paths.try_holds(uid)? {
             return Ok(());
         }
         clear(&self.paths, uid)?;

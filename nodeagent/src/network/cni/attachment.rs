@@ -1,5 +1,6 @@
 //! The record of one ADD, which the CNI library of containerd and CRI-O keeps until the DEL (`cniCacheV1`).
 
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
@@ -29,18 +30,23 @@ pub struct Attachment {
 }
 
 impl Attachment {
-    pub async fn list(cache: &Path, network: &str) -> Vec<Self> {
+    /// A record that cannot be read is an error, because its sandbox may be alive.
+    pub async fn list(cache: &Path, network: &str) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
-        for (name, path) in file::list(cache).await {
-            if name.starts_with(network)
-                && let Ok(bytes) = tokio::fs::read(&path).await
-                && let Ok(attachment) = serde_json::from_slice::<Self>(&bytes)
+        for (_, path) in file::list(cache).await?.into_iter().filter(|(name, _)| name.starts_with(network)) {
+            let bytes = match tokio::fs::read(&path).await {
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => {
+                    continue;
+                }
+                read => read?,
+            };
+            if let Ok(attachment) = serde_json::from_slice::<Self>(&bytes)
                 && attachment.network_name == network
             {
                 found.push(Self { path, ..attachment });
             }
         }
-        found
+        Ok(found)
     }
 
     /// The configuration as it was at the ADD.

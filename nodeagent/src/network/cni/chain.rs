@@ -55,7 +55,7 @@ impl Chain {
 
     /// The configuration that the runtime uses: the first file by name.
     pub async fn current(folders: &Folders) -> Option<Self> {
-        let mut files = file::list(&folders.conf_dir).await.into_iter();
+        let mut files = file::list(&folders.conf_dir).await.ok()?.into_iter();
         let (_, path) =
             files.find(|(name, _)| [".conf", ".conflist", ".json"].iter().any(|end| name.ends_with(end)))?;
         Self::parse(&tokio::fs::read(path).await.ok()?, folders)

@@ -81,7 +81,7 @@ async fn versions_decide_which_verbs_a_plugin_gets() {
         if let Some(chain) = Chain::of_version_1_1(&folders).await {
             chain.status().await.and(chain.collect(&[]).await).unwrap();
         }
-        let alive = &Attachment::list(root.path(), network["name"].as_str().unwrap()).await[0];
+        let alive = &Attachment::list(root.path(), network["name"].as_str().unwrap()).await.unwrap()[0];
         Chain::of(alive, &folders).unwrap().check(alive).await.unwrap();
         assert_eq!(calls(root.path()), expected, "{network}");
     }
@@ -99,6 +99,13 @@ async fn only_sandboxes_that_are_gone_are_collected() {
         fs::write(root.join("balsa").join(name), format!("{id}\r\neth0")).unwrap();
     }
     let chain = Chain::of_version_1_1(&folders).await.unwrap();
+    let unreadable = root.join("balsa-unreadable-eth0");
+    std::os::unix::fs::symlink(&unreadable, &unreadable).unwrap();
+    assert!(collect::by_plugins(&chain, &folders, &sandboxes).await.is_err());
+    assert!(collect::leases(&folders, &sandboxes).await.is_err());
+    assert_eq!(Lease::list(root).await.len(), 4);
+    fs::remove_file(unreadable).unwrap();
+
     collect::by_plugins(&chain, &folders, &sandboxes).await.unwrap();
     let valid = ["alive", "listed"].map(|id| json!({"containerID": id, "ifname": "eth0"}));
     assert_eq!(last_request(root)["cni.dev/valid-attachments"], json!(valid));

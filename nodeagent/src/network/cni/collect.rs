@@ -30,7 +30,7 @@ pub async fn leases(folders: &Folders, sandboxes: &BTreeSet<String>) -> io::Resu
 }
 
 pub async fn by_plugins(chain: &Chain, folders: &Folders, sandboxes: &BTreeSet<String>) -> io::Result<()> {
-    let attachments = Attachment::list(&folders.cache_dir, &chain.name).await;
+    let attachments = Attachment::list(&folders.cache_dir, &chain.name).await?;
     let mut valid: BTreeSet<_> = sandboxes.iter().map(|id| (id.as_str(), INTERFACE)).collect();
     for attachment in &attachments {
         if !attachment.is_gone().await {
@@ -41,7 +41,7 @@ pub async fn by_plugins(chain: &Chain, folders: &Folders, sandboxes: &BTreeSet<S
 }
 
 async fn release(lease: &Lease, folders: &Folders) -> io::Result<()> {
-    let attachments = Attachment::list(&folders.cache_dir, NETWORK_NAME).await;
+    let attachments = Attachment::list(&folders.cache_dir, NETWORK_NAME).await?;
     if let Some(attachment) = attachments.iter().find(|one| one.container_id == lease.sandbox_id) {
         if !attachment.is_gone().await {
             return Ok(());

@@ -83,10 +83,10 @@ impl Folders {
                 folder,
                 WatchMask::CREATE | WatchMask::DELETE | WatchMask::MOVE | WatchMask::MOVE_SELF,
             )?;
-            wanted.extend(file::list(folder).await);
+            wanted.extend(file::list(folder).await?);
         }
         fs::create_dir_all(links_dir).await?;
-        for (name, link) in file::list(links_dir).await {
+        for (name, link) in file::list(links_dir).await? {
             if wanted.get(&name) == Some(&fs::read_link(&link).await?) {
                 wanted.remove(&name);
             } else {

@@ -13,9 +13,10 @@ pub struct Lease {
 }
 
 impl Lease {
+    /// Leaves out what cannot be read, so that it is not freed.
     pub async fn list(state_directory: &Path) -> Vec<Self> {
         let mut leases = Vec::new();
-        for (name, path) in file::list(&state_directory.join(NETWORK_NAME)).await {
+        for (name, path) in file::list(&state_directory.join(NETWORK_NAME)).await.unwrap_or_default() {
             if name.parse::<IpAddr>().is_ok()
                 && let Ok(text) = tokio::fs::read_to_string(&path).await
             {

@@ -123,7 +123,7 @@ impl Upkeep {
 
     async fn check(&mut self, sandboxes: &[PodSandbox]) {
         let Some(network) = Chain::current(&self.folders).await else { return };
-        for attachment in Attachment::list(&self.folders.cache_dir, &network.name).await {
+        for attachment in Attachment::list(&self.folders.cache_dir, &network.name).await.unwrap_or_default() {
             if let Some(sandbox) = sandboxes.iter().find(|sandbox| sandbox.id == attachment.container_id)
                 && sandbox.state() == PodSandboxState::SandboxReady
                 && !self.checked.contains(&sandbox.id)
