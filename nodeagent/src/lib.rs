@@ -55,6 +55,7 @@ pub mod rotation;
 pub mod runtime;
 pub mod serve;
 mod shutdown;
+mod state_file;
 pub mod volume;
 
 #[cfg(test)]

@@ -17,7 +17,6 @@ mod plugin;
 mod pod_resources;
 mod records;
 mod shared_pool;
-mod state_file;
 
 #[cfg(test)]
 mod devices_test;
@@ -25,6 +24,10 @@ mod devices_test;
 mod test_plugin;
 #[cfg(test)]
 mod testing;
+
+/// The remedy for a damaged state file.
+const DRAIN: &str =
+    "remove the file, and then drain this node, because it no longer knows which devices are in use";
 
 mod wire {
     pub mod v1beta1 {

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::claims::ClaimUse;
-use super::state_file;
 use super::wire::v1beta1::Edits;
 use crate::error::Error;
 use crate::placement::Seat;
 use crate::pod::paths::Paths;
+use crate::state_file;
 use crate::volume::locks::{Held, Locks};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ impl Records {
         for uid in
             self.paths.try_pod_uids().map_err(|source| Error::Read { path: self.paths.pods(), source })?
         {
-            if let Some(record) = state_file::read(&self.file(&uid))? {
+            if let Some(record) = state_file::read(&self.file(&uid), super::DRAIN)? {
                 self.all.send_modify(|all| drop(all.insert(uid, Arc::new(record))));
             }
         }

@@ -20,12 +20,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
 use super::client::Plugin;
-use crate::devices::state_file;
 use crate::devices::wire::v1beta1::DeviceList;
 use crate::error::Error;
 use crate::limits;
 use crate::placement::NodeMask;
 use crate::pod::facts;
+use crate::state_file;
 
 pub struct Inventory {
     pub(super) resources: watch::Sender<Resources>,
@@ -101,7 +101,7 @@ impl Inventory {
 
     /// Blocks.
     pub fn load(&self) -> Result<(), Error> {
-        let names: Vec<String> = state_file::read(&self.file)?.unwrap_or_default();
+        let names: Vec<String> = state_file::read(&self.file, crate::devices::DRAIN)?.unwrap_or_default();
         let state = State::Awaited { until: Instant::now() + limits::PLUGIN_RETURN };
         let awaited =
             |name: &String| Resource { name: name.clone(), devices: Arc::default(), state: state.clone() };

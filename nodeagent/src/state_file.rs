@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use serde::Serialize;
@@ -9,12 +10,11 @@ use serde::de::DeserializeOwned;
 
 use crate::error::Error;
 
-pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
+/// `remedy` tells the operator what to do about a damaged file.
+pub fn read<T: DeserializeOwned>(path: &Path, remedy: &str) -> Result<Option<T>, Error> {
     match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| Error::Parse {
-            path: path.to_owned(),
-            message: format!("{error}; remove the file, and then drain this node, because it no longer knows which devices are in use"),
-        }),
+        Ok(bytes) => serde_json::from_slice(&bytes)
+            .map_err(|error| Error::Parse { path: path.to_owned(), message: format!("{error}; {remedy}") }),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
         Err(source) => Err(Error::Read { path: path.to_owned(), source }),
     }
@@ -23,7 +23,7 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
 pub fn write(path: &Path, value: &impl Serialize) -> io::Result<()> {
     let (folder, draft) = (path.with_file_name(""), path.with_extension("new"));
     fs::create_dir_all(&folder)?;
-    let mut file = File::create(&draft)?;
+    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
     file.write_all(&serde_json::to_vec(value)?)?;
     file.sync_all()?;
     fs::rename(draft, path)?;
