@@ -1,4 +1,4 @@
-//! A JSON file that is either the old or the new one after a power cut. Both functions block.
+//! A JSON file that is either the old or the new one after a power cut. Every function blocks.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -28,4 +28,12 @@ pub fn write(path: &Path, value: &impl Serialize) -> io::Result<()> {
     file.sync_all()?;
     fs::rename(draft, path)?;
     File::open(folder)?.sync_all()
+}
+
+/// [`read`] for callers whose error is one line of text.
+pub fn read_io<T: DeserializeOwned>(path: &Path, remedy: &str) -> io::Result<Option<T>> {
+    read(path, remedy).map_err(|error| match &error {
+        Error::Read { source, .. } => io::Error::new(source.kind(), format!("{error}: {source}")),
+        _ => io::Error::other(error.to_string()),
+    })
 }

@@ -4,12 +4,13 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
 use serde_json::{from_value, json};
 
 use super::mounts_test::in_own_namespace;
-use super::provisioned;
 use super::testing::{Api, claiming, pod};
+use super::{mounts, provisioned};
 
 /// The runtime's threads inherit the namespace.
 fn with_mounts(test: impl AsyncFnOnce(&Path) + Send + 'static) {
@@ -67,6 +68,111 @@ fn a_provisioned_folder_outlives_its_pods_and_goes_only_if_it_is_ours_and_unused
         assert!(data.join("file").exists());
         provisioned::answer(&volumes, "").await.unwrap();
         assert!(!data.parent().unwrap().exists() && foreign.exists());
+    });
+}
+
+/// A node whose `local-volumes` is a mount of the folder `disk`.
+struct Pool<'a> {
+    root: &'a Path,
+    api: Arc<Api>,
+}
+
+impl<'a> Pool<'a> {
+    fn new(root: &'a Path) -> Self {
+        let api = Api::with_volume(json!({}));
+        let annotations = json!({ "pv.kubernetes.io/provisioned-by": "volumes.balsa.local" });
+        api.patch("volume", json!({ "metadata": { "annotations": annotations } }));
+        ["disk", "local-volumes"].iter().try_for_each(|name| fs::create_dir(root.join(name))).unwrap();
+        let pool = Self { root, api };
+        pool.mount_disk();
+        pool
+    }
+
+    fn mount_disk(&self) {
+        mounts::bind(&self.root.join("disk"), &self.root.join("local-volumes")).unwrap();
+    }
+
+    fn unmount_disk(&self) {
+        assert!(mounts::unmount(&self.root.join("local-volumes")).unwrap());
+    }
+
+    /// As the version without records made it.
+    fn old_volume(&self, name: &str) {
+        let folder = self.root.join("disk").join(name);
+        fs::create_dir_all(folder.join("data")).unwrap();
+        fs::write(folder.join("made-by-balsa"), "").unwrap();
+        fs::write(folder.join("data/file"), "kept").unwrap();
+    }
+
+    /// A new agent mounts the volume for the pod `a`, which reads its file, writes it and goes.
+    async fn read(&self, name: &str) -> Result<String, String> {
+        self.api.patch("claim", json!({ "spec": { "volumeName": name } }));
+        let data = self.root.join("local-volumes").join(name).join("data");
+        self.api.patch("volume", json!({ "spec": { "local": { "path": data } } }));
+        let volumes = self.api.volumes(self.root);
+        let mounted = volumes.mount(&claiming("a"), &[]).await.map_err(|error| error.to_string())?;
+        let file = mounted.paths["v"].join("file");
+        let found = fs::read_to_string(&file).unwrap_or_default();
+        fs::write(file, "kept").unwrap();
+        volumes.remove("a").unwrap();
+        Ok(found)
+    }
+
+    async fn reclaim(&self, name: &str) -> String {
+        let key = format!("reclaim.volumes.balsa.local/{name}");
+        self.api.patch("node", json!({ "metadata": { "annotations": { &key: "requested" } } }));
+        provisioned::answer(&self.api.volumes(self.root), "").await.unwrap();
+        self.api.at("/node/metadata/annotations")[key].as_str().unwrap().to_owned()
+    }
+}
+
+#[test]
+fn no_volume_is_made_or_reported_as_deleted_while_the_disk_is_not_mounted() {
+    with_mounts(async |root| {
+        let pool = Pool::new(root);
+        pool.old_volume("pvc-old");
+        provisioned::open(&pool.api.volumes(root)).await;
+        assert_eq!(pool.read("pvc-1").await.unwrap(), "");
+
+        pool.unmount_disk();
+        for (name, words) in
+            [("pvc-1", "is missing"), ("pvc-old", "is missing"), ("pvc-new", "is not mounted")]
+        {
+            let error = pool.read(name).await.unwrap_err();
+            assert!(error.contains(words), "{name}: {error}");
+        }
+        assert!(pool.reclaim("pvc-1").await.contains("is not mounted"));
+        assert_eq!(fs::read_dir(root.join("local-volumes")).unwrap().count(), 0);
+
+        pool.mount_disk();
+        for (name, content) in [("pvc-1", "kept"), ("pvc-old", "kept"), ("pvc-new", "")] {
+            assert_eq!(pool.read(name).await.unwrap(), content, "{name}");
+        }
+        assert_eq!(pool.reclaim("pvc-1").await, "deleted");
+    });
+}
+
+#[test]
+fn the_mount_point_of_a_pod_proves_a_volume_without_a_record() {
+    with_mounts(async |root| {
+        let pool = Pool::new(root);
+        pool.old_volume("pvc-old");
+        fs::create_dir_all(root.join("pods/a/volumes/kubernetes.io~local-volume/pvc-old")).unwrap();
+        pool.unmount_disk();
+        assert!(pool.read("pvc-old").await.unwrap_err().contains("is missing"));
+        pool.mount_disk();
+        assert_eq!(pool.read("pvc-old").await.unwrap(), "kept");
+    });
+}
+
+#[test]
+fn a_volume_that_was_deleted_by_hand_holds_up_no_other() {
+    with_mounts(async |root| {
+        let pool = Pool::new(root);
+        pool.read("pvc-1").await.unwrap();
+        fs::remove_dir_all(root.join("disk/pvc-1")).unwrap();
+        assert!(pool.read("pvc-1").await.is_err() && pool.read("pvc-2").await.is_ok());
+        assert_eq!(pool.reclaim("pvc-1").await, "deleted");
     });
 }
 

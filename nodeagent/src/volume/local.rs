@@ -9,12 +9,29 @@ use tokio::process::Command;
 
 use super::claim::Bound;
 use super::site::mount;
-use super::{Reason, Site, io, mounts, ownership, provisioned};
+use super::{Reason, Site, io, make_dir, mounts, ownership, provisioned};
 use crate::command;
 
 pub const KIND: &str = "kubernetes.io~local-volume";
 /// The exit code of blkid(8) for a device without any signature.
 const NOTHING_FOUND: i32 = 2;
+
+#[derive(PartialEq, Eq)]
+enum MountPoint {
+    Missing,
+    /// As after a reboot.
+    Vacant,
+    Mounted,
+}
+
+impl MountPoint {
+    fn at(path: &Path) -> std::io::Result<Self> {
+        if mounts::is_mount_point(path)? {
+            return Ok(Self::Mounted);
+        }
+        Ok(if path.try_exists()? { Self::Vacant } else { Self::Missing })
+    }
+}
 
 pub async fn set_up(site: &Site<'_>, bound: &Bound, source: &LocalVolumeSource) -> Result<PathBuf, Reason> {
     if bound.is_block() {
@@ -27,8 +44,18 @@ pub async fn set_up(site: &Site<'_>, bound: &Bound, source: &LocalVolumeSource) 
         };
     }
     let target = site.folder(KIND, &bound.name);
-    if site.is_vacant(&target).await? {
-        provisioned::set_up(site.volumes, bound, Path::new(&source.path)).await?;
+    let point = target.clone();
+    let found = site
+        .held
+        .blocking(move || MountPoint::at(&point))
+        .await
+        .map_err(io("look for a mount at", &target))?;
+    if found != MountPoint::Mounted {
+        // The mount point is made after the volume, so that it proves that there was one.
+        provisioned::set_up(site.volumes, bound, Path::new(&source.path), found == MountPoint::Vacant)
+            .await?;
+        let point = target.clone();
+        site.held.blocking(move || make_dir(&point)).await?;
         match is_device(site, &source.path).await? {
             true => mount_device(site, bound, source, &target).await,
             false => mount_folder(site, bound, source, &target).await,

@@ -4,12 +4,13 @@
 //! its own Node object. `docs/node.md` lists them.
 
 mod pool;
+mod records;
 
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::Node;
 use serde_json::{Map, Value, json};
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use super::claim::Bound;
 use super::{Reason, Volumes, io};
@@ -21,21 +22,27 @@ const OFFER: &str = "volumes.balsa.local/pool";
 /// Followed by the name of a volume.
 const RECLAIM: &str = "reclaim.volumes.balsa.local/";
 const DELETED: &str = "deleted";
+/// The lock for making and recording volumes. A volume's own lock is taken first.
+const POOL_LOCK: &str = "/local-volumes";
 
-/// Makes the volume's folder, if it is one of the provisioner's.
-pub async fn set_up(volumes: &Volumes, bound: &Bound, path: &Path) -> Result<(), Reason> {
+/// Makes the volume's folder, if it is one of the provisioner's and new.
+pub async fn set_up(volumes: &Volumes, bound: &Bound, path: &Path, was_mounted: bool) -> Result<(), Reason> {
     let (pool, name) = (Pool::new(&volumes.paths), bound.name.clone());
     if bound.annotation("pv.kubernetes.io/provisioned-by") != Some(PROVISIONER) || path != pool.data(&name) {
         return Ok(());
     }
     let held = volumes.locks.hold(&format!("{RECLAIM}{name}")).await;
-    held.blocking(move || pool.create(&name)).await.map_err(io("create", path))
+    let whole = volumes.locks.hold(POOL_LOCK).await;
+    let provide = move || {
+        let _whole = whole;
+        pool.provide(&name, was_mounted)
+    };
+    held.blocking(provide).await.map_err(io("set up", path))
 }
 
 /// Reads only the watched copy of the Node while there is nothing to do.
 pub async fn run(volumes: &Volumes) {
-    let pool = Pool::new(&volumes.paths);
-    let offer = json!({ "path": pool.root.to_string_lossy(), "bytes": pool.size_bytes() }).to_string();
+    let offer = open(volumes).await;
     let mut changes = volumes.link.node_changes();
     loop {
         let node = volumes.link.followed_node(&volumes.node.node_name).await;
@@ -48,6 +55,18 @@ pub async fn run(volumes: &Volumes) {
         }
         tokio::time::sleep(limits::LOCAL_POOL_LOOK).await;
     }
+}
+
+/// Records the volumes that are there, and returns the offer of the pool.
+pub async fn open(volumes: &Volumes) -> String {
+    let pool = Pool::new(&volumes.paths);
+    let open = move || {
+        if let Err(error) = pool.adopt() {
+            warn!(%error, "local volumes not recorded");
+        }
+        json!({ "path": pool.root.to_string_lossy(), "bytes": pool.size_bytes() }).to_string()
+    };
+    volumes.locks.hold(POOL_LOCK).await.blocking(open).await
 }
 
 pub async fn answer(volumes: &Volumes, offer: &str) -> Result<(), Reason> {

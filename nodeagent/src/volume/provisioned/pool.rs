@@ -4,6 +4,7 @@
 //! local-volumes/NAME/made-by-balsa    the proof that the folder is ours: made first, removed last, never seen by a pod
 //! local-volumes/NAME/data/            the volume
 //! ```
+//! Invariant: a volume is made once. One that was made and is missing is an error, never a new empty folder.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
@@ -11,7 +12,9 @@ use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::PathBuf;
 
 use nix::sys::statvfs::statvfs;
+use tracing::warn;
 
+use super::records::Records;
 use crate::pod::paths::Paths;
 use crate::remove_tree::remove_tree;
 use crate::volume::{entries, local, mounts};
@@ -21,11 +24,13 @@ const PROOF: &str = "made-by-balsa";
 pub struct Pool {
     pub root: PathBuf,
     paths: Paths,
+    records: Records,
 }
 
 impl Pool {
     pub fn new(paths: &Paths) -> Self {
-        Self { root: paths.root_dir.join("local-volumes"), paths: paths.clone() }
+        let root = paths.root_dir.join("local-volumes");
+        Self { records: Records::new(&paths.root_dir, &root), root, paths: paths.clone() }
     }
 
     pub fn size_bytes(&self) -> u64 {
@@ -37,10 +42,39 @@ impl Pool {
         self.root.join(name).join("data")
     }
 
-    pub fn create(&self, name: &str) -> io::Result<()> {
-        if self.data(name).exists() {
+    /// Records the volumes that are present: those of a version without records, and those that were copied to a new disk.
+    pub fn adopt(&self) -> io::Result<()> {
+        for folder in entries(&self.root)? {
+            let name = folder.file_name().unwrap_or_default().to_string_lossy();
+            if folder.join(PROOF).is_file() && self.data(&name).try_exists()? {
+                self.records.add(&name)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the volume unless it exists. `was_mounted`: a pod has had it before, so it must exist.
+    pub fn provide(&self, name: &str, was_mounted: bool) -> io::Result<()> {
+        if self.data(name).try_exists()? {
+            // A full disk must not keep a pod from its data.
+            if let Err(error) = self.records.add(name) {
+                warn!(volume = name, %error, "local volume not recorded");
+            }
             return Ok(());
         }
+        if was_mounted || self.records.has(name)? {
+            return Err(io::Error::other(format!(
+                "the volume was made before and is missing: mount its disk at {}, or delete the claim if its data is lost",
+                self.root.display()
+            )));
+        }
+        self.adopt()?;
+        self.records.check_disk()?;
+        self.create(name)?;
+        self.records.add(name)
+    }
+
+    fn create(&self, name: &str) -> io::Result<()> {
         let folder = self.own_folder(name)?;
         DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
         File::create(folder.join(PROOF))?;
@@ -54,15 +88,20 @@ impl Pool {
 
     pub fn delete(&self, name: &str) -> io::Result<()> {
         let folder = self.own_folder(name)?;
-        if let Some(uid) =
-            self.paths.pod_uids().iter().find(|uid| self.paths.volume(uid, local::KIND, name).exists())
-        {
-            return Err(io::Error::other(format!("the pod with uid {uid} still uses the volume")));
+        for uid in self.paths.try_pod_uids()? {
+            if self.paths.volume(&uid, local::KIND, name).try_exists()? {
+                return Err(io::Error::other(format!("the pod with uid {uid} still uses the volume")));
+            }
+        }
+        if !folder.try_exists()? {
+            // Otherwise the volume would be reported as deleted, and its data would come back with the disk.
+            self.records.check_disk()?;
         }
         remove_tree(&self.data(name))?;
         [folder.join("new"), folder.join(PROOF), folder]
             .iter()
-            .try_for_each(|empty| mounts::remove_mount_point(empty))
+            .try_for_each(|empty| mounts::remove_mount_point(empty))?;
+        self.records.remove(name)
     }
 
     /// A folder that is missing, empty, or has the proof.

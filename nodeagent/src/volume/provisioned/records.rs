@@ -1,0 +1,75 @@
+//! Which volumes this node has made, and on which disk. Every function blocks.
+//!
+//! ```text
+//! local-volumes/pool-id            a random id of the disk, written with its first volume
+//! local-volume-records/NAME        the id of the disk that holds the volume
+//! ```
+//! The records lie outside of the pool, so they stay visible when its disk is not mounted. Without them a volume on that
+//! disk could not be told from one that was never made.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::state_file;
+use crate::volume::entries;
+
+pub struct Records {
+    folder: PathBuf,
+    pool_id: PathBuf,
+}
+
+impl Records {
+    pub fn new(root_dir: &Path, pool: &Path) -> Self {
+        Self { folder: root_dir.join("local-volume-records"), pool_id: pool.join("pool-id") }
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.folder.join(name)
+    }
+
+    pub fn has(&self, name: &str) -> io::Result<bool> {
+        self.file(name).try_exists()
+    }
+
+    /// Records that the volume is on the present disk. Callers hold [`super::POOL_LOCK`].
+    pub fn add(&self, name: &str) -> io::Result<()> {
+        let id = match read(&self.pool_id)? {
+            Some(id) => id,
+            None => {
+                let id = format!("{:032x}", rand::random::<u128>());
+                state_file::write(&self.pool_id, &id).map(|()| id)?
+            }
+        };
+        if read(&self.file(name))?.as_ref() == Some(&id) {
+            return Ok(());
+        }
+        state_file::write(&self.file(name), &id)
+    }
+
+    pub fn remove(&self, name: &str) -> io::Result<()> {
+        match std::fs::remove_file(self.file(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
+    /// Fails if a volume is on another disk than the present one.
+    pub fn check_disk(&self) -> io::Result<()> {
+        let present = read(&self.pool_id)?;
+        // A file with an extension is the draft of a write that was interrupted.
+        for file in entries(&self.folder)?.iter().filter(|file| file.extension().is_none()) {
+            if read(file)?.is_some_and(|id| Some(id) != present) {
+                return Err(io::Error::other(format!(
+                    "the disk of the local volumes is not mounted at {}: mount it, or remove {} if its data is lost",
+                    self.pool_id.with_file_name("").display(),
+                    self.folder.display()
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn read(file: &Path) -> io::Result<Option<String>> {
+    state_file::read_io(file, "remove the file while the disk of the local volumes is mounted")
+}
