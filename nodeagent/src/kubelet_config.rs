@@ -40,10 +40,11 @@ pub fn apply_document(document: &Document, config: &mut Config) -> Vec<String> {
     let kind = config_file::kind(document);
     let apply = if kind == "KubeletConfiguration" { apply_field } else { proxy_config::apply_field };
     let fields = document.iter().filter(|(_, value)| !value.is_null());
-    fields
-        .filter_map(|(name, value)| apply(name, value, config).err())
-        .map(|why| format!("{kind}: {why}"))
-        .collect()
+    let mut mistakes: Vec<_> = fields.filter_map(|(name, value)| apply(name, value, config).err()).collect();
+    if kind == "KubeletConfiguration" {
+        mistakes.extend(config.pods.image_access.check().err());
+    }
+    mistakes.into_iter().map(|why| format!("{kind}: {why}")).collect()
 }
 
 fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {

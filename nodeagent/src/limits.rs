@@ -208,6 +208,12 @@ pub const TOKEN_REFRESH_LEAST_SECONDS: i64 = 10;
 pub const TOKEN_SECONDS: i64 = 3600;
 /// One call of an image credential provider (stock).
 pub(crate) const CREDENTIAL_PROVIDER: Duration = Duration::from_secs(60);
+/// Credentials that one pull tries; each is a request to the registry while other pods wait for the pull slot.
+pub(crate) const PULL_CREDENTIALS: usize = 32;
+/// Secrets, password hashes and service accounts that are remembered for one image: two for each pod of a full node.
+pub(crate) const IMAGE_GRANTS: usize = 256;
+/// Interrupted pulls whose image may still appear. Each lists the ids of all images of the node.
+pub(crate) const PULL_INTENTS: usize = 64;
 /// Answers kept for each credential provider: some for each pod of a full node.
 pub(crate) const CACHED_CREDENTIALS: usize = 512;
 /// The output of a program that is asked a question.

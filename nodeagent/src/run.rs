@@ -39,6 +39,7 @@ use crate::pod::dispatch::{Dispatch, Sources};
 use crate::pod::dns::{self, ClusterDns};
 use crate::pod::downward::NodeFacts;
 use crate::pod::image::Images;
+use crate::pod::image_access::Access;
 use crate::pod::resources::NodeResources;
 use crate::pod::status::NodeSide;
 use crate::pod::worker::Shared;
@@ -277,6 +278,7 @@ pub(crate) fn shared(
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
             .with_record(crate::image_gc::Record::under(&config.root_dir))
+            .with_access(Access::new(&config.root_dir, config.pods.image_access.clone()))
             .with_providers(&config.pods.credential_providers)
             .with_parallel_pulls(config.parallel_pulls()),
         volumes: Volumes::new(paths.clone(), link.clone(), node.clone()),

@@ -1,24 +1,27 @@
-//! Images for containers: present, or pulled by policy, with back-off.
+//! Images for containers: present and accessible to the pod, or pulled by policy, with back-off.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
 use balsa_proto::client::ObjectKey;
 use balsa_proto::cri as api;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Container, Pod};
+use k8s_openapi::api::core::v1::{Container, Pod, Secret};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use tonic::Code;
 
 use super::backoff::BackoffTable;
 use super::credential_provider::Plugin;
 use super::credential_provider::config::Provider;
+use super::image_access::{Access, Credential, Grant, Verdict};
 use super::{facts, registry_auth};
 use crate::api_link::ApiLink;
 use crate::event::{Level, Recorder};
 use crate::image_gc::Record;
-use crate::limits;
 use crate::runtime::Runtime;
+use crate::{blocking, limits};
 
 /// Why a container has no image; the reason and message of its waiting state.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -35,6 +38,7 @@ pub struct Images {
     runtime: Arc<dyn Runtime>,
     link: Arc<dyn ApiLink>,
     record: Option<Record>,
+    access: Access,
     events: Recorder,
     providers: Vec<Plugin>,
     slots: Semaphore,
@@ -54,6 +58,7 @@ impl Images {
             runtime,
             link,
             record: None,
+            access: Access::default(),
             events,
             providers: Vec::new(),
             slots: Semaphore::new(limits::PARALLEL_PULLS),
@@ -63,6 +68,10 @@ impl Images {
 
     pub(crate) fn with_record(self, record: Record) -> Self {
         Self { record: Some(record), ..self }
+    }
+
+    pub(crate) fn with_access(self, access: Access) -> Self {
+        Self { access, ..self }
     }
 
     pub(crate) fn with_providers(self, providers: &[Provider]) -> Self {
@@ -86,13 +95,25 @@ impl Images {
         let named = container.image.as_deref().unwrap_or_default();
         let image = with_tag(named);
         let policy = policy(container, &image);
-        let present = self.runtime.image_status(&image).await.map_err(|error| {
+        let inspect_failed = |error: String| {
             let message = format!("Failed to inspect image \"{named}\": {error}");
             self.warn(pod, container, "InspectFailed", &message);
             Refused { reason: "ImageInspectError", message, until: None }
-        })?;
+        };
+        let mut present =
+            self.runtime.image_status(&image).await.map_err(|it| inspect_failed(it.to_string()))?;
         if let Some((record, found)) = self.record.as_ref().zip(present.as_ref()) {
             record.used(&found.id).await;
+        }
+        let mut credentials = None;
+        if let (Some(found), "IfNotPresent" | "Never") = (&present, policy)
+            && self.access.verdict(&image, found).await.map_err(inspect_failed)? == Verdict::NeedsCredentials
+        {
+            let own = credentials.insert(self.credentials(pod, &image).await);
+            if !self.access.accepts(&image, found, own).await.map_err(inspect_failed)? {
+                // The pod does not learn that the image is there.
+                present = None;
+            }
         }
         match (present, policy) {
             (Some(found), "IfNotPresent" | "Never") => {
@@ -107,7 +128,7 @@ impl Images {
                 self.warn(pod, container, "ErrImageNeverPull", &message);
                 Err(Refused { reason: "ErrImageNeverPull", message, until: None })
             }
-            (Some(_) | None, _) => self.pull(pod, container, &image, sandbox).await,
+            (Some(_) | None, _) => self.pull(pod, container, &image, credentials, sandbox).await,
         }
     }
 
@@ -120,6 +141,7 @@ impl Images {
         pod: &Pod,
         container: &Container,
         image: &str,
+        credentials: Option<Vec<Credential>>,
         sandbox: &api::PodSandboxConfig,
     ) -> Result<api::Image, Refused> {
         let named = container.image.as_deref().unwrap_or_default();
@@ -132,9 +154,13 @@ impl Images {
         let pulling = format!("Pulling image \"{named}\"");
         self.events.container(pod, &container.name, Level::Normal, "Pulling", pulling);
         let waited = Instant::now();
+        let credentials = match credentials {
+            Some(known) => known,
+            None => self.credentials(pod, image).await,
+        };
         let slot = self.slots.acquire().await;
         let started = Instant::now();
-        let pulled = self.try_pull(pod, image, sandbox).await;
+        let pulled = self.try_pull(&credentials, image, sandbox).await;
         drop(slot);
         match pulled {
             Ok(found) => {
@@ -156,42 +182,56 @@ impl Images {
                 let message = format!("Failed to pull image \"{named}\": {error}");
                 self.warn(pod, container, "Failed", &message);
                 self.warn(pod, container, "Failed", "Error: ErrImagePull");
-                Err(Refused { reason: "ErrImagePull", message: error.to_string(), until })
+                Err(Refused { reason: "ErrImagePull", message: error, until })
             }
         }
     }
 
     async fn try_pull(
         &self,
-        pod: &Pod,
+        credentials: &[Credential],
         image: &str,
         sandbox: &api::PodSandboxConfig,
-    ) -> crate::runtime::Result<api::Image> {
-        let reference = self.pull_with_any(&self.credentials(pod, image).await, image, sandbox).await?;
-        let found = self.runtime.image_status(&reference).await?;
-        Ok(found.unwrap_or(api::Image { id: reference, ..Default::default() }))
+    ) -> Result<api::Image, String> {
+        let pull = self.access.begin(self.runtime.as_ref(), image, credentials).await?;
+        let (reference, grants) = match self.pull_with_any(credentials, image, sandbox).await {
+            Ok(pulled) => pulled,
+            Err(error) => {
+                // After a timeout or a lost connection the image may have arrived all the same.
+                if !matches!(error.code, Code::DeadlineExceeded | Code::Unavailable | Code::Cancelled) {
+                    self.access.end(pull, None).await;
+                }
+                return Err(error.to_string());
+            }
+        };
+        let found = self.runtime.image_status(&reference).await.map_err(|error| error.to_string())?;
+        let found = found.unwrap_or(api::Image { id: reference, ..Default::default() });
+        self.access.end(pull, Some((&found.id, grants))).await;
+        Ok(found)
     }
 
     /// One credential after the other, or none where there is none: a rotated one may stand beside its successor.
-    async fn pull_with_any(
+    /// Also returns the grants of the one that worked.
+    async fn pull_with_any<'a>(
         &self,
-        credentials: &[api::AuthConfig],
+        credentials: &'a [Credential],
         image: &str,
         sandbox: &api::PodSandboxConfig,
-    ) -> crate::runtime::Result<String> {
+    ) -> crate::runtime::Result<(String, &'a [Grant])> {
+        let pull = |auth| self.runtime.pull_image(image, auth, sandbox.clone());
         let Some((last, others)) = credentials.split_last() else {
-            return self.runtime.pull_image(image, None, sandbox.clone()).await;
+            return Ok((pull(None).await?, &[Grant::AllPods]));
         };
-        for auth in others {
-            if let Ok(reference) = self.runtime.pull_image(image, Some(auth.clone()), sandbox.clone()).await {
-                return Ok(reference);
+        for credential in others {
+            if let Ok(reference) = pull(Some(credential.auth.clone())).await {
+                return Ok((reference, &credential.grants));
             }
         }
-        self.runtime.pull_image(image, Some(last.clone()), sandbox.clone()).await
+        Ok((pull(Some(last.auth.clone())).await?, &last.grants))
     }
 
     /// The pod's own secrets come first. A source that fails is reported, and the pull goes on without it.
-    async fn credentials(&self, pod: &Pod, image: &str) -> Vec<api::AuthConfig> {
+    async fn credentials(&self, pod: &Pod, image: &str) -> Vec<Credential> {
         let mut found = self.of_secrets(pod, image).await;
         for plugin in &self.providers {
             match plugin.credentials(pod, image).await {
@@ -208,9 +248,12 @@ impl Images {
         found
     }
 
-    async fn of_secrets(&self, pod: &Pod, image: &str) -> Vec<api::AuthConfig> {
-        let (mut secrets, mut missing) = (Vec::new(), Vec::new());
+    async fn of_secrets(&self, pod: &Pod, image: &str) -> Vec<Credential> {
+        let (mut secrets, mut missing, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
         for reference in facts::spec(pod).image_pull_secrets.iter().flatten() {
+            if !seen.insert(&reference.name) {
+                continue;
+            }
             match self.link.secret(&ObjectKey::new(facts::namespace(pod), &reference.name)).await {
                 Some(secret) => secrets.push(secret),
                 None => missing.push(reference.name.as_str()),
@@ -220,8 +263,25 @@ impl Images {
             let message = format!("Unable to retrieve some image pull secrets ({})", missing.join(", "));
             self.events.pod(pod, Level::Warning, "FailedToRetrieveImagePullSecret", message);
         }
-        registry_auth::matching(secrets.iter().map(AsRef::as_ref), image)
+        if secrets.is_empty() {
+            return Vec::new();
+        }
+        let image = image.to_owned();
+        blocking::run(move || matching(&secrets, &image)).await
     }
+}
+
+/// In the order in which they are tried. A Secret can hold thousands of patterns, so this may take a while.
+fn matching(secrets: &[Arc<Secret>], image: &str) -> Vec<Credential> {
+    let mut found = registry_auth::matching(secrets.iter().map(AsRef::as_ref), image);
+    found.truncate(limits::PULL_CREDENTIALS);
+    let of_each: Vec<_> =
+        secrets.iter().map(|it| registry_auth::matching([it.as_ref()].into_iter(), image)).collect();
+    let with_source = |auth| {
+        let (secret, _) = secrets.iter().zip(&of_each).find(|(_, own)| own.contains(&auth))?;
+        Some(Credential::of_secret(auth, secret))
+    };
+    found.into_iter().filter_map(with_source).collect()
 }
 
 impl Failures {
@@ -231,6 +291,11 @@ impl Failures {
     }
 
     fn count(&mut self, key: &str, now: Timestamp) -> Option<Timestamp> {
+        // No other call removes the entries of a pod that has gone.
+        let calm = limits::IMAGE_PULL_BACKOFF.longest * 2;
+        for (old, _) in self.last.extract_if(|_, at| now.duration_since(*at).unsigned_abs() > calm) {
+            self.table.forget(&old);
+        }
         self.table.next(key, now);
         self.last.insert(key.to_owned(), now);
         self.table.due(key, now)

@@ -41,6 +41,7 @@ pub mod expand;
 pub mod hooks;
 pub mod hosts;
 pub mod image;
+pub(crate) mod image_access;
 mod log_links;
 pub mod paths;
 pub mod references;

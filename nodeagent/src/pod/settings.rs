@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::confinement::id_ranges::ID_UNIT;
 use super::credential_provider::config::{self, Provider};
+use super::image_access::Policy;
 use crate::config_file::{is_default, typed, unsupported};
 use crate::error::Error;
 use crate::limits::{self, Backoff};
@@ -31,6 +32,7 @@ pub struct Settings {
     pub(crate) ids_per_pod: u32,
     pub(crate) crash_loop: Backoff,
     pub(crate) credential_providers: Vec<Provider>,
+    pub(crate) image_access: Policy,
 }
 
 impl Default for Settings {
@@ -40,12 +42,14 @@ impl Default for Settings {
             ids_per_pod: ID_UNIT,
             crash_loop: limits::CRASH_LOOP,
             credential_providers: Vec::new(),
+            image_access: Policy::default(),
         }
     }
 }
 
 impl Settings {
-    pub(crate) const FIELDS: [&str; 3] = ["seccompDefault", "userNamespaces", "crashLoopBackOff"];
+    pub(crate) const FIELDS: [&str; 5] =
+        ["seccompDefault", "userNamespaces", "crashLoopBackOff", Policy::MODE, Policy::ALLOWLIST];
 
     pub(crate) fn apply_flags(&mut self, flags: &PodFlags) -> Result<(), Error> {
         self.seccomp_default = flags.seccomp_default.unwrap_or(self.seccomp_default);
@@ -61,6 +65,8 @@ impl Settings {
         match name {
             _ if is_default(value) => {}
             "seccompDefault" => self.seccomp_default = typed(name, value)?,
+            Policy::MODE => self.image_access.set_mode(value)?,
+            Policy::ALLOWLIST => self.image_access.set_allowlist(value)?,
             "userNamespaces" | "crashLoopBackOff" => {
                 for (inner, value) in typed::<serde_json::Map<_, _>>(name, value)? {
                     self.apply_field(&format!("{name}.{inner}"), &value)?;

@@ -14,13 +14,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::client::ObjectKey;
-use balsa_proto::cri::AuthConfig;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ServiceAccountTokenProjection};
 use serde_json::json;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use super::image_access::Credential;
 use super::{facts, registry_auth};
 use crate::api_link::ApiLink;
 use crate::limits;
@@ -58,7 +58,7 @@ impl Plugin {
         Self { provider, link, cache: Mutex::default() }
     }
 
-    pub async fn credentials(&self, pod: &Pod, image: &str) -> Result<Vec<AuthConfig>, String> {
+    pub async fn credentials(&self, pod: &Pod, image: &str) -> Result<Vec<Credential>, String> {
         let repository = registry_auth::repository(image);
         if !self
             .provider
@@ -139,7 +139,16 @@ impl Answer {
         scope.key(repository) == scope.key(&self.repository)
     }
 
-    fn credentials(&self, image: &str) -> Vec<AuthConfig> {
-        registry_auth::among(self.response.auth.clone().unwrap_or_default(), image)
+    fn credentials(&self, image: &str) -> Vec<Credential> {
+        let found = registry_auth::among(self.response.auth.clone().unwrap_or_default(), image).into_iter();
+        let credential = |auth| match &self.identity {
+            Some(it) => Credential::of_service_account(
+                auth,
+                &it.account,
+                it.account_uid.as_deref().unwrap_or_default(),
+            ),
+            None => Credential::of_node(auth),
+        };
+        found.map(credential).collect()
     }
 }

@@ -45,7 +45,10 @@ async fn run(changes: Value, scope: &str, pulls: &[&str]) -> Result<(String, Vec
             json!({ "metadata": { "uid": words[0] }, "spec": { "serviceAccountName": words[1] } }),
         )
         .unwrap();
-        passwords += plugin.credentials(&pod, words[2]).await?.first().map_or("-", |it| &it.password);
+        let credentials = plugin.credentials(&pod, words[2]).await?;
+        let is_shared = |it: &Credential| it.grants == [crate::pod::image_access::Grant::AllPods];
+        assert!(credentials.iter().all(|it| is_shared(it) == changes["tokenAttributes"].is_null()));
+        passwords += credentials.first().map_or("-", |it| &it.auth.password);
     }
     Ok((passwords, std::fs::read_to_string(log).unwrap().lines().map(|it| it.parse().unwrap()).collect()))
 }
