@@ -182,9 +182,7 @@ mod tests {
     async fn a_pods_groups_go_in_every_controller_and_the_classes_after_them() {
         let root = format!("/balsa-test-{}", std::process::id());
         let tree = Tree { hierarchy: Hierarchy::detect(), driver: Driver::Cgroupfs, root };
-        if !tree.hierarchy.is_writable() {
-            return eprintln!("no control groups (not root): the kernel was not asked");
-        }
+        assert!(tree.hierarchy.is_writable(), "this test needs root and a writable /sys/fs/cgroup");
         let pod = "/kubepods/burstable/podu1";
         let existing = |group| tree.folders(group).into_iter().filter(|folder| folder.exists());
         tree.ensure(pod, PodLimits { cpu_shares: 2, ..PodLimits::default() }.to_list()).await.unwrap();

@@ -189,7 +189,70 @@ impl<'a> Reader<'a> {
 
 #[cfg(test)]
 mod tests {
+    use rand::rngs::StdRng;
+    use rand::{RngExt, SeedableRng};
+
     use super::*;
+
+    fn any_value(rng: &mut StdRng, may_nest: bool) -> Value {
+        let text: String = (0..rng.random_range(0..20)).map(|_| rng.random::<char>()).collect();
+        match rng.random_range(0..8 + u8::from(may_nest)) {
+            0 => Value::Bool(rng.random()),
+            1 => Value::Int32(rng.random()),
+            2 => Value::Uint32(rng.random()),
+            3 => Value::Uint64(rng.random()),
+            4 => Value::Handle(rng.random()),
+            5 => Value::Text(text),
+            6 => Value::Path(text),
+            7 => Value::Signature(text),
+            _ => Value::Variant(any_value(rng, false).into()),
+        }
+    }
+
+    fn any_message(rng: &mut StdRng) -> Message {
+        let mut fields: BTreeMap<u8, Value> =
+            (0..rng.random_range(0..6)).map(|_| (rng.random_range(1..12), any_value(rng, false))).collect();
+        fields.remove(&SIGNATURE);
+        let body = (0..rng.random_range(0..6)).map(|_| any_value(rng, true)).collect();
+        Message { kind: rng.random(), serial: rng.random(), fields, body }
+    }
+
+    #[test]
+    fn any_message_is_read_back_and_no_prefix_of_it_is() {
+        for seed in 0..300 {
+            let message = any_message(&mut StdRng::seed_from_u64(seed));
+            let bytes = message.encode();
+            assert_eq!(Message::length(&bytes[..PREFIX_BYTES]), Some(bytes.len()), "seed {seed}");
+            assert_eq!(Message::decode(&bytes), Some(message), "seed {seed}");
+            assert!((0..bytes.len()).all(|end| Message::decode(&bytes[..end]).is_none()), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn damaged_bytes_are_refused_or_give_a_message_that_is_stable() {
+        let mut accepted = 0;
+        for seed in 0..5000 {
+            let rng = &mut StdRng::seed_from_u64(seed);
+            let mut bytes = any_message(rng).encode();
+            for _ in 0..rng.random_range(1..5) {
+                let at = rng.random_range(0..bytes.len());
+                match rng.random_range(0..4) {
+                    0 => bytes[at] = rng.random(),
+                    1 => bytes[at] = [0, 0xff, b'v', b'g', b's'][rng.random_range(0..5)],
+                    2 => bytes.insert(at, rng.random()),
+                    _ => drop(bytes.remove(at)),
+                }
+            }
+            let parsed = std::panic::catch_unwind(|| (Message::length(&bytes), Message::decode(&bytes)));
+            let (length, message) = parsed.unwrap_or_else(|_| panic!("seed {seed}"));
+            assert!(length.is_none_or(|length| length >= PREFIX_BYTES), "seed {seed}");
+            if let Some(message) = message {
+                accepted += 1;
+                assert_eq!(Message::decode(&message.encode()), Some(message), "seed {seed}");
+            }
+        }
+        assert!((500..4500).contains(&accepted), "{accepted} were accepted, so one outcome is hardly tested");
+    }
 
     #[test]
     fn a_message_is_read_back_only_when_it_is_whole() {

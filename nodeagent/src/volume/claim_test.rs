@@ -181,9 +181,12 @@ fn a_disk_is_formatted_once() {
     with_mounts(async |root| {
         fs::File::create(root.join("disk")).unwrap().set_len(8 << 20).unwrap();
         let made = Command::new("losetup").args(["--find", "--show"]).arg(root.join("disk")).output();
-        let Some(made) = made.ok().filter(|made| made.status.success()) else {
-            return eprintln!("no loop device: the kernel was not asked");
-        };
+        let made = made.expect("this test needs losetup");
+        assert!(
+            made.status.success(),
+            "this test needs a loop device: {}",
+            String::from_utf8_lossy(&made.stderr)
+        );
         let device = str::from_utf8(&made.stdout).unwrap().trim();
         // The kernel detaches the device when this handle is closed.
         let _handle = fs::File::open(device).unwrap();

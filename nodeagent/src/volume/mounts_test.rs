@@ -12,10 +12,7 @@ use crate::remove_tree::remove_tree;
 /// Runs `work` where nothing that it mounts is seen outside. On a thread of its own, which takes the namespace with it.
 pub(crate) fn in_own_namespace(work: impl FnOnce(&Path) + Send + 'static) {
     let worker = std::thread::spawn(move || {
-        if unshare(CloneFlags::CLONE_NEWNS).is_err() {
-            eprintln!("no mount namespace (not root): the kernel was not asked");
-            return;
-        }
+        unshare(CloneFlags::CLONE_NEWNS).expect("this test needs root: it makes a mount namespace");
         set(Path::new("/"), MsFlags::MS_REC | MsFlags::MS_PRIVATE);
         let folder = tempfile::tempdir().unwrap();
         work(folder.path());
