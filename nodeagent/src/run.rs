@@ -101,7 +101,9 @@ async fn run_on(
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
     for path in [&config.root_dir, &config.pod_logs_dir] {
-        std::fs::create_dir_all(path).map_err(|source| Error::Create { path: path.clone(), source })?;
+        tokio::fs::create_dir_all(path)
+            .await
+            .map_err(|source| Error::Create { path: path.clone(), source })?;
     }
     let version = runtime
         .version()

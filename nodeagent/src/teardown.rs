@@ -16,7 +16,9 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
     let config = &network::cni::folders::recalled(config).await;
     crate::eviction::spare::release_if_full(&config.root_dir).await;
     let removed = match &config.runtime {
-        RuntimeChoice::Supervised(containerd) if containerd.folder.try_exists().unwrap_or(true) => {
+        RuntimeChoice::Supervised(containerd)
+            if tokio::fs::try_exists(&containerd.folder).await.unwrap_or(true) =>
+        {
             let daemon = Containerd::start(containerd.clone()).await?;
             let removed = remove_pods(&Cri::new(&daemon.socket()), |_| true).await;
             let socket = daemon.socket();

@@ -7,7 +7,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use super::{CLASSES, Driver, Hierarchy, KUBEPODS, Limit, systemd};
-use crate::limits;
+use crate::{blocking, limits};
 
 /// Its methods take a group's name without the root, such as `/kubepods/pod1`.
 #[derive(Debug, Clone)]
@@ -75,7 +75,9 @@ impl Tree {
             self.stop_slice(&group).await;
         }
         for _ in 0..limits::CGROUP_TRIES {
-            if self.try_remove_pod(uid) {
+            // A container with a writable cgroup can nest any number of groups.
+            let (tree, owned) = (self.clone(), uid.to_owned());
+            if blocking::run(move || tree.try_remove_pod(&owned)).await {
                 return;
             }
             tokio::time::sleep(limits::CGROUP_PAUSE).await;
@@ -115,7 +117,7 @@ impl Tree {
 
     async fn stop_slice(&self, group: &str) {
         let slices = Self { driver: Driver::Systemd, ..self.clone() };
-        if slices.folder("memory", group).exists()
+        if tokio::fs::try_exists(slices.folder("memory", group)).await.unwrap_or(true)
             && let Err(error) = systemd::stop(&slices.path(group)).await
         {
             warn!(%error, group, "a slice was not stopped");

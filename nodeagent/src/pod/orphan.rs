@@ -7,8 +7,8 @@ use tracing::{Instrument, error_span, info, warn};
 
 use super::storage;
 use super::worker::Shared;
-use crate::limits;
 use crate::runtime::{Result, Runtime, label};
+use crate::{blocking, limits};
 
 /// Stops and removes everything of the pod, with the grace that its containers were made with.
 pub async fn end(shared: Arc<Shared>, uid: String) {
@@ -22,7 +22,8 @@ async fn end_whole(shared: Arc<Shared>, uid: String) {
         warn!(%error, "orphaned pod not ended; tried again later");
         return tokio::time::sleep(limits::SANDBOX_BACKOFF.longest).await;
     }
-    shared.paths.remove_logs(&uid);
+    let (paths, owned) = (shared.paths.clone(), uid.clone());
+    blocking::run(move || paths.remove_logs(&owned)).await;
     if let Err(error) = storage::remove(&shared, &uid).await {
         warn!(%error, "volumes of an orphaned pod not removed; tried again later");
     }

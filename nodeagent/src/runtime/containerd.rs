@@ -29,7 +29,7 @@ use super::carried::{self, Importer};
 use super::{Runtime, configuration, cri::Cri};
 use crate::remove_tree::remove_tree;
 use crate::volume::mounts;
-use crate::{cgroup, limits};
+use crate::{blocking, cgroup, limits};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -133,9 +133,10 @@ impl Containerd {
         if config.socket().as_os_str().len() > limits::SOCKET_PATH_BYTES {
             return Err(Error::SocketPathTooLong { path: config.socket() });
         }
-        let old = std::fs::read(config.config_file()).ok();
-        let snapshotter = prepare(&config)?;
-        let is_changed = old != std::fs::read(config.config_file()).ok();
+        let old = tokio::fs::read(config.config_file()).await.ok();
+        let prepared = config.clone();
+        let snapshotter = blocking::run(move || prepare(&prepared)).await?;
+        let is_changed = old != tokio::fs::read(config.config_file()).await.ok();
         let process = match adopt(&config).await {
             // containerd reads its configuration only when it starts.
             Some(pid) if is_changed => {
@@ -204,7 +205,7 @@ impl Containerd {
             }
         }
         // The next start finds no pid file and need not ask whether it may adopt.
-        std::fs::remove_file(self.config.pid_file()).ok();
+        tokio::fs::remove_file(self.config.pid_file()).await.ok();
     }
 }
 
@@ -282,7 +283,8 @@ fn overlay_works(folder: &Path) -> bool {
 async fn adopt(config: &Config) -> Option<Pid> {
     // The pid file is missing if the agent was killed right after it started containerd.
     let listener = UnixStream::connect(config.socket()).await.ok().and_then(|it| it.peer_cred().ok()?.pid());
-    let noted = std::fs::read_to_string(config.pid_file()).ok().and_then(|text| text.trim().parse().ok());
+    let noted =
+        tokio::fs::read_to_string(config.pid_file()).await.ok().and_then(|text| text.trim().parse().ok());
     let is_ours = |pid: &Pid| is_containerd(*pid, Some(&config.config_file()));
     let pid = listener.into_iter().chain(noted).map(Pid::from_raw).find(is_ours)?;
     let deadline = Instant::now() + limits::CONTAINERD_READY;
@@ -325,7 +327,8 @@ async fn spawn(config: &Config) -> Result<Child, Error> {
     if crate::eviction::spare::is_full(&config.folder) {
         return Err(Error::DiskFull { folder: config.folder.clone() });
     }
-    let log = log_file(config)?;
+    let owned = config.clone();
+    let log = blocking::run(move || log_file(&owned)).await?;
     let errors = log.try_clone().map_err(|source| Error::Prepare { path: config.log_file(), source })?;
     let mut command = Command::new(PROGRAM);
     command.arg("--config").arg(config.config_file());
@@ -338,7 +341,7 @@ async fn spawn(config: &Config) -> Result<Child, Error> {
     })?;
     let pid = child.id().unwrap_or_default();
     let path = config.pid_file();
-    std::fs::write(&path, pid.to_string()).map_err(|source| Error::Prepare { path, source })?;
+    tokio::fs::write(&path, pid.to_string()).await.map_err(|source| Error::Prepare { path, source })?;
     let deadline = Instant::now() + limits::CONTAINERD_READY;
     while !answers(config).await {
         if let Ok(Some(status)) = child.try_wait() {
@@ -357,7 +360,8 @@ async fn spawn(config: &Config) -> Result<Child, Error> {
 
 async fn answers(config: &Config) -> bool {
     let asked = async { Cri::new(&config.socket()).version().await.is_ok() };
-    config.socket().exists() && tokio::time::timeout(limits::RUNTIME_SILENT, asked).await == Ok(true)
+    tokio::fs::try_exists(config.socket()).await.unwrap_or(false)
+        && tokio::time::timeout(limits::RUNTIME_SILENT, asked).await == Ok(true)
 }
 
 fn log_file(config: &Config) -> Result<File, Error> {
@@ -371,7 +375,8 @@ fn log_file(config: &Config) -> Result<File, Error> {
 async fn keep_log_small(config: &Config) -> Infallible {
     loop {
         tokio::time::sleep(limits::RESYNC).await;
-        if let Err(error) = shorten(&config.log_file(), limits::CONTAINERD_LOG_BYTES) {
+        let log = config.log_file();
+        if let Err(error) = blocking::run(move || shorten(&log, limits::CONTAINERD_LOG_BYTES)).await {
             warn!(%error, "the log of containerd is not rotated");
         }
     }

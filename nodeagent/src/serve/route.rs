@@ -254,7 +254,7 @@ async fn container_logs(context: &Arc<Context>, name: Name<'_>, asked: &Asked) -
     };
     let attempt = chosen.metadata.map(|m| m.attempt).unwrap_or_default();
     let path = context.paths.log_file(&pod, name.2, attempt);
-    if !path.exists() {
+    if matches!(tokio::fs::try_exists(&path).await, Ok(false)) {
         return Err((StatusCode::BAD_REQUEST, missing_log(&pod, name, options.previous)));
     }
     let (sender, receiver) = logs::channel();

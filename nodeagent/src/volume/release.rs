@@ -25,7 +25,7 @@ impl Volumes {
         let subpaths = self.paths.subpaths(uid);
         held.blocking(move || mounts::unmount_below(&subpaths).map_err(super::io("unmount", &subpaths)))
             .await?;
-        csi::tear_down(self, uid).await?;
+        csi::tear_down(self, uid, &held).await?;
         let (paths, uid) = (self.paths.clone(), uid.to_owned());
         held.blocking(move || clear(&paths, &uid).map_err(super::io("clear", &paths.pod(&uid)))).await
     }

@@ -8,7 +8,7 @@ use tracing::warn;
 use super::record::Record;
 use super::request::Usage;
 use super::{Source, Strings, attachment, expand, report};
-use crate::volume::{Held, Mounted, Reason, Site, Volumes, claim, io, ownership};
+use crate::volume::{Held, Mounted, Reason, Site, Volumes, claim, io, make_dir, ownership};
 
 pub async fn set_up(site: &Site<'_>, source: &Source<'_>, mounted: &mut Mounted) -> Result<PathBuf, Reason> {
     let usage = Usage::new(site.volumes, site.pod, source).await?;
@@ -56,7 +56,7 @@ impl Volumes {
         let wanted = usage.record();
         let held = self.locks.hold(&wanted.unique_name()).await;
         // The tear-down may have come first.
-        let Some(record) = Record::read(&wanted.folder)? else { return Ok(false) };
+        let Some(record) = Record::load(&wanted.folder).await? else { return Ok(false) };
         if usage.policy.requires_republish == Some(true) {
             publish(&usage, &record, &attachment::wait(self, &record).await?, &held).await?;
         }
@@ -66,7 +66,7 @@ impl Volumes {
 
 /// The volume is reported as in use before its attachment is trusted, or the controller could detach it during the mount.
 async fn declare(site: &Site<'_>, wanted: Record) -> Result<Record, Reason> {
-    let record = match Record::read(&wanted.folder)? {
+    let record = match Record::load(&wanted.folder).await? {
         Some(old) if old.unique_name() != wanted.unique_name() => {
             return Err(Reason::refused(
                 "an inline volume has the name of one of the pod's PersistentVolumes: rename it",
@@ -83,7 +83,8 @@ async fn declare(site: &Site<'_>, wanted: Record) -> Result<Record, Reason> {
 
 async fn publish(usage: &Usage<'_>, record: &Record, attached: &Strings, held: &Held) -> Result<(), Reason> {
     let target = record.target_path.clone();
-    target.parent().map_or(Ok(()), crate::volume::make_dir)?;
+    let inner = target.clone();
+    held.blocking(move || inner.parent().map_or(Ok(()), make_dir)).await?;
     let request = usage.publish_request(record, attached).await?;
     usage
         .driver

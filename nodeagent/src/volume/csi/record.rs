@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::KIND;
+use crate::blocking;
 use crate::volume::{Held, Reason, Volumes, entries, io, mounts};
 
 const FILE: &str = "vol_data.json";
@@ -32,7 +33,12 @@ impl Record {
         format!("kubernetes.io/csi/{}^{}", self.driver_name, self.volume_handle)
     }
 
-    pub fn read(folder: &Path) -> Result<Option<Self>, Reason> {
+    pub async fn load(folder: &Path) -> Result<Option<Self>, Reason> {
+        let folder = folder.to_owned();
+        blocking::run(move || Self::read(&folder)).await
+    }
+
+    fn read(folder: &Path) -> Result<Option<Self>, Reason> {
         let path = folder.join(FILE);
         match fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
             Ok(record) => Ok(Some(Self { folder: folder.to_owned(), ..record })),
@@ -62,7 +68,12 @@ impl Record {
     }
 
     /// Removes the record and its folder, which must hold nothing else.
-    pub fn remove(folder: &Path) -> Result<(), Reason> {
+    pub async fn remove(folder: &Path, held: &Held) -> Result<(), Reason> {
+        let folder = folder.to_owned();
+        held.blocking(move || Self::remove_files(&folder)).await
+    }
+
+    fn remove_files(folder: &Path) -> Result<(), Reason> {
         // A file that stays makes the next step fail.
         for name in [DRAFT, FILE] {
             fs::remove_file(folder.join(name)).ok();

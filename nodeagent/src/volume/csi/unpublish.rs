@@ -11,22 +11,22 @@ use super::{KIND, report};
 use crate::volume::{Held, Reason, Volumes, entries, io, mounts};
 
 /// A volume that fails does not hold up the others.
-pub async fn tear_down(volumes: &Volumes, uid: &str) -> Result<(), Reason> {
+pub async fn tear_down(volumes: &Volumes, uid: &str, of_pod: &Held) -> Result<(), Reason> {
     let kind = volumes.paths.volumes(uid).join(KIND);
-    let folders = entries(&kind).map_err(io("list", &kind))?;
-    futures::future::join_all(folders.iter().map(|folder| release(volumes, folder)))
+    let folders = of_pod.blocking(move || entries(&kind).map_err(io("list", &kind))).await?;
+    futures::future::join_all(folders.iter().map(|folder| release(volumes, folder, of_pod)))
         .await
         .into_iter()
         .collect()
 }
 
-async fn release(volumes: &Volumes, folder: &Path) -> Result<(), Reason> {
-    let Some(record) = Record::read(folder)? else { return Record::remove(folder) };
+async fn release(volumes: &Volumes, folder: &Path, of_pod: &Held) -> Result<(), Reason> {
+    let Some(record) = Record::load(folder).await? else { return Record::remove(folder, of_pod).await };
     let held = volumes.locks.hold(&record.unique_name()).await;
     if record.is_called {
         undo(volumes, &record, &held).await?;
     }
-    Record::remove(folder)?;
+    Record::remove(folder, &held).await?;
     if record.needs_attachment
         && let Err(error) = report::in_use(volumes, None).await
     {
