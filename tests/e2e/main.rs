@@ -19,6 +19,7 @@ mod limits;
 mod node_process;
 mod openssl_certs;
 mod package;
+mod pod_bounds;
 mod pods;
 mod policy;
 mod probes;
@@ -94,6 +95,7 @@ fn main() -> ExitCode {
         shared.trial("node_claims_keep_their_data", volumes::claims_keep_their_data),
         shared.trial("node_refuses_pods_that_do_not_fit", resources::pods_that_do_not_fit_are_refused),
         shared.trial("node_resizes_containers_in_place", resources::containers_are_resized_in_place),
+        shared.trial("node_pods_harm_only_themselves", pod_bounds::pods_harm_only_themselves),
         shared.trial("components_are_healthy", workloads::components_are_healthy),
         shared.trial("one_of_two_controllers_leads", workloads::one_of_two_controllers_leads),
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),
