@@ -220,6 +220,7 @@ fn parse_taint(text: &str) -> Result<Taint, Error> {
     Ok(Taint { key: key.to_owned(), value, effect: effect.to_owned(), time_added: None })
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
     std::fs::read(path).map_err(|source| Error::Read { path: path.to_path_buf(), source })
 }

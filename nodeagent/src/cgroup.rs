@@ -49,6 +49,7 @@ pub struct PodLimits {
 pub const CPU_PERIOD_MICROS: u64 = 100_000;
 
 impl Hierarchy {
+    #[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
     pub fn detect() -> Self {
         let root = Path::new(ROOT);
         let is_v2 = statfs(root).is_ok_and(|fs| fs.filesystem_type() == CGROUP2_SUPER_MAGIC);
@@ -80,6 +81,7 @@ impl Hierarchy {
         self.write(parent, &limits.to_list())
     }
 
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn write(self, path: &str, limits: &[Limit]) -> io::Result<()> {
         match self {
             Self::Absent => return Ok(()),
@@ -124,6 +126,7 @@ impl Hierarchy {
     }
 
     /// The runtime makes groups in controllers that we write nothing into, too.
+    #[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
     fn every_root(self) -> Vec<PathBuf> {
         match self {
             Self::Absent => Vec::new(),
@@ -137,6 +140,7 @@ impl Hierarchy {
 }
 
 /// Each level hands its controllers down to the next.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn make_v2_groups(parent: &str) -> io::Result<()> {
     let mut path = PathBuf::from(ROOT);
     for part in parent.split('/').filter(|part| !part.is_empty()) {

@@ -1,5 +1,7 @@
 //! Reads a configuration file: YAML documents or JSON, with or without a byte order mark and CRLF.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run at start-up")]
+
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;

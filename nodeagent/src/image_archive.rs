@@ -20,6 +20,7 @@ pub struct ImageArchiveArgs {
 }
 
 /// busybox brings a link for each of its applets, and runs a shell; any other program is what its image runs.
+#[expect(clippy::disallowed_methods, reason = "it is a subcommand that serves nothing")]
 pub fn run(args: ImageArchiveArgs) -> Result<(), Error> {
     let read = |source| Error::Read { path: args.program.clone(), source };
     let name = args.program.file_name().unwrap_or_default().to_string_lossy().into_owned();

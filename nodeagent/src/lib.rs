@@ -21,7 +21,6 @@
 //! | [`announce`] | ARP for load balancer addresses |
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
-#![allow(clippy::disallowed_methods)]
 
 pub mod args;
 pub mod config;

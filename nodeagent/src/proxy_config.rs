@@ -78,6 +78,7 @@ fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Resul
     Ok(())
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 fn apply_connection(fields: &Document, config: &mut Config) -> Result<(), String> {
     for (field, value) in fields.iter().filter(|(_, value)| !is_default(value)) {
         let name = format!("clientConnection.{field}");

@@ -3,6 +3,8 @@
 //! Promised: only a regular file is opened, so never a FIFO, a device or the target of a symbolic link. No call waits for
 //! a lease that a container holds on the file (`fcntl(2)`), and no call reads more than its caller asks for.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::fd::AsRawFd;

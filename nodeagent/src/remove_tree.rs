@@ -4,6 +4,8 @@
 //! the host. Here each folder must be on the same mount as the first one; the first other one is an error that names it,
 //! and what is in it stays. Folders are entered by handle, so that none can be swapped for a link meanwhile.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;

@@ -1,5 +1,7 @@
 //! A JSON file that is either the old or the new one after a power cut. Every function blocks.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;

@@ -21,6 +21,7 @@ struct Record {
 }
 
 /// Refuses another root or driver while pods run: the runtime could not start a container in their sandboxes.
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn claim(config: &Config) -> Result<(), Error> {
     let paths = config.paths();
     let uids = paths.try_pod_uids().map_err(|source| Error::Read { path: paths.pods(), source })?;
@@ -66,6 +67,7 @@ pub async fn remove(config: &Config) {
 }
 
 /// A file that a power cut has left incomplete counts as none: no pod runs after a reboot.
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up and in `balsa down`")]
 fn read(root_dir: &Path) -> Result<Record, Error> {
     let path = root_dir.join(FILE);
     match std::fs::read(&path) {

@@ -11,6 +11,7 @@ use super::{CPU_PERIOD_MICROS, Hierarchy, Limit, weight_of_shares};
 use crate::command;
 
 /// The test of sd_booted(3).
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn is_running() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }

@@ -85,6 +85,7 @@ impl Tree {
         warn!(uid, "the pod's control group still has processes; it stays");
     }
 
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     pub(super) fn try_remove_pod(&self, uid: &str) -> bool {
         if uid.is_empty() || uid.contains('/') {
             return true;
@@ -108,6 +109,7 @@ impl Tree {
     }
 
     /// The kernel refuses to remove a group that is in use.
+    #[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
     pub(super) fn remove_empty(&self, groups: &[&str]) {
         groups
             .iter()
@@ -143,6 +145,7 @@ fn check_memory(hierarchy: Hierarchy, path: &str, limits: &[Limit]) -> io::Resul
     Ok(())
 }
 
+#[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
 fn working_set(hierarchy: Hierarchy, path: &str) -> Option<u64> {
     let (usage, inactive) = match hierarchy {
         Hierarchy::V1 => ("memory.usage_in_bytes", "total_inactive_file "),
@@ -155,6 +158,7 @@ fn working_set(hierarchy: Hierarchy, path: &str) -> Option<u64> {
     Some(number(&folder.join(usage))?.saturating_sub(inactive))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
 fn number(file: &Path) -> Option<u64> {
     std::fs::read_to_string(file).ok()?.trim().parse().ok()
 }
@@ -164,12 +168,14 @@ fn groups_of(uid: &str) -> [String; 3] {
     CLASSES.map(|class| format!("{class}/pod{uid}"))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
 fn children(group: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = std::fs::read_dir(group).into_iter().flatten().flatten();
     entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| entry.path())
 }
 
 /// Only folders can be removed in a cgroup file system; their files go with them.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn remove_tree(group: &Path) {
     children(group).for_each(|child| remove_tree(&child));
     std::fs::remove_dir(group).ok();

@@ -108,6 +108,7 @@ impl Locked<'_> {
 
     pub async fn remove(self) -> Result<(), String> {
         let file = self.records.file(self.uid);
+        #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
         let remove = move || match std::fs::remove_file(&file) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 Err(format!("remove {}: {error}", file.display()))

@@ -41,6 +41,7 @@ impl Spare {
             return;
         }
         let path = self.path.clone();
+        #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
         let allocate = move || -> std::io::Result<()> {
             let file = File::options().append(true).create(true).open(path)?;
             Ok(fallocate(file, FallocateFlags::empty(), 0, limits::SPARE_BYTES.cast_signed())?)

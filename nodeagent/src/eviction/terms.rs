@@ -35,6 +35,7 @@ pub async fn end(ledger: &Ledger, paths: &Paths, pod: &Pod, message: String, ter
 
 async fn has_volumes(paths: &Paths, pod: &Pod) -> bool {
     let folder = paths.volumes(facts::uid(pod));
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     let entries = |folder| std::fs::read_dir(folder).into_iter().flatten().flatten();
     spawn_blocking(move || entries(folder).any(|kind| entries(kind.path()).next().is_some()))
         .await

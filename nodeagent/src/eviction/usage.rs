@@ -1,5 +1,7 @@
 //! Measures how much of a scarce resource a pod uses. It reads folders, so it blocks.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::collections::{BTreeMap, HashSet};
 use std::fs::{self, Metadata, OpenOptions};
 use std::os::fd::AsRawFd;

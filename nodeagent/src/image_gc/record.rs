@@ -34,7 +34,9 @@ impl Record {
     /// Does nothing for an image that we did not pull.
     pub async fn used(&self, id: &str) {
         let file = self.file(id);
-        spawn_blocking(move || File::open(file)?.set_modified(SystemTime::now())).await.ok();
+        #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+        let touch = move || File::open(file)?.set_modified(SystemTime::now());
+        spawn_blocking(touch).await.ok();
     }
 
     pub(super) async fn unused_for(&self, id: &str) -> Option<Duration> {

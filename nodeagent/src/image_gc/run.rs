@@ -31,6 +31,7 @@ pub struct Collector {
 
 impl Collector {
     /// Must be called before the first pod starts.
+    #[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
     pub fn new(config: &Config, shared: Arc<Shared>, pods: watch::Receiver<Pods>) -> Self {
         let record = Record::under(&config.root_dir);
         let is_own = matches!(config.runtime, RuntimeChoice::Supervised(_));

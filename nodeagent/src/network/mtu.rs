@@ -38,6 +38,7 @@ async fn adjust(netlink: &Netlink, attachment: &Attachment, mtu: u32) -> Result<
 /// `None` if the pod is gone. A thread of its own enters the namespace, and ends there.
 async fn connect(namespace: PathBuf) -> Option<Result<Netlink, Error>> {
     let (runtime, (sender, opened)) = (tokio::runtime::Handle::current(), oneshot::channel());
+    #[expect(clippy::disallowed_methods, reason = "it runs on a thread of its own")]
     std::thread::spawn(move || {
         setns(File::open(namespace).ok()?, CloneFlags::CLONE_NEWNET).ok()?;
         let _context = runtime.enter();

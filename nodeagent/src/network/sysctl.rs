@@ -1,5 +1,7 @@
 //! Kernel switches that pod networking needs. Their files are in memory, so using them does not block.
 
+#![expect(clippy::disallowed_methods, reason = "its files belong to the kernel and are in memory")]
+
 use std::path::Path;
 
 use super::Error;

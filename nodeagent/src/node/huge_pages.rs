@@ -25,6 +25,7 @@ impl PageSize {
 }
 
 /// Each size that the kernel knows, with the bytes that are set aside for it.
+#[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
 pub fn pools() -> Vec<(PageSize, i64)> {
     let folders = std::fs::read_dir("/sys/kernel/mm/hugepages").into_iter().flatten().flatten();
     let pools = folders.filter_map(|folder| {

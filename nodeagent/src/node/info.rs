@@ -15,6 +15,7 @@ const IPV4_ROUTE: (&str, &str) = ("0.0.0.0:0", "192.0.2.1:9");
 const IPV6_ROUTE: (&str, &str) = ("[::]:0", "[2001:db8::1]:9");
 
 /// The kernel's host name, in lower case as node names are.
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn hostname() -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = name.trim().to_lowercase();
@@ -65,6 +66,7 @@ pub fn addresses(ips: &[IpAddr], hostname: &str) -> Vec<NodeAddress> {
     internal.chain([address("Hostname", hostname.to_owned())]).collect()
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn system(container_runtime_version: &str) -> NodeSystemInfo {
     let line = |path: &str| {
         let text = std::fs::read_to_string(path).unwrap_or_default();
@@ -85,6 +87,7 @@ pub fn system(container_runtime_version: &str) -> NodeSystemInfo {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 fn os_image(path: &Path) -> String {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let pretty = text.lines().find_map(|line| line.strip_prefix("PRETTY_NAME="));

@@ -1,5 +1,7 @@
 //! The layout of the machine's CPUs and memory, from sysfs.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run at start-up")]
+
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -133,6 +133,7 @@ async fn watch_folder(root_dir: &Path, found: &watch::Sender<HashSet<Socket>>) {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn arm(root_dir: &Path, watches: Option<inotify::Watches>) -> io::Result<()> {
     // The manifests of drivers mount these as hostPath volumes that must exist.
     [FOLDER, "plugins"].iter().try_for_each(|name| std::fs::create_dir_all(root_dir.join(name)))?;
@@ -141,6 +142,7 @@ fn arm(root_dir: &Path, watches: Option<inotify::Watches>) -> io::Result<()> {
     watches.add(root_dir.join(FOLDER), mask).map(drop)
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn sockets(folder: &Path) -> HashSet<Socket> {
     let socket = |path: PathBuf| {
         let is_hidden = path.file_name()?.as_encoded_bytes().starts_with(b".");

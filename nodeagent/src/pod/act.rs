@@ -475,10 +475,11 @@ impl Worker {
     }
 
     async fn create_folder(&self, path: PathBuf) -> Result<(), String> {
-        self.with_files(move |_, _| {
+        #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+        let create = move |_: &Shared, _: &Pod| {
             std::fs::create_dir_all(&path).map_err(|error| format!("create {}: {error}", path.display()))
-        })
-        .await
+        };
+        self.with_files(create).await
     }
 
     /// Runs file calls off the async threads. The pod's lock keeps a call that was interrupted ahead of the clean-up.

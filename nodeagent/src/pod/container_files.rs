@@ -2,6 +2,8 @@
 //!
 //! Containers can write to the first two. Every function blocks.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;

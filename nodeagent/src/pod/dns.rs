@@ -22,6 +22,7 @@ pub struct ClusterDns {
 }
 
 /// Reads the node's file; a node without one has no resolver to offer.
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn node_resolver(path: &Path) -> DnsConfig {
     let bytes = std::fs::read(path).unwrap_or_else(|error| {
         if error.kind() != std::io::ErrorKind::NotFound {

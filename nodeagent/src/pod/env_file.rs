@@ -67,6 +67,7 @@ fn look_up(
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn read(volume: &Path, file: &Path) -> io::Result<String> {
     let place = OpenOptions::new().read(true).custom_flags(OFlag::O_PATH.bits()).open(file)?;
     let handle = format!("/proc/self/fd/{}", place.as_raw_fd());

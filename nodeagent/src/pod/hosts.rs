@@ -19,6 +19,7 @@ pub(super) fn try_content(pod: &Pod, pod_ips: &[String], domain: &str) -> io::Re
 }
 
 /// Pods on the host's network start from the host's file.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn of_host(pod: &Pod) -> io::Result<String> {
     if !facts::uses_host_network(pod) {
         return Ok(String::new());

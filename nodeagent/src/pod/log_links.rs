@@ -20,6 +20,7 @@ pub async fn add(paths: &Paths, pod: &Pod, container: &str, attempt: u32, id: &s
     let stem = format!("{}_{}_{container}-{id}", facts::name(pod), facts::namespace(pod));
     let (folder, log) = (folder(paths), paths.log_file(pod, container, attempt));
     let link = folder.join(format!("{stem:.STEM_BYTES$}.log"));
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     let made = tokio::task::spawn_blocking(move || {
         fs::create_dir_all(&folder)?;
         let is_old = |target: &Path| {
@@ -53,6 +54,7 @@ fn folder(paths: &Paths) -> PathBuf {
     paths.pod_logs_dir.with_file_name("containers")
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn remove_where(folder: &Path, must_go: impl Fn(&Path, &Path) -> bool) {
     for link in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         if fs::read_link(&link).is_ok_and(|target| must_go(&link, &target)) {

@@ -84,6 +84,7 @@ impl Paths {
 
     /// Behind the logs that lie there already, so that a container does not write into another one's: a static pod that comes
     /// back is the same pod, and the runtime may have forgotten its containers.
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     pub fn next_log_attempt(&self, pod: &Pod, container: &str) -> u32 {
         let listing = std::fs::read_dir(self.logs(pod).join(container)).into_iter().flatten().flatten();
         // `3.log`, and rotated `3.log.20261121-101500`.
@@ -97,6 +98,10 @@ impl Paths {
         self.try_pod_uids().unwrap_or_default()
     }
 
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "only the agent writes to `pods`, and no volume is mounted on it or its entries"
+    )]
     pub(crate) fn try_pod_uids(&self) -> io::Result<Vec<String>> {
         let mut uids = Vec::new();
         match std::fs::read_dir(self.pods()) {
@@ -117,6 +122,10 @@ impl Paths {
     }
 
     /// For callers that take `false` to mean that nothing is left to clean up.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "only the agent writes to `pods`, and no volume is mounted on it or its entries"
+    )]
     pub(crate) fn try_holds(&self, uid: &str) -> io::Result<bool> {
         if !is_name(uid) {
             return Ok(false);
@@ -128,6 +137,7 @@ impl Paths {
     }
 
     /// By the uid alone, which ends the names of log folders, when nothing else is known of the pod any more.
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     pub fn remove_logs(&self, uid: &str) {
         super::log_links::remove(self, uid);
         let suffix = format!("_{uid}");

@@ -73,6 +73,7 @@ async fn follow(mut manifests: Manifests, mut changes: Option<Changes>, sets: mp
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn watch(folder: &Path) -> io::Result<Changes> {
     std::fs::create_dir_all(folder)?;
     let inotify = Inotify::init()?;
@@ -118,6 +119,7 @@ impl Manifests {
 }
 
 /// The entries that are not hidden.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths: Vec<_> = match std::fs::read_dir(folder) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Vec::new(),
@@ -128,6 +130,7 @@ fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// `None`: the entry is gone, or is no file.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
     let read = || {
         if !std::fs::metadata(path)?.is_file() {

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use tracing::{info, warn};
 
 use crate::args::USER_AGENT;
-use crate::limits;
+use crate::{blocking, limits};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -63,7 +63,8 @@ impl Rotation {
             return Ok(());
         }
         let pem = request::signed(Client::new(config)?, &self.node_name).await?;
-        save::credential(self, &pem)?;
+        let rotation = self.clone();
+        blocking::run(move || save::credential(&rotation, &pem)).await?;
         info!("the client certificate was renewed");
         Ok(())
     }

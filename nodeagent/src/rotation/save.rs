@@ -1,5 +1,7 @@
 //! Saves a renewed credential. Certificate and key share one file, so that no crash can leave a pair that does not match.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;

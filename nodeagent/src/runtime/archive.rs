@@ -140,6 +140,7 @@ fn header(kind: tar::EntryType, mode: u32, size: u64) -> tar::Header {
 
 /// A root file system around one static program that answers to many names, such as Debian's busybox-static.
 /// `applets` are those names; each becomes a link in `/bin`.
+#[expect(clippy::disallowed_methods, reason = "it runs in a subcommand that serves nothing")]
 pub fn multi_call_rootfs(program: &Path, applets: &[String]) -> io::Result<Vec<Entry>> {
     let content = std::fs::read(program)?;
     let name = program.file_name().and_then(|n| n.to_str()).unwrap_or("program").to_owned();

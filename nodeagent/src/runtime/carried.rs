@@ -173,6 +173,7 @@ async fn imports_by_transfer() -> bool {
     said.is_ok_and(|said| !String::from_utf8_lossy(&said.stdout).split_whitespace().any(is_version_1))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn archives(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths: Vec<_> = match std::fs::read_dir(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -193,6 +194,7 @@ struct ArchiveFile {
 }
 
 impl ArchiveFile {
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn open(path: &Path) -> io::Result<Self> {
         // The operator may link to an archive on another disk.
         let mut file = regular_file::open(&path.canonicalize()?)?;

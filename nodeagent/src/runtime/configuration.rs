@@ -4,6 +4,8 @@
 //! version 2 of the format and skip keys that they do not know. Version 3 is written only if the operator's files use it.
 //! containerd's own `imports` is of no use here, because before 2.0 an imported file replaces a plugin's whole table.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run at start-up")]
+
 use std::io;
 use std::path::{Path, PathBuf};
 

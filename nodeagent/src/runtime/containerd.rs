@@ -236,6 +236,7 @@ impl Process {
 }
 
 /// Folders and configuration. Answers the snapshotter.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn prepare(config: &Config) -> Result<&'static str, Error> {
     for path in [&config.folder, &config.cni_conf_dir, &config.images_dir] {
         std::fs::create_dir_all(path).map_err(|source| Error::Prepare { path: path.clone(), source })?;
@@ -253,11 +254,13 @@ fn prepare(config: &Config) -> Result<&'static str, Error> {
 }
 
 /// Debian puts the plugins into /usr/lib/cni, others into /opt/cni/bin.
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn cni_bin_dir() -> &'static str {
     if Path::new("/usr/lib/cni/bridge").exists() { "/usr/lib/cni" } else { "/opt/cni/bin" }
 }
 
 /// Mounting is the only sure test: overlayfs refuses some file systems below it.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn overlay_works(folder: &Path) -> bool {
     let probe = folder.join("overlay-probe");
     let [lower, upper, work, merged] = ["lower", "upper", "work", "merged"].map(|name| probe.join(name));
@@ -312,6 +315,7 @@ async fn exit_of(pid: Pid) -> io::Result<()> {
 }
 
 /// Guards against a pid that was given to another process since.
+#[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
 fn is_containerd(pid: Pid, config_file: Option<&Path>) -> bool {
     let Ok(command) = std::fs::read(format!("/proc/{pid}/cmdline")) else { return false };
     let mut words = command.split(|byte| *byte == 0);
@@ -364,6 +368,7 @@ async fn answers(config: &Config) -> bool {
         && tokio::time::timeout(limits::RUNTIME_SILENT, asked).await == Ok(true)
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn log_file(config: &Config) -> Result<File, Error> {
     let path = config.log_file();
     let opened = shorten(&path, limits::CONTAINERD_LOG_BYTES)
@@ -383,6 +388,7 @@ async fn keep_log_small(config: &Config) -> Infallible {
 }
 
 /// A log beyond `max_bytes` is copied to `….log.old` and begins anew. Whoever writes it appends, and so goes on at its start.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn shorten(log: &Path, max_bytes: u64) -> io::Result<()> {
     if !std::fs::metadata(log).is_ok_and(|meta| meta.len() > max_bytes) {
         return Ok(());

@@ -1,5 +1,7 @@
 //! RuntimeClass handlers of the supervised containerd: one for each shim and each OCI runtime that is installed.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run at start-up")]
+
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 

@@ -49,6 +49,7 @@ fn busy(error: &str) -> Option<PathBuf> {
     is_id.then(|| PathBuf::from(path))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a thread of its own")]
 fn detach(file: &Path) -> io::Result<()> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     let alone = MsFlags::MS_REC | MsFlags::MS_PRIVATE;

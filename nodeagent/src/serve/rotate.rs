@@ -48,6 +48,7 @@ async fn look(runtime: &dyn Runtime, paths: &Paths, policy: Policy) {
 }
 
 /// Removes old attempts, and returns the large logs that still grow, each with its pod's uid.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn sweep(paths: &Paths, policy: Policy) -> Vec<(String, PathBuf)> {
     let is_due = |log: &PathBuf| {
         let large = log.metadata().ok().filter(|file| file.len() > policy.max_bytes);
@@ -66,6 +67,7 @@ fn sweep(paths: &Paths, policy: Policy) -> Vec<(String, PathBuf)> {
 }
 
 /// Keeps as many attempts as the pod's worker keeps containers. Returns the log of the newest.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn remove_old_attempts(container: &Path) -> Option<PathBuf> {
     let attempt = |file: &Path| file.file_name()?.to_str()?.split_once(".log")?.0.parse::<u32>().ok();
     let files: Vec<_> = entries(container).filter_map(|file| Some((attempt(&file)?, file))).collect();
@@ -84,6 +86,7 @@ fn remove_old_attempts(container: &Path) -> Option<PathBuf> {
     Some(log)
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
@@ -117,6 +120,7 @@ async fn rotate(runtime: &dyn Runtime, id: &str, path: &Path, policy: Policy) ->
 }
 
 /// Deletes before it compresses, which fails on a full disk. The newest file stays plain for collectors that still read it.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn thin_out(path: &Path, policy: Policy) -> std::io::Result<()> {
     let files = rotated_files(path);
     let (surplus, kept) = files.split_at(files.len().saturating_sub(policy.max_files.saturating_sub(1)));
@@ -129,6 +133,7 @@ fn thin_out(path: &Path, policy: Policy) -> std::io::Result<()> {
 }
 
 /// Oldest first: the stamp sorts.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn rotated_files(path: &Path) -> Vec<PathBuf> {
     let prefix = format!("{}.", path.file_name().map(|n| n.to_string_lossy()).unwrap_or_default());
     let listing = path.parent().and_then(|folder| std::fs::read_dir(folder).ok());
@@ -141,6 +146,7 @@ fn rotated_files(path: &Path) -> Vec<PathBuf> {
     files
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn compress(path: &Path) -> std::io::Result<()> {
     let target = PathBuf::from(format!("{}.gz", path.display()));
     let mut input = std::fs::File::open(path)?;

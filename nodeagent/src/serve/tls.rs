@@ -89,6 +89,7 @@ fn pair_of(path: &Path, pem: &[u8]) -> Result<KeyPair, Error> {
     KeyPair::try_from(&key).map_err(|_| broken())
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>, Error> {
     match std::fs::read(path) {
         Ok(content) => Ok(Some(content)),
@@ -97,6 +98,7 @@ fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>, Error> {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 fn write(folder: &Path, path: &Path, content: &[u8]) -> Result<(), Error> {
     use std::io::Write;
     use std::os::unix::fs::OpenOptionsExt;

@@ -8,6 +8,8 @@
 //! A new folder is filled first; renaming the new `..data` link over the old one is the moment of change. Programs watch
 //! `..data` to learn of it. Source: the stock kubelet's AtomicWriter layout.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::fs::{PermissionsExt, chown, symlink};

@@ -46,6 +46,7 @@ fn make_huge(path: &Path, size: PageSize, fs_group: Option<u32>) -> Result<(), R
     open_to_all(path, fs_group).map_err(io("set the mode of", path))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Result<(), Reason> {
     if !path.try_exists().map_err(io("find", path))? {
         // The folder gets its name last, so that a crash cannot leave it with the wrong mode. No volume's name has a dot.
@@ -68,6 +69,7 @@ fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Re
 }
 
 /// An emptyDir is everyone's in the pod; with fsGroup new files inherit the group.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn open_to_all(path: &Path, fs_group: Option<u32>) -> std::io::Result<()> {
     let mode = if fs_group.is_some() { 0o2777 } else { 0o777 };
     chown(path, None, fs_group)?;

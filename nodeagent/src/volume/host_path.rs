@@ -21,6 +21,7 @@ pub(super) async fn set_up(site: &super::Site<'_>, source: &HostPathVolumeSource
     site.held.blocking(move || check(&source).map(|()| source.path.into())).await
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 pub fn check(source: &HostPathVolumeSource) -> Result<(), Error> {
     let path = Path::new(&source.path);
     let create = |source| Error::Create { path: path.to_path_buf(), source };

@@ -25,6 +25,7 @@ enum MountPoint {
 }
 
 impl MountPoint {
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn at(path: &Path) -> std::io::Result<Self> {
         if mounts::is_mount_point(path)? {
             return Ok(Self::Mounted);
@@ -70,6 +71,7 @@ pub async fn set_up(site: &Site<'_>, bound: &Bound, source: &LocalVolumeSource) 
 
 async fn is_device(site: &Site<'_>, path: &str) -> Result<bool, Reason> {
     let path = PathBuf::from(path);
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     let found =
         site.held.blocking(move || path.metadata().map_err(io("find the local volume", &path))).await?;
     Ok(found.file_type().is_block_device())
@@ -108,7 +110,9 @@ async fn mount_device(
 async fn is_blank(site: &Site<'_>, device: &str) -> std::io::Result<bool> {
     // blkid also finds nothing on a device that it cannot read.
     let path = device.to_owned();
-    site.held.blocking(move || std::fs::File::open(path)?.read_exact(&mut [0; 4096])).await?;
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+    let read = move || std::fs::File::open(path)?.read_exact(&mut [0; 4096]);
+    site.held.blocking(read).await?;
     let probed = command::output(Command::new("blkid").args(["-p", "--", device])).await?;
     Ok(probed.status.code() == Some(NOTHING_FOUND) && probed.stderr.is_empty())
 }

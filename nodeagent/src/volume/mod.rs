@@ -227,11 +227,13 @@ fn fs_group(pod: &Pod) -> Option<u32> {
     u32::try_from(group).ok()
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn make_dir(path: &Path) -> Result<(), Reason> {
     std::fs::create_dir_all(path).map_err(io("create", path))
 }
 
 /// A missing folder has no entries.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn entries(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     use std::io::ErrorKind::{NotADirectory, NotFound};
     match std::fs::read_dir(folder) {

@@ -4,6 +4,8 @@
 //! joined to its source: what is mounted below the one appears below the other, and an unmount of the whole tree unmounts
 //! it at the source, too. So a mount is cut off from its source before it is unmounted (`mount_namespaces(7)`).
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::ffi::OsStringExt;

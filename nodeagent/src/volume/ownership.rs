@@ -21,6 +21,7 @@ pub async fn apply(site: &Site<'_>, volume: &Path) -> Result<(), Reason> {
         context.is_some_and(|it| it.fs_group_change_policy.as_deref() == Some("OnRootMismatch"));
     let done = site.volumes.paths.pod(facts::uid(site.pod)).join("fs-group-applied").join(site.name);
     let volume = volume.to_owned();
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     let work = move || {
         let root = volume.metadata().map_err(io("stat", &volume))?;
         let is_right = trusts_root && is_shared(&root, group);
@@ -35,6 +36,7 @@ pub async fn apply(site: &Site<'_>, volume: &Path) -> Result<(), Reason> {
 }
 
 /// Changes a folder after its content, so that a root that is right stands for the whole volume.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn share(path: &Path, group: u32, device: u64, depth: usize) -> std::io::Result<()> {
     let flags = (OFlag::O_PATH | OFlag::O_NOFOLLOW).bits();
     let file = match OpenOptions::new().read(true).custom_flags(flags).open(path) {

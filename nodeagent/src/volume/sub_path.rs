@@ -3,6 +3,8 @@
 //! A container that shares the volume could put a symlink to `/` at the subPath. So the path is resolved once, checked to
 //! be inside the volume, opened, and what was opened (not its name) is bind-mounted.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::OpenOptions;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;

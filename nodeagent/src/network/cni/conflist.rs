@@ -24,6 +24,7 @@ pub enum Wiring {
 }
 
 impl Wiring {
+    #[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
     pub fn of_this_host() -> Self {
         if Path::new(sysctl::BRIDGE_NETFILTER).exists() { Self::Bridge } else { Self::PointToPoint }
     }

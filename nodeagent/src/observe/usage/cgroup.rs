@@ -131,6 +131,7 @@ const V2: &[Source] = &[
 type Files<'a> = &'a dyn Fn(&str) -> String;
 
 /// A missing file is empty. Blocks.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 pub fn file(hierarchy: Hierarchy, group: &str, name: &str) -> String {
     let controller = name.split('.').next().filter(|it| *it != "cgroup").unwrap_or("memory");
     std::fs::read_to_string(hierarchy.group(controller, group).join(name)).unwrap_or_default()

@@ -1,5 +1,7 @@
 //! Adds the kernel's figures to a snapshot: cgroups, network interfaces and disks. Its functions block.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;

@@ -1,5 +1,7 @@
 //! The use of a file system, or of one folder on it. Its functions block.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 

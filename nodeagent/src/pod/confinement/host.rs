@@ -1,5 +1,7 @@
 //! The security features of the kernel, read once from sysfs.
 
+#![expect(clippy::disallowed_methods, reason = "its files belong to the kernel and are in memory")]
+
 use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;

@@ -31,6 +31,7 @@ struct Record {
 }
 
 /// Returns the pod's range, or records a free one. `etc` is the folder of `subuid` and `subgid`. Blocks.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 pub fn take(paths: &Paths, uid: &str, etc: &Path, length: u32) -> Result<Range> {
     if let Some(own) = read(&file(paths, uid))? {
         return Ok(own);
@@ -68,6 +69,7 @@ fn read(path: &Path) -> Result<Option<Range>> {
     Ok(record.map(|it| it.uid_mappings[0]))
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn write(path: &Path, range: Range) -> Result<()> {
     let draft = path.with_extension("new");
     let mut file = File::create(&draft)?;
@@ -76,6 +78,7 @@ fn write(path: &Path, range: Range) -> Result<()> {
     fs::rename(draft, path)
 }
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn content(path: &Path) -> Result<Option<String>> {
     match fs::read_to_string(path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),

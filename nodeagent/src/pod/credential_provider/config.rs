@@ -1,5 +1,7 @@
 //! Reads and checks a `CredentialProviderConfig` (kubelet.config.k8s.io).
 
+#![expect(clippy::disallowed_methods, reason = "its functions run at start-up")]
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

@@ -96,8 +96,8 @@ async fn publish(usage: &Usage<'_>, record: &Record, attached: &Strings, held: &
         )
         .await?;
     // The runtime would make the missing folder, and the pod would write to the node's disk.
-    held.blocking(move || {
-        target.metadata().map(drop).map_err(io("the driver reported success without making", &target))
-    })
-    .await
+    tokio::fs::metadata(&target)
+        .await
+        .map(drop)
+        .map_err(io("the driver reported success without making", &target))
 }

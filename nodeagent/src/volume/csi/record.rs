@@ -38,6 +38,7 @@ impl Record {
         blocking::run(move || Self::read(&folder)).await
     }
 
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn read(folder: &Path) -> Result<Option<Self>, Reason> {
         let path = folder.join(FILE);
         match fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
@@ -73,6 +74,7 @@ impl Record {
         held.blocking(move || Self::remove_files(&folder)).await
     }
 
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn remove_files(folder: &Path) -> Result<(), Reason> {
         // A file that stays makes the next step fail.
         for name in [DRAFT, FILE] {
@@ -81,6 +83,7 @@ impl Record {
         mounts::remove_mount_point(folder).map_err(io("remove", folder))
     }
 
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn write(&self) -> std::io::Result<()> {
         fs::create_dir_all(&self.folder)?;
         let mut draft = File::create(self.folder.join(DRAFT))?;

@@ -66,6 +66,7 @@ async fn confirm(answer: Result<(), Reason>, path: &Path, held: &Held) -> Result
         answer?;
     }
     let path = path.to_owned();
+    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     let remove = move || {
         mounts::remove_mount_point(&path).map_err(|error| Reason::Refused(error.to_string()))?;
         // The folder above goes with its last entry.

@@ -6,6 +6,8 @@
 //! ```
 //! Invariant: a volume is made once. One that was made and is missing is an error, never a new empty folder.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};

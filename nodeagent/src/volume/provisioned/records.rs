@@ -7,6 +7,8 @@
 //! The records lie outside of the pool, so they stay visible when its disk is not mounted. Without them a volume on that
 //! disk could not be told from one that was never made.
 
+#![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
+
 use std::io;
 use std::path::{Path, PathBuf};
 
