@@ -1,5 +1,7 @@
 //! The tree of an expression, with its macros expanded.
 
+use std::collections::HashSet;
+
 use super::limits;
 
 /// One node. `at` is its place in the source, in code points; `id` indexes what the checker finds out about it.
@@ -145,11 +147,10 @@ impl Expr {
         }
     }
 
-    /// Whether `name` is referred to anywhere, disregarding variables of folds that shadow it.
-    pub fn mentions(&self, name: &str) -> bool {
-        let mut found = self.qualified_name().is_some_and(|own| own == name);
-        self.children(|child| found = found || child.mentions(name));
-        found
+    /// Adds every name that can be a variable, `a` or `a.b`, also where a variable of a fold shadows it.
+    pub fn collect_names(&self, names: &mut HashSet<String>) {
+        names.extend(self.qualified_name());
+        self.children(|child| child.collect_names(names));
     }
 
     /// Whether `variable.field` is read anywhere, also if it may be missing.

@@ -5,10 +5,14 @@
 
 use super::ast::{Expr, ExprKind, Field, Fold, Literal};
 use super::environment::Environment;
+use super::limits;
 use super::message;
 use super::problem::Problem;
 use super::signatures::{self, Signature};
 use super::types::{Known, Type};
+
+/// Arguments whose types an error shows; no function takes as many.
+const SHOWN_ARGUMENTS: usize = 16;
 
 /// Indexed by the ids of nodes.
 pub struct Checked {
@@ -27,18 +31,20 @@ pub struct Call {
 
 pub fn check(expr: &Expr, nodes: usize, environment: &Environment) -> Result<Checked, Vec<Problem>> {
     let checked = Checked { types: vec![Type::Error; nodes], calls: vec![None; nodes] };
-    let mut checker =
-        Checker { environment, known: Known::default(), scopes: Vec::new(), checked, problems: Vec::new() };
+    let steps = limits::CHECK_STEPS + limits::CHECK_STEPS_PER_NODE * nodes as u64;
+    let known = Known::new(steps.min(limits::MOST_CHECK_STEPS));
+    let mut checker = Checker { environment, known, scopes: Vec::new(), checked, problems: Vec::new() };
     checker.visit(expr);
     let Checker { known, mut checked, mut problems, .. } = checker;
-    if !problems.is_empty() {
-        problems.sort_by_key(|problem| problem.at);
-        return Err(problems);
-    }
     for ty in &mut checked.types {
         *ty = known.resolve(ty, true);
     }
-    Ok(checked)
+    if known.is_exhausted() {
+        let message = "the types of the expression are too complex to check: nest fewer lists and maps";
+        return Err(vec![Problem { at: None, message: message.to_owned() }]);
+    }
+    problems.sort_by_key(|problem| problem.at);
+    if problems.is_empty() { Ok(checked) } else { Err(problems) }
 }
 
 struct Checker<'e> {
@@ -52,7 +58,9 @@ struct Checker<'e> {
 
 impl Checker<'_> {
     fn complain(&mut self, at: u32, message: String) -> Type {
-        self.problems.push(Problem { at: Some(at), message });
+        if self.problems.len() < limits::PROBLEMS {
+            self.problems.push(Problem { at: Some(at), message });
+        }
         Type::Error
     }
 
@@ -102,6 +110,7 @@ impl Checker<'_> {
                 self.optional_map(target, variable, body, *flat)
             }
         };
+        let ty = if self.known.afford(&ty, 0) { ty } else { Type::Error };
         self.checked.types[expr.id] = ty.clone();
         ty
     }
@@ -280,8 +289,11 @@ impl Checker<'_> {
             });
         }
         let Some(result) = result else {
-            let shown: Vec<String> =
-                args.iter().map(|arg| self.known.resolve(arg, true).to_string()).collect();
+            let shown: Vec<String> = args
+                .iter()
+                .take(SHOWN_ARGUMENTS)
+                .map(|arg| self.known.resolve(arg, true).to_string())
+                .collect();
             let shown = match shown.split_first() {
                 Some((target, args)) if is_member => format!("{target}.({})", args.join(", ")),
                 _ => format!("({})", shown.join(", ")),

@@ -3,17 +3,20 @@
 
 use super::error::EvalError;
 use super::limits;
+use super::pattern::Budget;
 use super::value::Value;
 
 /// The budget of several evaluations: all rules of an object, or all expressions of a policy.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Cost {
     remaining: i64,
+    /// What is left of [`limits::SHARED_STEPS`].
+    steps: u64,
 }
 
 impl Cost {
     pub fn new(units: i64) -> Cost {
-        Cost { remaining: units }
+        Cost { remaining: units, steps: limits::SHARED_STEPS }
     }
 
     /// Negative once an evaluation needed more than there was.
@@ -62,6 +65,25 @@ impl Meter {
         if self.steps > limits::STEPS { Err(EvalError::CostExceeded) } else { Ok(()) }
     }
 
+    /// Counts one pass over a text or over bytes.
+    pub fn read(&mut self, value: &Value<'_>) -> Result<(), EvalError> {
+        self.work(value.text_bytes() / limits::BYTES_PER_STEP)
+    }
+
+    /// Compiles or runs a pattern with the steps that are left, and counts those that it took.
+    pub fn search<R>(&mut self, run: impl FnOnce(&mut Budget) -> R) -> Result<R, EvalError> {
+        // One more than is left, so that a pattern that uses up its budget also ends the evaluation.
+        let allowed = (limits::STEPS.saturating_sub(self.steps) + 1) * limits::PATTERN_STEPS_PER_STEP;
+        let mut budget = Budget::new(allowed);
+        let result = run(&mut budget);
+        self.work((allowed - budget.left()).div_ceil(limits::PATTERN_STEPS_PER_STEP))?;
+        Ok(result)
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// Counts memory before it is taken.
     pub fn allocate(&mut self, bytes: u64) -> Result<(), EvalError> {
         self.bytes = self.bytes.saturating_add(bytes);
@@ -71,11 +93,15 @@ impl Meter {
     /// Takes what was used out of the budget. The error says which limit was reached first.
     pub fn settle<T>(self, budget: &mut Cost, result: Result<T, EvalError>) -> Result<T, EvalError> {
         let used = i64::try_from(self.cost).unwrap_or(i64::MAX);
-        if used > budget.remaining {
+        // A refused allocation or step was not made, however large it was.
+        let steps =
+            self.steps.min(limits::STEPS) + self.bytes.min(limits::MEMORY_BYTES) / limits::BYTES_PER_STEP;
+        if used > budget.remaining || steps > budget.steps {
             budget.remaining = -1;
             return Err(EvalError::OutOfBudget);
         }
         budget.remaining -= used;
+        budget.steps -= steps;
         result
     }
 }
@@ -163,6 +189,11 @@ impl Price {
                 _ => Price::One,
             },
         }
+    }
+
+    /// Whether the cost is only known after the call. All other costs are charged first, so that they prevent the work.
+    pub fn needs_result(self) -> bool {
+        matches!(self, Price::Write | Price::MakeList)
     }
 
     pub fn units(

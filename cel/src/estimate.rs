@@ -35,11 +35,20 @@ pub fn most(expr: &Expr, checked: &Checked, environment: &Environment) -> u64 {
 struct Estimator<'e> {
     checked: &'e Checked,
     root: Option<&'e Shape>,
-    /// Where nodes are in the data, by their ids: `self`, `spec`, `@items`.
-    paths: HashMap<usize, Vec<String>>,
+    /// Where nodes are in the data, by their ids.
+    paths: HashMap<usize, Position<'e>>,
     sizes: HashMap<usize, Range>,
     entries: HashMap<usize, Entries>,
-    scopes: Vec<Local>,
+    scopes: Vec<Local<'e>>,
+}
+
+/// Where a path such as `self.spec.@items` leads in the schema.
+#[derive(Clone, Copy)]
+enum Position<'e> {
+    /// The path is empty. Its first step will count as the variable, whatever its name.
+    Start,
+    At(&'e Shape),
+    Unknown,
 }
 
 /// Sizes of the keys and values in a list or map.
@@ -50,28 +59,27 @@ struct Entries {
     value: Range,
 }
 
-struct Local {
+struct Local<'e> {
     name: String,
-    path: Vec<String>,
+    path: Position<'e>,
     size: Option<Range>,
     entries: Option<Entries>,
 }
 
-impl Estimator<'_> {
+impl<'e> Estimator<'e> {
     fn cost(&mut self, expr: &Expr) -> Range {
         match &expr.kind {
             ExprKind::Literal(_) => Range::exactly(0),
             ExprKind::Ident(name) => {
-                let path = self.local(name).map_or_else(|| vec![name.clone()], |local| local.path.clone());
+                let path =
+                    self.local(name).map_or_else(|| self.below(Position::Start, name), |local| local.path);
                 self.paths.insert(expr.id, path);
                 Range::exactly(1)
             }
             ExprKind::Select { operand, test: true, .. } => self.cost(operand),
             ExprKind::Select { operand, field, .. } => {
                 let cost = self.cost(operand);
-                let mut path = self.path(operand);
-                path.push(field.clone());
-                self.paths.insert(expr.id, path);
+                self.paths.insert(expr.id, self.below(self.path(operand), field));
                 let counts = matches!(self.ty(operand), Type::Map(_) | Type::Object(_));
                 if counts { cost.plus(Range::exactly(1)) } else { cost }
             }
@@ -133,7 +141,7 @@ impl Estimator<'_> {
         let inner = self.entries_of(&fold.range);
         let is_list =
             inner.map_or_else(|| matches!(self.ty(&fold.range), Type::List(_)), |inner| inner.is_list);
-        let path = |step: &str| [self.path(&fold.range), vec![step.to_owned()]].concat();
+        let path = |step: &str| self.below(self.path(&fold.range), step);
         let first = if is_list { if fold.second.is_some() { "@indices" } else { "@items" } } else { "@keys" };
         let first_size =
             inner.map(|inner| if is_list && fold.second.is_none() { inner.value } else { inner.key });
@@ -163,11 +171,11 @@ impl Estimator<'_> {
         cost.plus(count.times(round))
     }
 
-    fn push(&mut self, name: &str, path: Vec<String>, size: Option<Range>, entries: Option<Entries>) {
+    fn push(&mut self, name: &str, path: Position<'e>, size: Option<Range>, entries: Option<Entries>) {
         self.scopes.push(Local { name: name.to_owned(), path, size, entries });
     }
 
-    fn local(&self, name: &str) -> Option<&Local> {
+    fn local(&self, name: &str) -> Option<&Local<'e>> {
         self.scopes.iter().rev().find(|local| local.name == name)
     }
 
@@ -175,13 +183,22 @@ impl Estimator<'_> {
         &self.checked.types[expr.id]
     }
 
-    fn path(&self, expr: &Expr) -> Vec<String> {
+    fn path(&self, expr: &Expr) -> Position<'e> {
         if let ExprKind::Ident(name) = &expr.kind
             && let Some(local) = self.local(name)
         {
-            return local.path.clone();
+            return local.path;
         }
-        self.paths.get(&expr.id).cloned().unwrap_or_default()
+        self.paths.get(&expr.id).copied().unwrap_or(Position::Start)
+    }
+
+    fn below(&self, position: Position<'e>, step: &str) -> Position<'e> {
+        let shape = match position {
+            Position::Start => self.root,
+            Position::At(shape) => shape.below(&[step.to_owned()]),
+            Position::Unknown => None,
+        };
+        shape.map_or(Position::Unknown, Position::At)
     }
 
     fn copy_sizes(&mut self, to: &Expr, from: &Expr) {
@@ -218,7 +235,7 @@ impl Estimator<'_> {
         if let Some(size) = literal {
             return Some(Range::exactly(size as u64));
         }
-        if let Some(size) = self.size_at(&self.path(expr)) {
+        if let Some(size) = self.path(expr).size() {
             self.sizes.insert(expr.id, size);
             return Some(size);
         }
@@ -227,11 +244,12 @@ impl Estimator<'_> {
         }
         if let ExprKind::Ident(name) = &expr.kind { self.local(name)?.size } else { None }
     }
+}
 
-    /// The size that the schema allows at a path. Its first step is the variable.
-    fn size_at(&self, path: &[String]) -> Option<Range> {
-        let (_, below) = path.split_first()?;
-        Some(Range::up_to(self.root?.below(below)?.most))
+impl Position<'_> {
+    /// The size that the schema allows here.
+    fn size(self) -> Option<Range> {
+        if let Position::At(shape) = self { Some(Range::up_to(shape.most)) } else { None }
     }
 }
 

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::cost::{Cost, Meter};
+use super::cost::{Cost, Meter, Price};
 use super::error::{EvalError, failed, no_such_overload};
+use super::library::Native;
 use super::limits;
 use super::message::Message;
 use super::plan::{Base, FoldStep, Link, LinkKey, Path, Step};
@@ -39,31 +40,7 @@ impl<'a, 'v> Machine<'a, 'v> {
             },
             Step::And(steps) => self.logical(steps, false),
             Step::Or(steps) => self.logical(steps, true),
-            Step::Call { native, price, args } => {
-                let mut values = Vec::with_capacity(args.len());
-                let mut error = None;
-                for arg in args {
-                    match self.run(arg) {
-                        Ok(value) => values.push(value),
-                        // With one or two arguments, stock computes and charges all the same.
-                        Err(EvalError::Failed(message)) if args.len() < 3 => {
-                            values.push(Value::Null);
-                            error = error.or(Some(EvalError::Failed(message)));
-                        }
-                        Err(error) => return Err(error),
-                    }
-                }
-                if let Some(error) = error {
-                    let units = price.units(&values, None, &mut self.meter)?;
-                    self.meter.charge(units)?;
-                    return Err(error);
-                }
-                self.meter.work(1)?;
-                let result = native(&values, &mut self.meter);
-                let units = price.units(&values, result.as_ref().ok(), &mut self.meter)?;
-                self.meter.charge(units)?;
-                result
-            }
+            Step::Call { native, price, args } => self.call(*native, *price, args),
             Step::InSet { needle, set } => {
                 let needle = self.run(needle)?;
                 Ok(Value::Bool(Key::of(&needle).is_some_and(|key| set.contains(&key))))
@@ -89,6 +66,39 @@ impl<'a, 'v> Machine<'a, 'v> {
         }
     }
 
+    fn call(&mut self, native: Native, price: Price, args: &'a [Step]) -> Outcome<'a> {
+        let mut values = Vec::with_capacity(args.len());
+        let mut error = None;
+        for arg in args {
+            match self.run(arg) {
+                Ok(value) => {
+                    self.meter.read(&value)?;
+                    values.push(value);
+                }
+                // With one or two arguments, upstream computes and charges all the same.
+                Err(EvalError::Failed(message)) if args.len() < 3 => {
+                    values.push(Value::Null);
+                    error = error.or(Some(EvalError::Failed(message)));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if error.is_some() || !price.needs_result() {
+            let units = price.units(&values, None, &mut self.meter)?;
+            self.meter.charge(units)?;
+        }
+        if let Some(error) = error {
+            return Err(error);
+        }
+        self.meter.work(1)?;
+        let result = native(&values, &mut self.meter);
+        if price.needs_result() {
+            let units = price.units(&values, result.as_ref().ok(), &mut self.meter)?;
+            self.meter.charge(units)?;
+        }
+        nested(result?)
+    }
+
     /// `&&` and `||`: either side can decide, whatever became of the other one.
     fn logical(&mut self, steps: &'a [Step; 2], decisive: bool) -> Outcome<'a> {
         let mut error = None;
@@ -110,6 +120,7 @@ impl<'a, 'v> Machine<'a, 'v> {
                 Ok(value) => value.clone(),
                 Err(error) => {
                     let error = error.clone();
+                    self.meter.work(error.to_string().len() as u64 / limits::BYTES_PER_STEP)?;
                     self.meter.charge(path.price)?;
                     return Err(error);
                 }
@@ -132,7 +143,12 @@ impl<'a, 'v> Machine<'a, 'v> {
         for (index, link) in path.links.iter().enumerate() {
             optional |= link.optional;
             let key = self.key(link)?;
+            self.meter.read(&key)?;
             let found = follow(&value, &key)?;
+            // Bytes are decoded from base64 each time that they are looked at.
+            if let Some(bytes @ Value::Bytes(_)) = &found {
+                self.meter.read(bytes)?;
+            }
             // An optional link that leads nowhere is free.
             if matches!(link.key, LinkKey::Constant(_)) && (found.is_some() || !optional || path.test) {
                 self.meter.charge(1)?;
@@ -172,9 +188,7 @@ impl<'a, 'v> Machine<'a, 'v> {
     }
 
     fn global(&mut self, name: &str) -> Outcome<'a> {
-        let (value, cost) = self.variables.get(name, self.budget)?;
-        self.budget = cost;
-        Ok(value)
+        self.variables.get(name, &mut self.budget)
     }
 
     fn list(&mut self, elements: &'a [(Step, bool)]) -> Outcome<'a> {
@@ -196,6 +210,7 @@ impl<'a, 'v> Machine<'a, 'v> {
         let mut values = BTreeMap::new();
         for (key, value, optional) in entries {
             let key = self.run(key)?;
+            self.meter.read(&key)?;
             let value = match (self.run(value)?, optional) {
                 (Value::Optional(Some(inner)), true) => Value::clone(&inner),
                 (Value::Optional(None), true) => continue,
@@ -332,6 +347,7 @@ impl<'a, 'v> Machine<'a, 'v> {
         for (key, value) in added {
             depth = depth.max(value.depth().saturating_add(1));
             let shown = show_key(&key);
+            self.meter.work(shown.len() as u64 / limits::BYTES_PER_STEP)?;
             if target.insert(key, value).is_some() {
                 return Err(failed(format!("insert failed: key {shown} already exists")));
             }

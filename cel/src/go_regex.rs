@@ -1,4 +1,4 @@
-//! Regular expressions of Go, written for the crate `regex`.
+//! How Balsa 0.1 rewrote a pattern for the crate `regex`. It gets some patterns wrong; use [`crate::pattern`] instead.
 
 /// From Go's syntax to ours. They differ in classes, in braces that are no repetition, and in what a class may hold.
 pub fn translate(pattern: &str) -> String {
@@ -15,7 +15,7 @@ pub fn translate(pattern: &str) -> String {
             let length = 1 + escaped.len_utf8();
             if escaped == 'Q' && !in_class {
                 let (literal, after) = rest[2..].split_once("\\E").unwrap_or((&rest[2..], ""));
-                out.push_str(&regex::escape(literal));
+                out.push_str(&regex_syntax::escape(literal));
                 rest = after;
                 continue;
             }

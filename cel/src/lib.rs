@@ -39,9 +39,16 @@ pub mod device;
 pub mod field_path;
 pub mod go_regex;
 pub mod limits;
+pub mod pattern;
 
 #[cfg(test)]
+mod bounds_test;
+#[cfg(test)]
 mod cel_test;
+#[cfg(test)]
+mod property_test;
+
+use std::collections::HashSet;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -76,6 +83,8 @@ pub struct Program {
     ty: Type,
     variables: Vec<String>,
     most_cost: u64,
+    /// How deep its evaluation recurses.
+    height: u16,
 }
 
 /// Why an expression is none; as stock shows it.
@@ -90,12 +99,14 @@ pub enum CompileError {
 }
 
 impl Program {
+    /// Other tasks of the thread go on meanwhile, as with [`aside`]: a request can hold thousands of expressions.
     pub fn compile(expression: &str, environment: &Environment) -> Result<Program, CompileError> {
+        aside(|| Program::compile_here(expression, environment))
+    }
+
+    fn compile_here(expression: &str, environment: &Environment) -> Result<Program, CompileError> {
         let source: Vec<char> = expression.chars().collect();
-        let show = |problems: &[problem::Problem]| {
-            let shown: Vec<String> = problems.iter().map(|problem| problem.show(&source)).collect();
-            CompileError::Text(shown.join("\n"))
-        };
+        let show = |problems: &[problem::Problem]| CompileError::Text(problem::show_all(problems, &source));
         let (expr, nodes) = parse::parse(&source, environment).map_err(|problem| show(&[problem]))?;
         let checked = check::check(&expr, nodes, environment).map_err(|problems| show(&problems))?;
         let problems = validate::validate(&expr, &checked);
@@ -103,12 +114,16 @@ impl Program {
             return Err(show(&problems));
         }
         let step = plan::plan(&expr, &checked).map_err(|problem| CompileError::Program(problem.message))?;
-        let variables = environment.names().filter(|name| expr.mentions(name)).map(str::to_owned).collect();
+        let mut mentioned = HashSet::new();
+        expr.collect_names(&mut mentioned);
+        let variables =
+            environment.names().filter(|name| mentioned.contains(*name)).map(str::to_owned).collect();
         Ok(Program {
             step,
             ty: checked.types[expr.id].clone(),
             variables,
             most_cost: estimate::most(&expr, &checked, environment),
+            height: expr.height,
         })
     }
 
@@ -133,9 +148,19 @@ impl Program {
         variables: &Variables<'a>,
         budget: &mut Cost,
     ) -> Result<Value<'a>, EvalError> {
+        self.measure(variables, budget).0
+    }
+
+    /// Evaluates, and also returns the bytes that were allocated.
+    fn measure<'a>(
+        &'a self,
+        variables: &Variables<'a>,
+        budget: &mut Cost,
+    ) -> (Result<Value<'a>, EvalError>, u64) {
         let mut machine = eval::Machine::new(variables, *budget);
         let result = machine.run(&self.step);
         *budget = machine.budget;
-        machine.meter.settle(budget, result)
+        let bytes = machine.meter.bytes();
+        (machine.meter.settle(budget, result), bytes)
     }
 }

@@ -11,6 +11,7 @@ use serde_json::{Map as JsonMap, Value as Json};
 
 use super::error::no_such_overload;
 use super::library::{Native, time};
+use super::limits;
 use super::types::Type;
 use super::value::{Key, Map, Value, above};
 
@@ -66,7 +67,7 @@ impl<'a> Message<'a> {
 
     /// Errors in the names of the parts, each of which must name its place.
     fn misplaced(&self, place: &str, complaints: &mut Vec<String>) {
-        if &*self.name != place {
+        if &*self.name != place && complaints.len() < limits::PROBLEMS {
             complaints.push(format!(
                 "unexpected type name {:?}, expected {place:?}, which matches field name path from root Object type",
                 &*self.name
@@ -96,6 +97,30 @@ fn misplaced(value: &Value<'_>, place: &str, complaints: &mut Vec<String>) {
 
 /// The value as JSON. The error is the stock text.
 pub fn to_json(value: &Value<'_>) -> Result<Json, String> {
+    let mut room = limits::JSON_BYTES;
+    if !fits(value, &mut room) {
+        return Err("the result of the expression is too large to be written into an object".to_owned());
+    }
+    convert(value)
+}
+
+/// Takes the size of the value out of `room`, as [`limits::JSON_BYTES`] counts it.
+fn fits(value: &Value<'_>, room: &mut u64) -> bool {
+    let Some(left) = room.checked_sub(8 + value.text_bytes()) else { return false };
+    *room = left;
+    match value {
+        Value::List(list) => list.iter().flatten().all(|item| fits(&item, room)),
+        Value::Map(map) => map.keys().into_iter().all(|key| {
+            let member = map.get(&key).and_then(Result::ok);
+            fits(&key.value(), room) && member.is_none_or(|member| fits(&member, room))
+        }),
+        Value::Message(message) => fits(&Value::Map(message.as_map()), room),
+        Value::Optional(Some(inner)) => fits(inner, room),
+        _ => true,
+    }
+}
+
+fn convert(value: &Value<'_>) -> Result<Json, String> {
     Ok(match value {
         Value::Null => Json::Null,
         Value::Bool(bool) => (*bool).into(),
@@ -107,7 +132,7 @@ pub fn to_json(value: &Value<'_>) -> Result<Json, String> {
         Value::Duration(nanos) => time::show_duration(*nanos).into(),
         Value::Timestamp(time) => time.to_string().into(),
         Value::List(list) => {
-            let items = list.iter().map(|item| to_json(&item.map_err(|error| error.to_string())?));
+            let items = list.iter().map(|item| convert(&item.map_err(|error| error.to_string())?));
             Json::Array(items.collect::<Result<_, _>>()?)
         }
         Value::Map(map) => members(map)?,
@@ -119,7 +144,7 @@ pub fn to_json(value: &Value<'_>) -> Result<Json, String> {
             }
             members(&message.as_map())?
         }
-        Value::Optional(Some(value)) => to_json(value)?,
+        Value::Optional(Some(value)) => convert(value)?,
         Value::Optional(None) | Value::Type(_) | Value::Opaque(_) => {
             return Err(format!("a value of type {} cannot be written into an object", value.type_name()));
         }
@@ -133,7 +158,7 @@ fn members(map: &Map<'_>) -> Result<Json, String> {
         };
         let name = name.to_string();
         let value = map.get(&key).ok_or("no such key")?.map_err(|error| error.to_string())?;
-        Ok((name, to_json(&value)?))
+        Ok((name, convert(&value)?))
     };
     Ok(Json::Object(map.keys().into_iter().map(member).collect::<Result<JsonMap<_, _>, String>>()?))
 }

@@ -12,6 +12,8 @@ use super::check::{Call, Checked};
 use super::cost::{Meter, Price};
 use super::error::EvalError;
 use super::library::{self, Native, Opaque, regex};
+use super::limits;
+use super::pattern::Budget;
 use super::problem::Problem;
 use super::signatures;
 use super::value::{Key, Text, Value};
@@ -100,12 +102,16 @@ pub struct FoldStep {
 }
 
 pub fn plan(expr: &Expr, checked: &Checked) -> Result<Step, Problem> {
-    Planner { checked, scopes: Vec::new() }.step(expr)
+    let patterns = Budget::new(limits::CONSTANT_PATTERN_STEPS);
+    Planner { checked, scopes: Vec::new(), patterns, pattern_bytes: 0 }.step(expr)
 }
 
 struct Planner<'c> {
     checked: &'c Checked,
     scopes: Vec<String>,
+    patterns: Budget,
+    /// The memory of all constant patterns so far, kept or not.
+    pattern_bytes: usize,
 }
 
 impl Planner<'_> {
@@ -224,9 +230,12 @@ impl Planner<'_> {
             }
             ("matches" | "find" | "findAll", 2..) => {
                 if let Step::Constant(Value::String(pattern)) = &steps[1] {
-                    let compiled =
-                        regex::compile(pattern).map_err(|message| Problem { at: Some(expr.at), message })?;
-                    steps[1] = Step::Constant(Value::Opaque(Opaque::Regex(Arc::new(compiled))));
+                    let pattern = regex::compile(pattern, &mut self.patterns)
+                        .map_err(|error| Problem { at: Some(expr.at), message: error.to_string() })?;
+                    self.pattern_bytes += pattern.compiled.bytes();
+                    if self.pattern_bytes <= limits::KEPT_PATTERN_BYTES {
+                        steps[1] = Step::Constant(Value::Opaque(Opaque::Regex(Arc::new(pattern))));
+                    }
                 }
             }
             _ => {}

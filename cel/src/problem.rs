@@ -1,5 +1,7 @@
 //! An error in an expression and its place, in the form that stock shows it.
 
+use super::limits;
+
 /// One error of a compilation. `at` is a place in code points; errors without one concern the whole expression.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Problem {
@@ -9,6 +11,22 @@ pub struct Problem {
 
 /// Lines of this many characters and more are not shown.
 const SNIPPET_CHARS: usize = 16_384;
+
+/// One below the other, as many as [`limits::PROBLEMS_BYTES`] allows.
+pub fn show_all(problems: &[Problem], source: &[char]) -> String {
+    let mut shown = Vec::new();
+    let mut bytes = 0;
+    for (at, problem) in problems.iter().enumerate() {
+        if bytes > limits::PROBLEMS_BYTES {
+            shown.push(format!("{} more errors were truncated", problems.len() - at));
+            break;
+        }
+        let text = problem.show(source);
+        bytes += text.len();
+        shown.push(text);
+    }
+    shown.join("\n")
+}
 
 impl Problem {
     /// The message with its place, the line of source and a mark below the place.

@@ -1,7 +1,7 @@
 //! The shape of data by its schema: how JSON becomes CEL values, which fields there are, and how large things can get.
 //! Made from the JSON of a structural schema. Source: k8s.io/apiserver 0.36 pkg/cel/common (schemas).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value as Json;
@@ -98,6 +98,8 @@ impl Shape {
     /// The shape of values of `schema`, or None if expressions cannot see them. `root` is set for whole resources, whose
     /// `apiVersion`, `kind` and names are always there. `name` is what errors call it.
     pub fn of(schema: &Json, root: bool, name: &str) -> Option<Shape> {
+        // Every shape below copies the name.
+        let name = &name[..name.floor_char_boundary(limits::TYPE_NAME_BYTES)];
         let number = |word: &str| schema.get(word).and_then(Json::as_i64).map(|number| number.max(0) as u64);
         let flag = |word: &str| schema.get(word) == Some(&Json::Bool(true));
         let nullable = flag("nullable");
@@ -218,15 +220,11 @@ pub fn is_embedded(schema: &Json) -> bool {
 fn object(schema: &Json, root: bool, name: &str) -> (Object, u64) {
     let mut fields = BTreeMap::new();
     let mut least_bytes = 2;
-    let required = |name: &str| {
-        schema
-            .get("required")
-            .and_then(Json::as_array)
-            .is_some_and(|names| names.iter().any(|known| known == name))
-    };
+    let required = schema.get("required").and_then(Json::as_array).into_iter().flatten();
+    let required: BTreeSet<&str> = required.filter_map(Json::as_str).collect();
     let mut add = |field: &str, schema: &Json| {
         let Some(shape) = Shape::of(schema, is_embedded(schema), &format!("{name}.{field}")) else { return };
-        if required(field) && schema.get("default").is_none_or(Json::is_null) {
+        if required.contains(field) && schema.get("default").is_none_or(Json::is_null) {
             least_bytes += field.len() as u64 + shape.least_bytes + 4;
         }
         if let Some(escaped) = escape(field) {

@@ -3,12 +3,15 @@
 
 use super::ast::{Expr, ExprKind, Literal};
 use super::check::Checked;
-use super::library::{format, regex, time};
+use super::library::{format, time};
+use super::limits;
+use super::pattern::{Budget, Pattern, PatternError};
 use super::problem::Problem;
 use super::types::Type;
 
 pub fn validate(expr: &Expr, checked: &Checked) -> Vec<Problem> {
-    let mut validator = Validator { checked, problems: Vec::new() };
+    let mut validator =
+        Validator { checked, problems: Vec::new(), patterns: Budget::new(limits::CONSTANT_PATTERN_STEPS) };
     validator.visit(expr, false);
     validator.problems.sort_by_key(|problem| problem.at);
     validator.problems
@@ -17,11 +20,15 @@ pub fn validate(expr: &Expr, checked: &Checked) -> Vec<Problem> {
 struct Validator<'c> {
     checked: &'c Checked,
     problems: Vec<Problem>,
+    patterns: Budget,
 }
 
 impl Validator<'_> {
     /// The arguments of `format` may be of several types: `mixed` is set within them.
     fn visit(&mut self, expr: &Expr, mixed: bool) {
+        if self.problems.len() >= limits::PROBLEMS {
+            return;
+        }
         let mut mixed = mixed;
         match &expr.kind {
             ExprKind::Call { function, target, args } => {
@@ -66,7 +73,10 @@ impl Validator<'_> {
         let valid = match function {
             "duration" => time::parse_duration(text).is_ok(),
             "timestamp" => time::parse_timestamp(text).is_ok(),
-            "matches" => regex::compile(text).is_ok(),
+            // The planner reports a pattern that is too large, and says so.
+            "matches" => {
+                !matches!(Pattern::compile(text, &mut self.patterns), Err(PatternError::Syntax { .. }))
+            }
             _ => true,
         };
         if !valid {

@@ -218,6 +218,16 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// The length of a text or of bytes; 0 for anything else.
+    pub(crate) fn text_bytes(&self) -> u64 {
+        match self {
+            Value::String(text) => text.len() as u64,
+            Value::Bytes(bytes) => bytes.len() as u64,
+            Value::Optional(Some(value)) => value.text_bytes(),
+            _ => 0,
+        }
+    }
+
     /// Characters, bytes, items or entries; 1 for anything else. Costs are counted by it.
     pub fn size(&self) -> u64 {
         match self {

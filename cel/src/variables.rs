@@ -1,12 +1,13 @@
 //! The values that an expression can name.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 
 use serde_json::Value as Json;
 
 use super::Program;
 use super::cost::Cost;
 use super::error::{EvalError, failed};
+use super::limits;
 use super::shape::Shape;
 use super::value::Value;
 
@@ -14,6 +15,10 @@ use super::value::Value;
 #[derive(Default)]
 pub struct Variables<'a> {
     bound: Vec<(&'a str, Bound<'a>)>,
+    /// The heights of the programs that are computing a variable right now, each inside of the one before.
+    height: Cell<u16>,
+    /// Allocated for computed variables, whose values stay.
+    bytes: Cell<u64>,
 }
 
 enum Bound<'a> {
@@ -56,8 +61,7 @@ impl<'a> Variables<'a> {
         self
     }
 
-    /// The value, and what is left of the budget.
-    pub(super) fn get(&self, name: &str, mut budget: Cost) -> Result<(Value<'a>, Cost), EvalError> {
+    pub(super) fn get(&self, name: &str, budget: &mut Cost) -> Result<Value<'a>, EvalError> {
         let Some((_, bound)) = self.bound.iter().rev().find(|(known, _)| *known == name) else {
             return Err(failed(format!("no such attribute(s): {name}")));
         };
@@ -66,18 +70,31 @@ impl<'a> Variables<'a> {
             Bound::Computed(program, value) => match value.get() {
                 Some(value) => value.clone(),
                 None => {
-                    let computed = program.evaluate(self, &mut budget);
+                    let computed = self.compute(program, budget);
                     value.get_or_init(|| computed).clone()
                 }
             },
         };
         match value {
-            Ok(value) => Ok((value, budget)),
             Err(EvalError::Failed(message)) if matches!(bound, Bound::Computed(..)) => {
                 let name = name.strip_prefix("variables.").unwrap_or(name);
                 Err(failed(format!("composited variable \"{name}\" fails to evaluate: {message}")))
             }
-            Err(error) => Err(error),
+            other => other,
         }
+    }
+
+    /// Variables can use each other in a chain of any length, so their stack and memory are bounded together.
+    fn compute(&self, program: &'a Program, budget: &mut Cost) -> Result<Value<'a>, EvalError> {
+        let outer = self.height.get();
+        let height = outer + program.height;
+        if height > limits::TREE_HEIGHT {
+            return Err(EvalError::CostExceeded);
+        }
+        self.height.set(height);
+        let (result, bytes) = program.measure(self, budget);
+        self.height.set(outer);
+        self.bytes.set(self.bytes.get().saturating_add(bytes));
+        if self.bytes.get() > limits::MEMORY_BYTES { Err(EvalError::CostExceeded) } else { result }
     }
 }

@@ -3,7 +3,7 @@
 use super::super::ast::{Expr, ExprKind, Literal};
 use super::super::types::Type;
 use super::range::Range;
-use super::{Entries, Estimator};
+use super::{Entries, Estimator, Position};
 
 /// The cost of reading one character.
 const READ: f64 = 0.1;
@@ -46,7 +46,7 @@ impl Estimator<'_> {
             if let (&("index_list" | "index_map"), Some(operand)) = (overload, args.first()) {
                 size = self.entries_of(operand).map(|entries| entries.value);
                 let step = if *overload == "index_list" { "@items" } else { "@values" };
-                self.paths.insert(expr.id, [self.path(operand), vec![step.to_owned()]].concat());
+                self.paths.insert(expr.id, self.below(self.path(operand), step));
             }
             size = size.or_else(|| self.size(expr));
         }
@@ -217,8 +217,8 @@ impl Estimator<'_> {
 
     /// The size of the items of a list: by its schema, since what was computed about them does not count here.
     fn item_size(&self, list: Option<&Expr>) -> Range {
-        let path = list.map(|list| self.path(list)).filter(|path| !path.is_empty());
-        let at = path.and_then(|path| self.size_at(&[path, vec!["@items".to_owned()]].concat()));
+        let path = list.map(|list| self.path(list)).filter(|path| !matches!(path, Position::Start));
+        let at = path.and_then(|path| self.below(path, "@items").size());
         at.unwrap_or(Range::ANY)
     }
 }

@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 
 use super::super::cost::Meter;
 use super::super::error::EvalError;
-use super::super::shape::ListKind;
-use super::super::value::{Key, List, Map, Text, Value};
+use super::super::value::{List, Map, Value};
 use super::Opaque;
+use super::index::Index;
 
 /// Whether two values are equal. Numbers are compared across types; values of other types differ.
 pub fn equal<'a>(left: &Value<'a>, right: &Value<'a>, meter: &mut Meter) -> Result<bool, EvalError> {
@@ -18,7 +18,10 @@ pub fn equal<'a>(left: &Value<'a>, right: &Value<'a>, meter: &mut Meter) -> Resu
             meter.work(left.len().min(right.len()) as u64 / 64)?;
             **left == **right
         }
-        (Value::Bytes(left), Value::Bytes(right)) => left == right,
+        (Value::Bytes(left), Value::Bytes(right)) => {
+            meter.work(left.len().max(right.len()) as u64 / 64)?;
+            left == right
+        }
         (Value::Duration(left), Value::Duration(right)) => left == right,
         (Value::Timestamp(left), Value::Timestamp(right)) => left == right,
         (Value::Type(left), Value::Type(right)) => left == right,
@@ -38,18 +41,14 @@ fn lists<'a>(left: &List<'a>, right: &List<'a>, meter: &mut Meter) -> Result<boo
     if left.len() != right.len() {
         return Ok(false);
     }
-    for (index, item) in right.iter().enumerate() {
+    let index = Index::of(left, meter)?;
+    for (at, item) in right.iter().enumerate() {
         let item = item?;
-        let same = match left.kind {
-            ListKind::Atomic => {
-                left.get(index).transpose()?.map_or(Ok(false), |own| equal(&own, &item, meter))?
-            }
-            ListKind::Set => contains(left, &item, meter)?,
-            ListKind::Map(keys) => match with_same_keys(left, keys, &item, meter)? {
-                Some((_, own)) => equal(&own, &item, meter)?,
-                None => false,
-            },
+        let own = match &index {
+            Some(index) => index.find(&item, meter)?.map(|(_, own)| own),
+            None => left.get(at).transpose()?,
         };
+        let same = own.map_or(Ok(false), |own| equal(&own, &item, meter))?;
         if !same {
             return Ok(false);
         }
@@ -66,37 +65,13 @@ pub fn contains<'a>(list: &List<'a>, wanted: &Value<'a>, meter: &mut Meter) -> R
     Ok(false)
 }
 
-/// The item of a list of type map that has the same keys as `other`, and its place.
-pub fn with_same_keys<'a>(
-    list: &List<'a>,
-    keys: &'a [String],
-    other: &Value<'a>,
-    meter: &mut Meter,
-) -> Result<Option<(usize, Value<'a>)>, EvalError> {
-    let Value::Map(other) = other else { return Ok(None) };
-    'items: for (index, item) in list.iter().enumerate() {
-        let item = item?;
-        let Value::Map(own) = &item else { continue };
-        for key in keys {
-            let key = Key::String(Text::Borrowed(key));
-            let same = match (own.get(&key).transpose()?, other.get(&key).transpose()?) {
-                (Some(own), Some(other)) => equal(&own, &other, meter)?,
-                (own, other) => own.is_none() && other.is_none(),
-            };
-            if !same {
-                continue 'items;
-            }
-        }
-        return Ok(Some((index, item)));
-    }
-    Ok(None)
-}
-
 fn maps<'a>(left: &Map<'a>, right: &Map<'a>, meter: &mut Meter) -> Result<bool, EvalError> {
     if left.len() != right.len() {
         return Ok(false);
     }
+    meter.work(left.len() as u64 / 4)?;
     for key in left.keys() {
+        meter.read(&key.clone().value())?;
         let same = match (left.get(&key).transpose()?, right.get(&key).transpose()?) {
             (Some(left), Some(right)) => equal(&left, &right, meter)?,
             (left, right) => left.is_none() && right.is_none(),

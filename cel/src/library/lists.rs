@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use super::super::cost::Meter;
 use super::super::error::{EvalError, failed, no_such_overload};
+use super::super::limits;
 use super::super::value::{List, Value};
 use super::compare::{contains, equal, order};
 use super::{Native, Outcome, operators, strings};
@@ -230,6 +231,10 @@ fn sort<'a>(list: &List<'a>, keys: &List<'a>, meter: &mut Meter) -> Outcome<'a> 
             return Err(failed("list elements must have the same type"));
         }
     }
+    // Each key is compared about log n times, and all keys can be one long text.
+    let rounds = u64::from(keys.len().max(1).ilog2());
+    let bytes: u64 = keys.iter().map(Value::text_bytes).sum();
+    meter.work(rounds * (keys.len() as u64 / 4 + bytes / limits::BYTES_PER_STEP))?;
     let mut pairs: Vec<_> = keys.into_iter().zip(items).collect();
     pairs.sort_by(|(left, _), (right, _)| order(left, right).unwrap_or(Ordering::Equal));
     Ok(Value::list(pairs.into_iter().map(|(_, item)| item).collect()))

@@ -5,6 +5,7 @@ pub mod authz;
 mod compare;
 mod convert;
 pub mod format;
+mod index;
 mod lists;
 mod named;
 mod net;

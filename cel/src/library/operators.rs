@@ -8,7 +8,8 @@ use super::super::error::{failed, no_such_overload};
 use super::super::eval::{follow, missing};
 use super::super::shape::ListKind;
 use super::super::value::{Items, List, Text, Value, chars};
-use super::compare::{contains, equal, order, with_same_keys};
+use super::compare::{contains, equal, order};
+use super::index::Index;
 use super::{Native, Outcome, time};
 
 pub fn find(name: &str) -> Option<Native> {
@@ -149,16 +150,12 @@ fn join<'a>(left: &List<'a>, right: &List<'a>, meter: &mut Meter) -> Outcome<'a>
     for item in left.iter() {
         values.push(item?);
     }
+    let index = Index::of(left, meter)?;
     for item in right.iter() {
         let item = item?;
-        let place = match left.kind {
-            ListKind::Atomic => None,
-            ListKind::Set if contains(left, &item, meter)? => continue,
-            ListKind::Set => None,
-            ListKind::Map(keys) => with_same_keys(left, keys, &item, meter)?.map(|(place, _)| place),
-        };
-        match place {
-            Some(place) => values[place] = item,
+        match index.as_ref().map_or(Ok(None), |index| index.find(&item, meter))? {
+            Some(_) if *left.kind == ListKind::Set => {}
+            Some((at, _)) => values[at] = item,
             None => values.push(item),
         }
     }

@@ -1,20 +1,19 @@
-//! Regular expressions in Go's syntax.
+//! `matches`, `find` and `findAll`.
 
+use std::ops::Range;
 use std::sync::Arc;
-
-use ::regex::{Regex, RegexBuilder};
 
 use super::super::cost::Meter;
 use super::super::error::{EvalError, failed, no_such_overload};
-use super::super::go_regex::translate;
 use super::super::limits;
+use super::super::pattern::{self, Budget, Exhausted, PatternError};
 use super::super::value::{Text, Value, chars};
 use super::{Native, Opaque, part};
 
 /// A compiled expression; `chars` is the length of its source, for costs.
 #[derive(Debug)]
 pub struct Pattern {
-    regex: Regex,
+    pub compiled: pattern::Pattern,
     pub chars: u64,
 }
 
@@ -22,28 +21,44 @@ pub fn find(name: &str) -> Option<Native> {
     Some(match name {
         "matches" => |args, meter| {
             let (text, pattern) = arguments(args, meter)?;
-            Ok(Value::Bool(pattern.regex.is_match(text)))
+            Ok(Value::Bool(meter.search(|budget| pattern.compiled.is_match(text, budget))??))
         },
         "find" => |args, meter| {
-            let (text, pattern) = arguments(args, meter).map_err(illegal)?;
-            let found = pattern.regex.find(text).map_or(0..0, |found| found.range());
-            part(text, found, meter)
+            let (text, found) = matches(args, 1, meter)?;
+            part(text, found.into_iter().next().unwrap_or_default(), meter)
         },
         "findAll" => |args, meter| {
             let (most, args) = match args {
                 [rest @ .., Value::Int(most)] => (usize::try_from(*most).unwrap_or(usize::MAX), rest),
                 _ => (usize::MAX, args),
             };
-            let (text, pattern) = arguments(args, meter).map_err(illegal)?;
-            let mut found: Vec<Value<'_>> = Vec::new();
-            for range in pattern.regex.find_iter(text).take(most).map(|found| found.range()) {
-                meter.allocate(size_of::<Value<'_>>() as u64)?;
-                found.push(part(text, range, meter)?);
-            }
-            Ok(Value::list(found))
+            let (text, found) = matches(args, most, meter)?;
+            let parts = found.into_iter().map(|range| part(text, range, meter));
+            Ok(Value::list(parts.collect::<Result<_, _>>()?))
         },
         _ => return None,
     })
+}
+
+pub fn compile(source: &str, budget: &mut Budget) -> Result<Pattern, PatternError> {
+    Ok(Pattern { compiled: pattern::Pattern::compile(source, budget)?, chars: chars(source) as u64 })
+}
+
+/// The text and its first `most` matches.
+fn matches<'s, 'a>(
+    args: &'s [Value<'a>],
+    most: usize,
+    meter: &mut Meter,
+) -> Result<(&'s Text<'a>, Vec<Range<usize>>), EvalError> {
+    const VALUE_BYTES: usize = size_of::<Value<'_>>();
+    let (text, pattern) = arguments(args, meter).map_err(illegal)?;
+    // One match more than fits is enough to fail the allocation.
+    let most = most.min(limits::MEMORY_BYTES as usize / VALUE_BYTES + 1);
+    let found: Result<Vec<_>, Exhausted> =
+        meter.search(|budget| pattern.compiled.matches(text, budget)?.take(most).collect())?;
+    let found = found?;
+    meter.allocate((found.len() * VALUE_BYTES) as u64)?;
+    Ok((text, found))
 }
 
 fn illegal(error: EvalError) -> EvalError {
@@ -62,70 +77,17 @@ fn arguments<'s, 'a>(
     let [Value::String(text), pattern] = args else { return Err(no_such_overload()) };
     let pattern = match pattern {
         Value::Opaque(Opaque::Regex(pattern)) => pattern.clone(),
-        Value::String(pattern) => {
-            // An expression from data can be large though short: `(a{1000}){1000}`.
-            meter.work(1000 + weight(pattern).saturating_mul(10))?;
-            Arc::new(compile(pattern).map_err(failed)?)
+        Value::String(source) => {
+            let compiled = meter.search(|budget| compile(source, budget))?;
+            Arc::new(compiled.map_err(|error| failed(error.to_string()))?)
         }
         _ => return Err(no_such_overload()),
     };
-    meter.work(text.len() as u64 / 4)?;
     Ok((text, pattern))
 }
 
-pub fn compile(pattern: &str) -> Result<Pattern, String> {
-    let built = RegexBuilder::new(&translate(pattern))
-        .size_limit(limits::REGEX_BYTES)
-        .dfa_size_limit(limits::REGEX_BYTES)
-        .build();
-    let regex = built.map_err(|error| {
-        let reason = match error {
-            ::regex::Error::CompiledTooBig(_) => "expression too large".to_owned(),
-            error if error.to_string().contains("unclosed group") => "missing closing )".to_owned(),
-            error => {
-                error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
-            }
-        };
-        format!("error parsing regexp: {reason}: `{pattern}`")
-    })?;
-    Ok(Pattern { regex, chars: chars(pattern) as u64 })
-}
-
-/// About how many states an expression has once its repetitions are written out.
-fn weight(pattern: &str) -> u64 {
-    let mut open = Vec::new();
-    let (mut total, mut last) = (0_u64, 0_u64);
-    let mut rest = pattern;
-    while let Some(char) = rest.chars().next() {
-        let mut length = char.len_utf8();
-        match char {
-            '(' => {
-                open.push(total);
-                (total, last) = (0, 0);
-            }
-            ')' => {
-                last = total.max(1);
-                total = total.saturating_add(open.pop().unwrap_or(0));
-            }
-            '{' => {
-                let inside = rest[1..].split('}').next().unwrap_or_default();
-                let most =
-                    inside.split(',').filter_map(|number| number.parse::<u64>().ok()).max().unwrap_or(1);
-                total = total.saturating_add(last.saturating_mul(most));
-                last = last.saturating_mul(most);
-                length += inside.len();
-            }
-            '\\' => {
-                length += rest[1..].chars().next().map_or(0, char::len_utf8);
-                last = 10;
-                total = total.saturating_add(last);
-            }
-            _ => {
-                last = 1;
-                total = total.saturating_add(1);
-            }
-        }
-        rest = &rest[length..];
+impl From<Exhausted> for EvalError {
+    fn from(_: Exhausted) -> EvalError {
+        EvalError::CostExceeded
     }
-    open.into_iter().fold(total, u64::saturating_add)
 }
