@@ -18,6 +18,7 @@ pub mod args;
 pub mod config;
 pub mod flags;
 mod followed_files;
+mod go_base64;
 pub mod run;
 
 pub mod grpc;

@@ -36,6 +36,19 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub const NESTING: usize = 127;
 /// Unknown and repeated members that one body is told of; stock value.
 pub const COMPLAINTS: usize = 100;
+/// Bytes of a map's key in the path of an error about a custom resource: more than a label's key has.
+pub(crate) const SHOWN_KEY_BYTES: usize = 512;
+/// Steps of validating one custom resource against its schema, counted like those of a pattern: about two seconds of one core.
+/// The largest body has 1.5 million values of 32 steps each.
+pub(crate) const SCHEMA_STEPS: u64 = 200_000_000;
+/// Steps of that validation which may run on an async thread: about a millisecond.
+pub(crate) const INLINE_SCHEMA_STEPS: u64 = 100_000;
+/// Size of a body or an object that may be decoded, merged or compared on an async thread: a few milliseconds.
+pub(crate) const INLINE_OBJECT_BYTES: usize = 64 * 1024;
+/// What the defaults of a schema may add to one object, which is more than can be stored. Each item of a list can get a copy.
+pub(crate) const DEFAULTED_BYTES: usize = REQUEST_BODY_BYTES;
+/// Values that the JSON path of a column or a selectable field may visit in one object. Each union can multiply them.
+pub(crate) const JSON_PATH_VALUES: usize = 1_000_000;
 /// Pods that are looked at when their namespace becomes stricter, and how long that may take; stock values.
 pub const EXISTING_PODS: usize = 3000;
 pub const EXISTING_PODS_TIMEOUT: Duration = Duration::from_secs(1);

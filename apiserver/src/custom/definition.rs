@@ -17,12 +17,15 @@ mod versions;
 #[cfg(test)]
 mod definition_test;
 
+use std::collections::HashSet;
+
 use serde_json::{Value, json};
 
 pub use conditions::{TakenNames, is_established, status};
 pub use conversion::REVIEWS;
 
 use super::schema::{self, unrecognized_formats};
+use crate::cel::aside;
 use crate::error::FieldError;
 use crate::kinds::walk::{child, flag, items, join, set, set_absent, text};
 use versions::Leniency;
@@ -61,12 +64,12 @@ pub fn storage_version(definition: &Value) -> Option<&str> {
 
 /// Complaints about a new definition; metadata other than the name is the business of all kinds.
 pub fn validate(definition: &Value) -> Errors {
-    validate_with(definition, None)
+    aside(|| validate_with(definition, None))
 }
 
 /// `(new, old)`: complaints about a changed definition.
 pub fn validate_update(new: &Value, old: &Value) -> Errors {
-    validate_with(new, Some(old))
+    aside(|| validate_with(new, Some(old)))
 }
 
 fn validate_with(definition: &Value, old: Option<&Value>) -> Errors {
@@ -151,19 +154,14 @@ pub fn note_stored_version(definition: &mut Value) {
 
 /// What to tell the client that writes it: formats that nothing checks, unless the old definition has them, too.
 pub fn warnings(definition: &Value, old: Option<&Value>) -> Vec<String> {
-    let formats = |definition: &Value| -> Vec<String> {
-        let schemas = items(definition, "/spec/versions").iter();
-        let schemas = schemas.filter_map(|version| version.pointer("/schema/openAPIV3Schema"));
-        let mut found: Vec<String> = Vec::new();
-        for format in schemas.flat_map(unrecognized_formats) {
-            if !found.iter().any(|known| known == format) {
-                found.push(format.to_owned());
-            }
-        }
-        found
-    };
-    let before = old.map(formats).unwrap_or_default();
-    let new = formats(definition).into_iter().filter(|format| !before.contains(format));
+    fn formats(definition: &Value) -> impl Iterator<Item = &str> {
+        let versions = items(definition, "/spec/versions").iter();
+        versions
+            .filter_map(|version| version.pointer("/schema/openAPIV3Schema"))
+            .flat_map(unrecognized_formats)
+    }
+    let mut known: HashSet<&str> = old.into_iter().flat_map(formats).collect();
+    let new = formats(definition).filter(|format| known.insert(format));
     new.map(|format| format!("unrecognized format {format:?}")).collect()
 }
 

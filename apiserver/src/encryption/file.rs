@@ -6,8 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::flags::duration;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -255,7 +253,7 @@ impl Check {
             self.errors.push(FieldError::required(field, "secret is a mandatory field for a key"));
             return None;
         }
-        let Ok(secret) = STANDARD.decode(&key.secret) else {
+        let Ok(secret) = crate::go_base64::decode(&key.secret) else {
             self.errors.push(FieldError::invalid(field, "REDACTED", "secrets must be base64 encoded"));
             return None;
         };

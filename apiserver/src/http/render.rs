@@ -111,7 +111,7 @@ pub fn error(encoding: Option<Encoding>, error: &ApiError) -> Answer {
 }
 
 pub fn to_yaml(json: &[u8]) -> Result<String, ApiError> {
-    let value: Value = serde_json::from_slice(json).map_err(ApiError::internal)?;
+    let value = crate::schema::measure::parse_wrapped(json).map_err(ApiError::internal)?;
     serde_saphyr::to_string(&value).map_err(ApiError::internal)
 }
 

@@ -46,7 +46,10 @@ fn default_spec(spec: &mut Value) {
     set_absent(spec, "suspend", false);
     let replacement = if spec.get("podFailurePolicy").is_some() { "Failed" } else { "TerminatingOrFailed" };
     set_absent(spec, "podReplacementPolicy", replacement);
-    fill(spec, &[Rule("podFailurePolicy.rules[].onPodConditions[]", "status", Text("True"))]);
+    super::default_rules::fill_zeros(
+        spec,
+        &[Rule("podFailurePolicy.rules[].onPodConditions[]", "status", Text("True"))],
+    );
 }
 
 /// Pods of two jobs never mix: the selector is the job's uid unless the client insists on its own.

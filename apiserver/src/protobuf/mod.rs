@@ -21,6 +21,7 @@ use serde_json::Value;
 pub use form::Form;
 #[cfg(test)]
 pub use table::has_message;
+pub(crate) use table::is_never_absent;
 pub use table::{is_same_as_served, keeps_zero};
 use wire::Wire;
 

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use bytes::BytesMut;
+use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::table::{self, Message, Shape, Type as FieldType, message_of};
@@ -231,4 +233,35 @@ fn broken_bytes_are_refused() {
     let unknown = b"k8s\0\x0a\x0b\x0a\x04a/v1\x12\x03Foo";
     let expect = ProtobufError::UnknownKind { api_version: "a/v1".into(), kind: "Foo".into() };
     assert_eq!(to_value(unknown), Err(expect));
+}
+
+/// Messages of every kind with a few bytes changed: reading gives an object or an error, and a written object reads as before.
+#[test]
+fn damaged_messages_are_refused_or_read_consistently() {
+    let objects = stock_objects();
+    let (mut refused, mut read) = (0, 0);
+    for seed in 0..1_000 {
+        let mut random = SmallRng::seed_from_u64(seed);
+        let mut bytes = objects[seed as usize % objects.len()].clone();
+        for _ in 0..random.random_range(1..4) {
+            let at = random.random_range(0..bytes.len());
+            bytes[at] = [0, 0x7f, 0x80, 0xff, random.random()][random.random_range(0..5)];
+        }
+        let Ok(value) = to_value(&bytes) else {
+            refused += 1;
+            continue;
+        };
+        read += 1;
+        let (api_version, kind, _) = envelope(&bytes).expect("it was read");
+        let form = Form::of(api_version, kind).expect("it was read");
+        let rewritten = |value: &Value| {
+            let mut out = BytesMut::new();
+            form.write(value.to_string().as_bytes(), &mut out).and_then(|()| to_value(&out))
+        };
+        // The first round drops nulls. It fails for what decoding refuses too, such as a time before the year 0.
+        if let Ok(once) = rewritten(&value) {
+            assert_eq!(rewritten(&once), Ok(once), "seed {seed}");
+        }
+    }
+    assert!(refused > 100 && read > 100, "{refused} refused, {read} read");
 }

@@ -161,6 +161,12 @@ pub fn keeps_zero(message: &str, field: &str) -> Option<bool> {
     Some(member.field.is_pointer || member.field.is_always_written)
 }
 
+/// Whether Go's JSON has a value for the field even if nobody set it.
+pub(crate) fn is_never_absent(message: &str, field: &str) -> bool {
+    let member = named(message).and_then(|message| message.member(field));
+    member.is_some_and(|member| member.field.is_always_written && !member.field.is_pointer)
+}
+
 #[cfg(test)]
 pub fn has_message(name: &str) -> bool {
     named(name).is_some()

@@ -6,8 +6,6 @@
 
 use std::fmt;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::{BufMut, BytesMut};
 use jiff::Timestamp;
 use serde::de::{
@@ -16,6 +14,7 @@ use serde::de::{
 use serde_json::value::RawValue;
 
 use super::table::{self, Field, Member, Message, Shape, Type};
+use crate::go_base64;
 
 /// Appends the message of a JSON object. After an error the output is to be thrown away.
 pub(super) fn message(message: &'static Message, json: &[u8], out: &mut BytesMut) -> serde_json::Result<()> {
@@ -276,10 +275,13 @@ impl ValueOf<'_> {
     /// `{ seconds = 1, nanos = 2 }`
     fn time<E: Error>(self, text: &str, is_exact: bool) -> Result<(), E> {
         let time: Timestamp = text.parse().map_err(E::custom)?;
+        // Before 1970 too, the nanoseconds count forward from the second.
+        let nanoseconds = time.subsec_nanosecond().rem_euclid(1_000_000_000);
+        let seconds = time.as_second() - i64::from(time.subsec_nanosecond() < 0);
         self.nested(|out| {
-            put_number(out, 1, time.as_second() as u64);
-            if is_exact && time.subsec_nanosecond() != 0 {
-                put_number(out, 2, time.subsec_nanosecond() as u64);
+            put_number(out, 1, seconds as u64);
+            if is_exact && nanoseconds != 0 {
+                put_number(out, 2, nanoseconds as u64);
             }
         });
         Ok(())
@@ -340,7 +342,7 @@ impl<'de> Visitor<'de> for ValueOf<'_> {
         match self.ty {
             Type::Text => put_bytes(self.out, self.number, text.as_bytes()),
             Type::Bytes => {
-                put_bytes(self.out, self.number, &STANDARD.decode(text).map_err(E::custom)?);
+                put_bytes(self.out, self.number, &go_base64::decode(text).map_err(E::custom)?);
             }
             Type::Quantity => self.nested(|out| put_bytes(out, 1, text.as_bytes())),
             Type::Time => return self.time(text, false),

@@ -92,7 +92,8 @@ pub(super) fn kubelet(api: &Api, node: &str, path_and_query: String) -> Result<U
         .iter()
         .find_map(|wanted| address_of(status, wanted))
         .ok_or_else(|| ApiError::internal(format!("no preferred addresses found for node {node}")))?;
-    let port = status["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64().unwrap_or(KUBELET_PORT) as u16;
+    let port = status["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64().filter(|port| *port != 0);
+    let port = port.unwrap_or(KUBELET_PORT) as u16;
     Ok(Upstream { scheme: Scheme::Kubelet, host, port, address: None, path_and_query })
 }
 

@@ -3,17 +3,21 @@
 //! Go leaves out the zero value of an `omitempty` field unless the field is a pointer, and always writes a struct that is
 //! no pointer. So `readOnly: false` and no `readOnly` are the same object, and so are `resources: {}` and none. Were
 //! they told apart, a zero that a user writes and later removes would change the pod template and restart every pod.
+//! A scalar without `omitempty` is always there, if only as a zero: generated clients refuse an object that lacks it.
 //!
 //! Request bodies get this form before defaulting, objects before they are stored, and stored objects when they are
-//! read, since older versions kept the zeros. Nulls stay: they are times without a value.
+//! read, since older versions kept the zeros. Nulls stay: they are times without a value. Values that an older version
+//! stored and that not every encoding can carry are repaired, so that one object cannot make a list fail.
 
 use serde_json::{Map, Value};
 
 use super::types::{Scalar, Struct, Type, Typed};
-use super::{Gvk, builtin};
+use super::{Gvk, builtin, nested_schema, scalar};
 
 /// Free JSON in which workload controllers keep the pod template of a revision.
 const REVISION_TEMPLATE: &str = "/data/spec/template";
+const EARLIEST_TIME: &str = "0000-01-01T00:00:00Z";
+const EARLIEST_MICRO_TIME: &str = "0000-01-01T00:00:00.000000Z";
 const POD_TEMPLATE: &str = "io.k8s.api.core.v1.PodTemplateSpec";
 
 /// Gives the object its canonical form; returns whether it had another one.
@@ -51,6 +55,12 @@ pub(super) fn settle(value: &mut Value, ty: Typed<'_>) -> bool {
         (Type::List(id), Value::Array(items)) => {
             settle_each(items.iter_mut(), ty.with(ty.schemas.list(id).element))
         }
+        (Type::Scalar(time @ (Scalar::Time | Scalar::MicroTime)), Value::String(text))
+            if text.starts_with('-') =>
+        {
+            *text = if time == Scalar::Time { EARLIEST_TIME } else { EARLIEST_MICRO_TIME }.to_owned();
+            true
+        }
         _ => false,
     }
 }
@@ -67,12 +77,27 @@ fn settle_members(members: &mut Map<String, Value>, shape: &Struct, ty: Typed<'_
     let mut changed = false;
     members.retain(|name, value| {
         let Some(field) = shape.field(name) else { return true };
+        if let Some(alternative) = nested_schema::alternative(shape, name) {
+            changed |= nested_schema::repair(value, alternative, ty);
+            return !value.is_null();
+        }
         changed |= settle(value, ty.with(field.ty));
         let says_nothing = !field.keeps_zero && is_zero(value, field.ty);
         changed |= says_nothing;
         !says_nothing
     });
-    changed
+    add_zeros(members, ty) || changed
+}
+
+/// Adds the absent scalars that Go always writes; returns whether there were any.
+pub(super) fn add_zeros(members: &mut Map<String, Value>, ty: Typed<'_>) -> bool {
+    let before = members.len();
+    for (name, kind) in ty.always_written() {
+        if !members.contains_key(name.as_str()) {
+            members.insert(name.to_string(), scalar::zero(*kind));
+        }
+    }
+    members.len() > before
 }
 
 fn add_embedded(members: &mut Map<String, Value>, shape: &Struct, ty: Typed<'_>) -> bool {

@@ -7,6 +7,7 @@
 use serde_json::{Map, Value};
 
 use super::go_type;
+use super::nested_schema::{self, Alternative};
 use super::node::{Node, push_member};
 use super::scalar::{self, Refusal};
 use super::types::{Struct, Type, Typed};
@@ -24,6 +25,11 @@ pub(super) fn check(node: Node, ty: Typed<'_>) -> Checked {
     let mut walk = Walk::default();
     let value = walk.value(node, ty).unwrap_or(Value::Null);
     Checked { value, strict: walk.strict, error: walk.error }
+}
+
+/// The part of a nested schema that fits its type; null if there is none.
+pub(super) fn nested_schema(node: Node, alternative: Alternative, schema: Typed<'_>) -> Value {
+    Walk::default().nested_schema(node, alternative, schema).unwrap_or_default()
 }
 
 #[derive(Default)]
@@ -88,7 +94,11 @@ impl<'s> Walk<'s> {
                     }
                     self.fields.push(&field.name);
                     // The last one of repeated members wins, also when it is null.
-                    match self.value(node, ty.with(field.ty)) {
+                    let value = match nested_schema::alternative(shape, &key) {
+                        Some(alternative) => self.nested_schema(node, alternative, ty),
+                        None => self.value(node, ty.with(field.ty)),
+                    };
+                    match value {
                         Some(value) => object.insert(key, value),
                         None => object.remove(&key),
                     };
@@ -99,6 +109,24 @@ impl<'s> Walk<'s> {
         }
         self.owner = outer;
         Value::Object(object)
+    }
+
+    /// Go decodes these members with a function of their own, which drops unknown members without a complaint.
+    fn nested_schema(&mut self, node: Node, alternative: Alternative, schema: Typed<'s>) -> Option<Value> {
+        // With no room for complaints, none is made.
+        let told_bytes = std::mem::replace(&mut self.told_bytes, usize::MAX);
+        let value = match (node, alternative) {
+            (node @ Node::Object(_), _) => self.value(node, schema),
+            (Node::Array(items), Alternative::Schemas) => Some(self.items(items, schema)),
+            (Node::Bool(allows), Alternative::Bool) => Some(Value::Bool(allows)),
+            (Node::Null, _) | (_, Alternative::Schemas) => None,
+            (_, Alternative::Bool) => {
+                self.refuse(Refusal::Text("boolean or JSON schema expected".to_owned()));
+                None
+            }
+        };
+        self.told_bytes = told_bytes;
+        value
     }
 
     fn entries(&mut self, members: Vec<(String, Node)>, element: Typed<'s>) -> Value {
@@ -148,6 +176,9 @@ impl<'s> Walk<'s> {
     }
 
     fn type_error(&mut self, what: &str, go_type: &str) {
+        if self.error.is_some() {
+            return;
+        }
         let place = match self.fields.is_empty() {
             true => "value".to_owned(),
             false => format!("struct field {}.{}", self.owner, self.fields.join(".")),

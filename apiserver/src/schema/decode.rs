@@ -10,6 +10,7 @@ use std::str::FromStr;
 use serde_json::Value;
 
 pub use super::body::Format;
+use super::measure::{aside_if_large, aside_if_long};
 use super::node::Node;
 use super::{Gvk, body, builtin, canonical, check, repeated_keys};
 use crate::error::{ApiError, FieldError, GroupKind};
@@ -61,7 +62,15 @@ pub fn object<'k>(
     content_type: &str,
     validation: FieldValidation,
 ) -> Result<Decoded, ApiError> {
-    let wanted = kind.into();
+    aside_if_long(body, || decoded(kind.into(), body, content_type, validation))
+}
+
+fn decoded(
+    wanted: Gvk<'_>,
+    body: &[u8],
+    content_type: &str,
+    validation: FieldValidation,
+) -> Result<Decoded, ApiError> {
     let format = Format::of(content_type).ok_or_else(|| ApiError::unsupported_media_type(ACCEPTED))?;
     let node = body::parse(body, format).map_err(|error| match format {
         Format::Json => unrecognized(wanted, &no_version(&error), body),
@@ -80,8 +89,9 @@ pub fn patched<'k>(
     object: Value,
     validation: FieldValidation,
 ) -> Result<Decoded, ApiError> {
-    let quoted = object.to_string();
-    checked(Node::from(object), kind.into(), validation).map_err(|error| invalid_patch(&quoted, &error))
+    let quoted = aside_if_large([Some(&object)], || object.to_string());
+    aside_if_long(quoted.as_bytes(), || checked(Node::from(object), kind.into(), validation))
+        .map_err(|error| invalid_patch(&quoted, &error))
 }
 
 /// Gives an object the stored form: canonical quantities and times, no unknown members. The error is the type
@@ -108,9 +118,12 @@ pub(crate) fn metadata(value: &Value) -> Result<(Value, Vec<String>), String> {
 /// Decodes the body of an apply without looking at its members.
 /// The second result tells of repeated keys.
 pub(super) fn unchecked(body: &[u8]) -> Result<(Value, Vec<String>), String> {
-    let node = body::parse(body, Format::Yaml)?;
-    let repeated = if node.duplicates().is_empty() { Vec::new() } else { repeated_keys::complaints(body) };
-    Ok((node.into_value(), repeated))
+    aside_if_long(body, || {
+        let node = body::parse(body, Format::Yaml)?;
+        let repeated =
+            if node.duplicates().is_empty() { Vec::new() } else { repeated_keys::complaints(body) };
+        Ok((node.into_value(), repeated))
+    })
 }
 
 /// The error is the text after `cannot be handled as a …: `.

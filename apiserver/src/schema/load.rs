@@ -168,6 +168,15 @@ fn add_zero_facts(schemas: &mut Schemas) {
             let unless_told = field.required || !matches!(field.ty, Type::List(_) | Type::Map(_));
             field.keeps_zero = protobuf::keeps_zero(&message, &field.name).unwrap_or(unless_told);
         }
+        let always_written = shape.fields.iter().filter_map(|field| match field.ty {
+            // Go writes null for absent times and bytes, and null says no more than absence.
+            Type::Scalar(Scalar::Time | Scalar::MicroTime | Scalar::Bytes) => None,
+            Type::Scalar(scalar) if protobuf::is_never_absent(&message, &field.name) => {
+                Some((field.name.clone(), scalar))
+            }
+            _ => None,
+        });
+        schemas.always_written.push(always_written.collect());
     }
 }
 

@@ -21,6 +21,7 @@ mod custom;
 mod go_type;
 pub(crate) mod json_syntax;
 pub(crate) mod measure;
+mod nested_schema;
 mod node;
 mod repeated_keys;
 mod scalar;
@@ -29,6 +30,8 @@ mod scalar;
 mod canonical_test;
 #[cfg(test)]
 mod decode_test;
+#[cfg(test)]
+mod encodings_test;
 #[cfg(test)]
 mod generate;
 #[cfg(test)]

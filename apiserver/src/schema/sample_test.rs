@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::decode::{self, FieldValidation};
 use super::managed_fields::{Manager, apply, update};
-use super::types::{Scalar, Type, Typed};
-use super::{Gvk, canonicalize, patch};
+use super::types::{Field, Scalar, Type, Typed};
+use super::{Gvk, canonicalize, nested_schema, patch};
 use crate::kinds::{self, StorageClass};
 use crate::openapi::types::KIND_TYPES;
 
@@ -41,10 +41,12 @@ fn value(ty: Typed<'_>, depth: usize) -> Value {
             let fields = fields.filter(|field| {
                 depth < 6 || matches!(field.ty, Type::Scalar(_)) || field.required || field.embedded
             });
-            fields
-                .map(|field| (field.name.to_string(), value(ty.with(field.ty), depth + 1)))
-                .collect::<Map<_, _>>()
-                .into()
+            let member = |field: &Field| match nested_schema::alternative(ty.schemas.struct_(id), &field.name)
+            {
+                Some(_) => json!({"type": "text"}),
+                None => value(ty.with(field.ty), depth + 1),
+            };
+            fields.map(|field| (field.name.to_string(), member(field))).collect::<Map<_, _>>().into()
         }
         Type::List(id) => json!([value(ty.with(ty.schemas.list(id).element), depth + 1)]),
         Type::Map(id) => json!({"key": value(ty.with(ty.schemas.map(id).element), depth + 1)}),
@@ -149,4 +151,34 @@ fn round_trip<T: DeserializeOwned + Serialize>(api_version: &str, kind: &str) {
     let sample = sample(Gvk::parse(api_version, kind).expect("an apiVersion"));
     let typed: T = serde_json::from_value(sample.clone()).expect("the sample fits the type");
     assert_eq!(serde_json::to_value(typed).expect("serializable"), sample);
+}
+
+/// Decoding adds the zeros that Go always writes before the defaults are set, so a default must replace such a zero.
+#[test]
+fn defaults_take_a_zero_that_decoding_added_for_absence() {
+    fn remove_always_written(value: &mut Value, ty: Typed<'_>) {
+        match value {
+            Value::Object(members) => members.retain(|name, member| {
+                ty.member(name).into_iter().for_each(|ty| remove_always_written(member, ty));
+                ty.always_written().iter().all(|(always, _)| always != name)
+            }),
+            Value::Array(items) => {
+                let Some(list) = ty.as_list() else { return };
+                items.iter_mut().for_each(|item| remove_always_written(item, ty.with(list.element)));
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
+    }
+    for kind in kinds::known().all() {
+        let gvk = Gvk::from(kind);
+        let mut absent = sample(gvk);
+        remove_always_written(&mut absent, gvk.typed().expect("a schema"));
+        let mut zero = absent.clone();
+        canonicalize(kind, &mut zero);
+        for object in [&mut absent, &mut zero] {
+            kind.default(object);
+            canonicalize(kind, object);
+        }
+        assert_eq!(zero, absent, "{}", kind.kind);
+    }
 }

@@ -4,14 +4,19 @@
 
 use balsa_proto::meta::quantity::Quantity;
 use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use serde_json::{Number, Value};
 
 use super::node::Node;
 use super::types::Scalar;
+use crate::go_base64;
 
 const QUANTITY_FORM: &str =
     "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
+
+/// 0000-01-01T00:00:00Z. RFC 3339 cannot write an earlier time in UTC, so no client could read the object back.
+const EARLIEST_SECOND: i64 = -62_167_219_200;
 
 /// Why a scalar was refused.
 pub(super) enum Refusal {
@@ -87,27 +92,28 @@ fn whole(number: &Number) -> Option<i64> {
     number.as_i64()
 }
 
+/// Base64, or a list of numbers. The result is base64 without line breaks.
 fn bytes(node: Node) -> Result<Value, Refusal> {
-    match node {
-        Node::String(text) => match base64::engine::general_purpose::STANDARD.decode(&text) {
-            Ok(_) => Ok(Value::String(text)),
-            Err(_) => {
-                Err(Refusal::Text(format!("illegal base64 data at input byte {}", first_illegal(&text))))
-            }
-        },
-        other => Err(mismatch(&other, "[]uint8")),
-    }
-}
-
-/// Where Go's decoder stops: the first foreign byte, or the last group if it is incomplete.
-fn first_illegal(text: &str) -> usize {
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/');
-    text.bytes().position(|byte| !legal(byte)).unwrap_or(text.len() / 4 * 4)
+    let bytes = match node {
+        Node::String(text) => go_base64::decode(&text).map_err(|error| Refusal::Text(error.to_string()))?,
+        Node::Array(items) => {
+            let byte = |item| {
+                let number = integer(item, "uint8", |number| u8::try_from(number).is_ok())?;
+                Ok(number.as_u64().unwrap_or_default() as u8)
+            };
+            items.into_iter().map(byte).collect::<Result<_, Refusal>>()?
+        }
+        other => return Err(mismatch(&other, "[]uint8")),
+    };
+    Ok(Value::String(STANDARD.encode(bytes)))
 }
 
 fn time(node: Node, layout: &str, decimals: usize) -> Result<Value, Refusal> {
     let Node::String(text) = node else { return Err(without_field(mismatch(&node, "string"))) };
     match text.parse::<Timestamp>() {
+        Ok(time) if time.as_nanosecond() < i128::from(EARLIEST_SECOND) * 1_000_000_000 => {
+            Err(Refusal::Text(format!("parsing time {text:?}: year outside of range [0,9999] in UTC")))
+        }
         Ok(time) if text.contains(['T', 't']) => Ok(Value::String(format_time(time, decimals))),
         _ => Err(Refusal::Text(format!(
             "parsing time {text:?} as {layout:?}: cannot parse {text:?} as \"2006\""

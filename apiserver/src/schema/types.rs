@@ -124,6 +124,8 @@ pub struct Schemas {
     pub(super) by_kind: HashMap<SmolStr, StructId>,
     /// Of a custom kind: its status is written apart. None: it is if there is one.
     pub(super) status_apart: Option<bool>,
+    /// By struct, the scalar fields that Go writes even if they are zero: no pointer, and no `omitempty`. Empty for custom kinds.
+    pub(super) always_written: Vec<Box<[(SmolStr, Scalar)]>>,
 }
 
 impl Schemas {
@@ -183,6 +185,12 @@ impl<'s> Typed<'s> {
             Type::List(id) => Some(self.schemas.list(id)),
             Type::Scalar(_) | Type::Struct(_) | Type::Map(_) | Type::Any => None,
         }
+    }
+
+    /// The scalar fields of a struct that are never absent.
+    pub(super) fn always_written(self) -> &'s [(SmolStr, Scalar)] {
+        let Type::Struct(id) = self.ty else { return &[] };
+        self.schemas.always_written.get(id.0 as usize).map_or(&[], |fields| fields)
     }
 
     /// The declared field of a struct.

@@ -287,3 +287,37 @@ async fn a_changed_schema_holds_for_what_is_stored() {
     while admin.get(&format!("{WIDGETS}/one")).await.ok()["spec"] != wanted {}
     assert_eq!(admin.get(&format!("{WIDGETS}?resourceVersion=0")).await.ok()["items"][0]["spec"], wanted);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doubles_keep_every_digit_through_every_kind_of_write() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    let mut definition = definition();
+    for version in definition["spec"]["versions"].as_array_mut().expect("versions") {
+        version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["doubles"] =
+            json!({ "type": "array", "items": { "type": "number" } });
+    }
+    establish(&admin, &definition).await;
+    let path = format!("{WIDGETS}/one");
+    let doubles =
+        |round: u32| json!((1..500).map(|at| f64::from(at * 4 + round).sqrt() + 0.1).collect::<Vec<_>>());
+    // The text is compared, so that the test does not depend on its own parser.
+    let assert_stored = async |round: u32| {
+        let stored = admin.get(&path).await;
+        assert!(String::from_utf8_lossy(&stored.body).contains(&doubles(round).to_string()), "round {round}");
+    };
+    let with = |round| widget("one", json!({ "size": 1, "doubles": doubles(round) }));
+    admin.post(WIDGETS, &with(0)).await.ok();
+    assert_stored(0).await;
+    admin.patch(&path, MERGE, &with(1)).await.ok();
+    assert_stored(1).await;
+    admin
+        .patch(&path, JSON_PATCH, &json!([{ "op": "add", "path": "/spec/doubles", "value": doubles(2) }]))
+        .await
+        .ok();
+    assert_stored(2).await;
+    let yaml = serde_saphyr::to_string(&with(3)).expect("YAML");
+    let apply = format!("{path}?fieldManager=test&force=true");
+    admin.send(Method::PATCH, &apply, &[("content-type", APPLY)], yaml).await.ok();
+    assert_stored(3).await;
+}

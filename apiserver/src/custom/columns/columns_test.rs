@@ -111,3 +111,12 @@ fn paths_that_are_none_are_refused() {
         assert!(JsonPath::parse(path).is_err(), "{path}");
     }
 }
+
+/// Each union doubles the values that the path has found.
+#[test]
+fn a_path_that_visits_too_much_finds_nothing() {
+    let nested = (0..40).fold(json!(1), |inner, _| json!([inner]));
+    let path = |step: &str| super::json_path::JsonPath::parse(&step.repeat(40)).expect("a path");
+    assert_eq!(path("[0]").find(&nested).map(|found| found.len()), Ok(1));
+    assert!(path("[0,0]").find(&nested).is_err());
+}

@@ -9,6 +9,8 @@ use std::cmp::Ordering;
 use serde_json::Value;
 use smol_str::SmolStr;
 
+use crate::limits;
+
 /// A path that was understood.
 #[derive(Debug, Clone, PartialEq)]
 pub struct JsonPath(Box<[Step]>);
@@ -85,12 +87,19 @@ impl JsonPath {
 
     /// Every value that the path leads to.
     pub fn find<'v>(&'v self, object: &'v Value) -> Found<'v> {
-        self.walk(vec![Cow::Borrowed(object)])
+        let mut room = limits::JSON_PATH_VALUES;
+        self.walk(vec![Cow::Borrowed(object)], &mut room)
     }
 
-    fn walk<'v>(&'v self, start: Vec<Cow<'v, Value>>) -> Found<'v> {
-        self.0.iter().try_fold(start, |values, step| step.apply(values))
+    /// `room` is the number of values that may still be visited.
+    fn walk<'v>(&'v self, start: Vec<Cow<'v, Value>>, room: &mut usize) -> Found<'v> {
+        self.0.iter().try_fold(start, |values, step| step.apply(values, room))
     }
+}
+
+fn visit(values: usize, room: &mut usize) -> Result<(), PathError> {
+    *room = room.saturating_sub(values);
+    if *room == 0 { fail("the path visits too many values") } else { Ok(()) }
 }
 
 fn is_end(char: char) -> bool {
@@ -211,30 +220,28 @@ fn parse_filter<'t>(text: &'t str, steps: &mut Vec<Step>) -> Result<&'t str, Pat
 }
 
 impl Step {
-    fn apply<'v>(&'v self, values: Vec<Cow<'v, Value>>) -> Found<'v> {
+    fn apply<'v>(&'v self, values: Vec<Cow<'v, Value>>, room: &mut usize) -> Found<'v> {
         let mut found = Vec::new();
-        match self {
-            Step::Literal(literal) => found.extend(values.iter().map(|_| Cow::Borrowed(literal))),
-            Step::Union(paths) => {
-                for path in paths {
-                    found.extend(path.walk(values.clone())?);
-                }
+        if let Step::Union(paths) = self {
+            for path in paths {
+                visit(values.len(), room)?;
+                found.extend(path.walk(values.clone(), room)?);
             }
-            Step::Field(name) => found.extend(values.into_iter().filter_map(|value| member(value, name))),
-            Step::Every => found.extend(values.into_iter().flat_map(below)),
-            Step::Within => values.into_iter().for_each(|value| within(value, &mut found)),
-            Step::Slice(slice) => {
-                for value in values.into_iter().filter(|value| !value.is_null()) {
-                    found.extend(slice.of(value)?);
-                }
-            }
-            Step::Filter(filter) => {
-                for value in values {
-                    let Value::Array(_) = &*value else {
-                        return fail("not an array, and cannot be filtered");
-                    };
-                    for item in below(value) {
-                        if filter.accepts(&item)? {
+            return Ok(found);
+        }
+        for value in values {
+            visit(1, room)?;
+            match self {
+                Step::Literal(literal) => found.push(Cow::Borrowed(literal)),
+                Step::Field(name) => found.extend(member(value, name)),
+                Step::Every => found.extend(below(value, room)?),
+                Step::Within => within(value, &mut found, room)?,
+                Step::Slice(slice) if !value.is_null() => found.extend(slice.of(value, room)?),
+                Step::Slice(_) | Step::Union(_) => {}
+                Step::Filter(_) if !value.is_array() => return fail("not an array, and cannot be filtered"),
+                Step::Filter(filter) => {
+                    for item in below(value, room)? {
+                        if filter.accepts(&item, room)? {
                             found.push(item);
                         }
                     }
@@ -252,8 +259,8 @@ fn member<'v>(value: Cow<'v, Value>, name: &str) -> Option<Cow<'v, Value>> {
     }
 }
 
-fn below(value: Cow<'_, Value>) -> Vec<Cow<'_, Value>> {
-    match value {
+fn below<'v>(value: Cow<'v, Value>, room: &mut usize) -> Found<'v> {
+    let below: Vec<_> = match value {
         Cow::Borrowed(Value::Array(items)) => items.iter().map(Cow::Borrowed).collect(),
         Cow::Borrowed(Value::Object(members)) => members.values().map(Cow::Borrowed).collect(),
         Cow::Owned(Value::Array(items)) => items.into_iter().map(Cow::Owned).collect(),
@@ -261,24 +268,30 @@ fn below(value: Cow<'_, Value>) -> Vec<Cow<'_, Value>> {
             members.into_iter().map(|(_, value)| Cow::Owned(value)).collect()
         }
         _ => Vec::new(),
-    }
+    };
+    visit(below.len(), room)?;
+    Ok(below)
 }
 
-fn within<'v>(value: Cow<'v, Value>, found: &mut Vec<Cow<'v, Value>>) {
-    let below = below(value.clone());
+fn within<'v>(
+    value: Cow<'v, Value>,
+    found: &mut Vec<Cow<'v, Value>>,
+    room: &mut usize,
+) -> Result<(), PathError> {
+    let below = below(value.clone(), room)?;
     if !below.is_empty() {
         found.push(value);
-        below.into_iter().for_each(|value| within(value, found));
     }
+    below.into_iter().try_for_each(|value| within(value, found, room))
 }
 
 impl Slice {
-    fn of<'v>(&self, value: Cow<'v, Value>) -> Found<'v> {
+    fn of<'v>(&self, value: Cow<'v, Value>, room: &mut usize) -> Found<'v> {
         let Value::Array(items) = &*value else { return fail("not an array") };
         let length = items.len() as i64;
         let from_end = |at: i64| if at < 0 { at + length } else { at };
         let from = from_end(self.from);
-        let to = if self.single { from + 1 } else { self.to.map_or(length, from_end) };
+        let to = if self.single { from.saturating_add(1) } else { self.to.map_or(length, from_end) };
         if from == to {
             return Ok(Vec::new());
         }
@@ -289,17 +302,17 @@ impl Slice {
             return fail("step must be > 0");
         }
         let (from, count, step) = (from as usize, (to - from) as usize, self.step as usize);
-        Ok(below(value).into_iter().skip(from).take(count).step_by(step).collect())
+        Ok(below(value, room)?.into_iter().skip(from).take(count).step_by(step).collect())
     }
 }
 
 impl Filter {
-    fn accepts(&self, item: &Value) -> Result<bool, PathError> {
-        let lefts = self.left.find(item);
+    fn accepts(&self, item: &Value, room: &mut usize) -> Result<bool, PathError> {
+        let lefts = self.left.walk(vec![Cow::Borrowed(item)], room);
         let Some((operator, right)) = &self.compared else {
             return Ok(lefts.is_ok_and(|found| !found.is_empty()));
         };
-        let (lefts, rights) = (lefts?, right.find(item)?);
+        let (lefts, rights) = (lefts?, right.walk(vec![Cow::Borrowed(item)], room)?);
         match (lefts.as_slice(), rights.as_slice()) {
             ([], _) | (_, []) => Ok(false),
             ([left], [right]) => compare(left, operator, right),

@@ -135,12 +135,8 @@ fn keep(names: &mut Value, field: &str, value: &Value) {
 
 /// One text as it is, several in brackets; repeated ones once.
 fn aggregate(texts: &[String]) -> String {
-    let mut distinct: Vec<&str> = Vec::new();
-    for text in texts {
-        if !distinct.contains(&text.as_str()) {
-            distinct.push(text);
-        }
-    }
+    let mut seen = BTreeSet::new();
+    let distinct: Vec<&str> = texts.iter().map(String::as_str).filter(|text| seen.insert(*text)).collect();
     match distinct.as_slice() {
         [one] => (*one).to_owned(),
         many => format!("[{}]", many.join(", ")),

@@ -104,3 +104,18 @@ fn formats_that_nothing_checks_are_told_once() {
     assert_eq!(warnings(&widgets, None), ["unrecognized format \"k8s-name\""]);
     assert!(warnings(&widgets, Some(&widgets)).is_empty());
 }
+
+#[test]
+fn only_a_stored_definition_may_have_a_pattern_that_go_refuses() {
+    let with_pattern = |pattern: &str| {
+        let mut definition = definition(json!({"plural": "widgets", "kind": "Widget"}));
+        definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] =
+            json!({"a": {"type": "string", "pattern": pattern}});
+        note_stored_version(&mut definition);
+        definition
+    };
+    let stored = with_pattern(r"\u00e9");
+    assert!(validate(&stored)[0].detail.ends_with("invalid escape sequence: `\\u`"));
+    assert_eq!(validate_update(&stored, &stored), []);
+    assert_eq!(validate_update(&with_pattern(r"\u00ea"), &stored).len(), 1);
+}

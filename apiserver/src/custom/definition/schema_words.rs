@@ -16,6 +16,9 @@ const TYPES: &[&str] = &["array", "boolean", "integer", "number", "object", "str
 const REASONS: &[&str] =
     &["FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired"];
 
+/// Errors about the keys of one list that are reported.
+const SHOWN_KEY_ERRORS: usize = 8;
+
 /// Faults that the stored definition has.
 #[derive(Default)]
 pub(super) struct Words {
@@ -266,7 +269,12 @@ impl Walk<'_> {
             return self.errors.push(FieldError::invalid(join(path, "items.type"), kind, detail));
         }
         let mut seen = BTreeSet::new();
+        // Each error quotes all keys.
+        let most_errors = self.errors.len() + SHOWN_KEY_ERRORS;
         for key in keys.iter().filter_map(Value::as_str) {
+            if self.errors.len() >= most_errors {
+                break;
+            }
             let mut refuse = |detail: &str| {
                 self.errors.push(FieldError::invalid(join(path, KEYS), Value::from(keys), detail));
             };
@@ -314,11 +322,11 @@ fn keys_are_there(schema: &Value, path: &str, errors: &mut Errors) {
     if said == "set" {
         return;
     }
+    let required: BTreeSet<&str> = items(each, "/required").iter().filter_map(Value::as_str).collect();
     for key in items(schema, "/x-kubernetes-list-map-keys").iter().filter_map(Value::as_str) {
         let Some(field) = each["properties"].get(key) else { continue };
         let at = format!("{}[{key}]", join(path, "items.properties"));
-        let is_required = items(each, "/required").iter().any(|name| name == key);
-        if !is_required && field.get("default").is_none() {
+        if !required.contains(key) && field.get("default").is_none() {
             let detail = "this property is in x-kubernetes-list-map-keys, so it must have a default or be a required property";
             errors.push(FieldError::required(format!("{at}.default"), detail));
         }

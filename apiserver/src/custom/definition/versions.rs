@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::schema_words::{self, Words};
 use super::{Errors, conversion, expressions, is_established, names, parts, selectable};
-use crate::custom::schema::{default_errors, structural_errors};
+use crate::custom::schema::{default_errors, new_structural_errors, schemas_below, structural_errors};
 use crate::error::FieldError;
 use crate::kinds::names::dns_label_1035;
 use crate::kinds::walk::{flag, items, text};
@@ -18,6 +18,8 @@ use crate::kinds::walk::{flag, items, text};
 #[derive(Default)]
 pub(super) struct Leniency {
     pub(super) ca_bundle: bool,
+    /// All patterns of its schemas, which need not be in Go's syntax.
+    patterns: BTreeSet<String>,
     pub(super) review_versions: bool,
     /// Versions that keep more selectable fields than are allowed.
     selectable: BTreeSet<String>,
@@ -27,6 +29,11 @@ pub(super) struct Leniency {
     unpruned_defaults: bool,
     /// Versions whose schema is the stored one.
     unchanged: BTreeSet<String>,
+}
+
+fn patterns(schema: &Value) -> Vec<String> {
+    let own = schema["pattern"].as_str().map(str::to_owned);
+    own.into_iter().chain(schemas_below(schema).flat_map(patterns)).collect()
 }
 
 impl Leniency {
@@ -67,6 +74,7 @@ impl Leniency {
                 loose_keys: any(schema_words::has_loose_keys),
             },
             not_structural,
+            patterns: schemas().flat_map(patterns).collect(),
             unchanged: new_versions
                 .iter()
                 .filter(is_unchanged)
@@ -217,7 +225,7 @@ impl Parts<'_> {
         let unreadable = crate::custom::schema::unreadable(schema);
         let mut is_sound = false;
         if unreadable.is_none() && !self.leniency.not_structural {
-            let mut faults = structural_errors(schema, path);
+            let mut faults = new_structural_errors(schema, path, &self.leniency.patterns);
             if faults.is_empty() {
                 faults = default_errors(schema, path, !self.leniency.unpruned_defaults);
             }

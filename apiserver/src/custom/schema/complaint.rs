@@ -1,12 +1,14 @@
 //! What came of judging a value: complaints, and how much of the schema it matched.
 //!
 //! The count decides which branch of `anyOf` and `oneOf` is told about when none fits, so it is kept exactly as
-//! the stock validator keeps it. A complaint with the same text as another one is dropped.
+//! the stock validator keeps it. A complaint with the same text as another one is dropped, and so are
+//! all after the first [`limits::COMPLAINTS`].
 
 use serde_json::Value;
 
 use super::number::{json_text, quoted};
 use crate::error::{FieldError, FieldErrorKind};
+use crate::limits;
 
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
@@ -42,8 +44,14 @@ impl Outcome {
         self.complaints.is_empty()
     }
 
+    /// The length of all messages.
+    pub(super) fn bytes(&self) -> usize {
+        self.complaints.iter().map(|complaint| complaint.message.len()).sum()
+    }
+
     pub(super) fn add(&mut self, complaint: Complaint) {
-        if !self.complaints.iter().any(|known| known.message == complaint.message) {
+        let has_room = self.complaints.len() < limits::COMPLAINTS && self.bytes() <= limits::TOLD_BYTES;
+        if has_room && !self.complaints.iter().any(|known| known.message == complaint.message) {
             self.complaints.push(complaint);
         }
     }

@@ -3,6 +3,8 @@
 //! Members correspond by name, elements of a list of type map by their keys, and no other elements.
 //! Source: KEP-4008 (validation ratcheting).
 
+use std::collections::HashMap;
+
 use serde_json::Value;
 
 use super::node::NameId;
@@ -30,13 +32,16 @@ impl<'a> Old<'a> {
         Some(Old { old, new, place: self.place.member(name)? })
     }
 
-    pub(super) fn element(self, at: usize) -> Option<Old<'a>> {
-        let new = self.new.as_array()?.get(at)?;
-        let keys = self.place.list_keys()?;
-        let wanted = key(new, keys, self.place)?;
-        let old =
-            self.old.as_array()?.iter().find(|old| key(old, keys, self.place).as_ref() == Some(&wanted))?;
-        Some(Old { old, new, place: self.place.items()? })
+    /// For each element of the new list, the first old one with its keys. Empty unless both are lists of type map.
+    pub(super) fn elements(self) -> Vec<Option<Old<'a>>> {
+        let (Some(keys), Some(each)) = (self.place.list_keys(), self.place.items()) else {
+            return Vec::new();
+        };
+        let (Some(old), Some(new)) = (self.old.as_array(), self.new.as_array()) else { return Vec::new() };
+        let by_key: HashMap<Vec<&Value>, &Value> =
+            old.iter().rev().filter_map(|old| Some((key(old, keys, self.place)?, old))).collect();
+        let pair = |new| Some(Old { old: by_key.get(&key(new, keys, self.place)?)?, new, place: each });
+        new.iter().map(pair).collect()
     }
 }
 
@@ -56,8 +61,11 @@ pub(super) fn unchanged(pair: Old<'_>) -> bool {
         (Value::Object(old), Value::Object(new)) => {
             old.len() == new.len() && new.keys().all(|name| pair.member(name).is_some_and(unchanged))
         }
-        (Value::Array(old), Value::Array(new)) if pair.place.list_keys().is_some() && !old.is_empty() => {
-            old.len() == new.len() && (0..new.len()).all(|at| pair.element(at).is_some_and(unchanged))
+        (Value::Array(old), Value::Array(new))
+            if pair.place.list_keys().is_some() && pair.place.items().is_some() && !old.is_empty() =>
+        {
+            old.len() == new.len()
+                && pair.elements().into_iter().all(|element| element.is_some_and(unchanged))
         }
         (old, new) => old == new,
     }

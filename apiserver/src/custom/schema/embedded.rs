@@ -2,11 +2,13 @@
 
 use serde_json::Value;
 
+use super::path::keyed;
 use super::place::Place;
 use crate::error::FieldError;
 use crate::kinds::check::value_named;
 use crate::kinds::names;
 use crate::kinds::walk::{entries, items, join, text};
+use crate::limits;
 use crate::schema::decode;
 
 /// Gives the metadata of the object its typed form; gives back the paths of unknown fields.
@@ -40,7 +42,8 @@ pub(super) fn coerce(place: Place<'_>, value: &mut Value, path: &str) -> Result<
         if let Some(metadata) = resource.get_mut("metadata") {
             let at = join(path, "metadata");
             match typed_metadata(metadata, &at) {
-                Ok(names) => unknown.extend(names),
+                Ok(names) if unknown.len() < limits::COMPLAINTS => unknown.extend(names),
+                Ok(_) => {}
                 Err(error) => found = Some(FieldError::invalid(at, metadata.clone(), error)),
             }
         }
@@ -68,7 +71,7 @@ fn each_mut(place: Place<'_>, value: &mut Value, path: &str, visit: &mut dyn FnM
                 if let Some(field) = place.field(name) {
                     each_mut(field, member, &join(path, name), visit);
                 } else if let Some(each) = place.each() {
-                    each_mut(each, member, &format!("{path}[{name}]"), visit);
+                    each_mut(each, member, &keyed(path, name), visit);
                 }
             }
         }
@@ -85,6 +88,9 @@ fn each_mut(place: Place<'_>, value: &mut Value, path: &str, visit: &mut dyn FnM
 
 /// Complaints about the types and the metadata of embedded resources.
 pub(super) fn validate(place: Place<'_>, value: &Value, path: &str, errors: &mut Vec<FieldError>) {
+    if errors.len() >= limits::COMPLAINTS {
+        return;
+    }
     match value {
         Value::Object(members) => {
             if place.node.embedded {
@@ -94,7 +100,7 @@ pub(super) fn validate(place: Place<'_>, value: &Value, path: &str, errors: &mut
                 if let Some(field) = place.field(name) {
                     validate(field, member, &join(path, name), errors);
                 } else if let Some(each) = place.each() {
-                    validate(each, member, &format!("{path}[{name}]"), errors);
+                    validate(each, member, &keyed(path, name), errors);
                 }
             }
         }

@@ -12,6 +12,7 @@ use crate::cel::rules::{Rule, Rules, Subject};
 use crate::cel::{Cost, Shape, aside, limits};
 use crate::custom::kept::Kept;
 use crate::error::{FieldError, FieldErrorKind};
+use crate::limits::COMPLAINTS;
 
 /// Compiled rules of all schemas, by schema and the place in it. They are weighed by the places that their values have, each
 /// of some hundred bytes: a rule at the root of a large schema knows all of it.
@@ -52,8 +53,8 @@ impl Structural {
             };
             let verdict = self.compiled(&call).judge(&subject, &mut budget);
             errors.extend(verdict.errors);
-            warnings.extend(verdict.warnings);
-            !verdict.stop
+            warnings.extend(verdict.warnings.into_iter().take(COMPLAINTS.saturating_sub(warnings.len())));
+            !verdict.stop && errors.len() < COMPLAINTS
         };
         aside(|| self.each_rule(new, old, &mut judge));
     }

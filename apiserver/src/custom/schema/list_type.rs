@@ -5,9 +5,11 @@ use std::collections::HashMap;
 use serde_json::{Map, Value};
 
 use super::node::NameId;
+use super::path;
 use super::place::Place;
 use crate::error::FieldError;
 use crate::kinds::walk::join;
+use crate::limits;
 
 /// Of a new object; of a changed one only if the old one was without fault.
 pub(super) fn changed(root: Place<'_>, new: &Value, old: Option<&Value>) -> Vec<FieldError> {
@@ -25,13 +27,16 @@ fn complaints(root: Place<'_>, object: &Value) -> Vec<FieldError> {
 }
 
 fn visit(place: Place<'_>, value: &Value, path: &str, errors: &mut Vec<FieldError>) {
+    if errors.len() >= limits::COMPLAINTS {
+        return;
+    }
     match value {
         Value::Object(members) => {
             for (name, member) in members {
                 if let Some(field) = place.field(name) {
                     visit(field, member, &join(path, name), errors);
                 } else if let Some(each) = place.each() {
-                    visit(each, member, &format!("{path}[{name}]"), errors);
+                    visit(each, member, &path::keyed(path, name), errors);
                 }
             }
         }
@@ -84,5 +89,5 @@ fn repeated<'v>(values: impl Iterator<Item = &'v Value>) -> impl Iterator<Item =
             found.push(at);
         }
     }
-    found.into_iter()
+    found.into_iter().take(limits::COMPLAINTS)
 }

@@ -6,6 +6,7 @@
 //! CEL rules and patterns are compiled when a value meets them, and a bounded number of them kept.
 
 mod node;
+mod path;
 mod place;
 
 mod compile;
@@ -29,6 +30,8 @@ mod number;
 mod pattern;
 
 #[cfg(test)]
+mod bounds_test;
+#[cfg(test)]
 mod schema_test;
 
 use std::sync::Arc;
@@ -45,9 +48,12 @@ pub(in crate::custom) use format::unrecognized as unrecognized_formats;
 pub use node::Rule;
 pub(in crate::custom) use number::json_text as number_text;
 pub use rules::RuleCall;
-pub(in crate::custom) use structural::{complaints as structural_errors, is_int_or_string, unreadable};
+pub(in crate::custom) use structural::{
+    complaints as structural_errors, is_int_or_string, new_complaints as new_structural_errors, unreadable,
+};
 
 use crate::error::FieldError;
+use crate::schema::measure::aside_if_large;
 use node::{Node, NodeId};
 use place::Place;
 
@@ -105,20 +111,24 @@ impl Structural {
     /// goes to `warnings`, which are for the client.
     pub fn validate(&self, new: &Value, old: Option<&Value>, warnings: &mut Vec<String>) -> Vec<FieldError> {
         let root = self.root();
-        let mut errors = validate::object(root, new, old);
-        embedded::validate(root, new, "", &mut errors);
-        errors.extend(list_type::changed(root, new, old));
-        self.enforce_rules(new, old, &mut errors, warnings);
-        errors
+        aside_if_large([Some(new), old], || {
+            let mut errors = validate::object(root, new, old);
+            embedded::validate(root, new, "", &mut errors);
+            errors.extend(list_type::changed(root, new, old));
+            self.enforce_rules(new, old, &mut errors, warnings);
+            errors
+        })
     }
 
     /// The same for a write through the status subresource: of the object only `status` is judged, but by all rules.
     pub fn validate_status(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
         let root = self.root();
-        let mut errors = validate::status(root, new, old);
-        errors.extend(list_type::changed(root, new, Some(old)));
-        self.enforce_rules(new, Some(old), &mut errors, warnings);
-        errors
+        aside_if_large([Some(new), Some(old)], || {
+            let mut errors = validate::status(root, new, old);
+            errors.extend(list_type::changed(root, new, Some(old)));
+            self.enforce_rules(new, Some(old), &mut errors, warnings);
+            errors
+        })
     }
 
     fn root(&self) -> Place<'_> {

@@ -1,68 +1,48 @@
-//! Regular expressions of schemas: Go's syntax, compiled when a value meets them, the last ones kept.
+//! Regular expressions of schemas: compiled when a value meets them, the last ones kept.
 //!
-//! A compiled expression takes tens of kilobytes and a schema may have hundreds, of which few are ever used: so they
-//! are not part of the schema. Go's classes `\d`, `\w`, `\s` and `\b` are those of ASCII.
+//! A schema may have hundreds, of which few are ever used: so they are not part of the compiled schema.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
-use regex::Regex;
-
-use crate::cel::go_regex::translate;
+use crate::cel::limits::{PATTERN_SIZE, REGEX_BYTES};
+use crate::cel::pattern::{Budget, Pattern, PatternError};
 use crate::custom::kept::Kept;
 
-/// By number: some megabytes at most.
-static KEPT: LazyLock<Kept<Box<str>, Regex>> = LazyLock::new(|| Kept::new(256));
+/// Weighed in bytes.
+static KEPT: LazyLock<Kept<Box<str>, Arc<Pattern>>> = LazyLock::new(|| Kept::new(REGEX_BYTES));
+/// The least weight of a pattern. Making room looks at every entry, so there must not be too many.
+const LEAST_BYTES: usize = 4096;
 
-/// Whether the expression occurs in the text. The error says why the expression is none.
-pub(super) fn matches(pattern: &str, text: &str) -> Result<bool, String> {
-    let regex = match KEPT.get(pattern) {
-        Some(regex) => regex,
+/// Whether the pattern of a stored schema occurs in the text. Once the budget is used up, the answer means nothing.
+pub(super) fn matches(source: &str, text: &str, budget: &mut Budget) -> Result<bool, PatternError> {
+    // Finding it hashes the source.
+    let _ = budget.spend(source.len() / 8);
+    let pattern = match KEPT.get(source) {
+        Some(pattern) => pattern,
         None => {
-            let regex = compile(pattern)?;
-            KEPT.put(pattern.into(), regex.clone(), 1);
-            regex
+            let pattern = Arc::new(compile_stored(source, budget)?);
+            KEPT.put(source.into(), pattern.clone(), LEAST_BYTES.max(source.len() + pattern.bytes()));
+            pattern
         }
     };
-    Ok(regex.is_match(text))
+    Ok(pattern.is_match(text, budget) == Ok(true))
 }
 
-/// None if the expression is valid, else the reason.
-pub(super) fn complaint(pattern: &str) -> Option<String> {
-    compile(pattern).err()
+/// Why a new schema may not have the pattern.
+pub(super) fn complaint(source: &str) -> Option<PatternError> {
+    Pattern::compile(source, &mut Budget::new(PATTERN_SIZE)).err()
 }
 
-fn compile(pattern: &str) -> Result<Regex, String> {
-    Regex::new(&translate(pattern)).map_err(|error| {
-        let text = error.to_string();
-        let reason = text.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
-        format!("error parsing regexp: {reason}: `{pattern}`")
+/// Why a stored schema with the pattern is not structural. Such a schema validates nothing, so a pattern that is only too large
+/// does not count: the values that meet it are refused instead.
+pub(super) fn stored_complaint(source: &str) -> Option<PatternError> {
+    let error = compile_stored(source, &mut Budget::new(2 * PATTERN_SIZE)).err();
+    error.filter(|error| matches!(error, PatternError::Syntax { .. }))
+}
+
+fn compile_stored(source: &str, budget: &mut Budget) -> Result<Pattern, PatternError> {
+    Pattern::compile(source, budget).or_else(|error| match error {
+        PatternError::Syntax { .. } => Pattern::compile_former(source, budget).ok_or(error),
+        PatternError::TooLarge(_) => Err(error),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::matches;
-
-    #[test]
-    fn go_syntax_means_what_it_means_in_go() {
-        for (pattern, text, wanted) in [
-            (r"^\d+$", "12", true),
-            (r"^\d+$", "\u{0661}", false),
-            (r"^[\w.-]+$", "a_b.c-d", true),
-            (r"^[^\W]$", "a", true),
-            (r"^[[a]$", "[", true),
-            (r"^[]a]$", "]", true),
-            (r"^a{,2}$", "a{,2}", true),
-            (r"^{a}$", "{a}", true),
-            (r"^[a--b]$", "-", true),
-            (r"^\Qa.b\E$", "a.b", true),
-            (r"^\Qa.b\E$", "axb", false),
-            (r"^[[:alpha:]]+$", "abc", true),
-            (r"^[!-/&&]$", "&", true),
-            (r"^\<a\>$", "<a>", true),
-        ] {
-            assert_eq!(matches(pattern, text), Ok(wanted), "{pattern} {text}");
-        }
-        assert!(matches("(", "").is_err());
-    }
 }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::path::shown_key;
 use super::place::Place;
 use crate::limits;
 
@@ -55,7 +56,7 @@ impl Walk {
                 if length > 0 {
                     self.path.push('.');
                 }
-                self.path.push_str(name);
+                self.path.push_str(shown_key(name));
                 let stays = self.member(name, member, place, mode.preserve);
                 self.path.truncate(length);
                 stays

@@ -1,10 +1,13 @@
 //! CEL rules and the values that they judge.
 
+use std::cell::OnceCell;
+
 use serde_json::Value;
 
 use super::Structural;
 use super::correlate::{Old, unchanged};
 use super::node::{Fact, Rule};
+use super::path::keyed;
 use super::place::Place;
 use crate::kinds::walk::join;
 
@@ -30,8 +33,8 @@ impl Structural {
     pub fn each_rule(&self, new: &Value, old: Option<&Value>, call: &mut dyn FnMut(RuleCall<'_>) -> bool) {
         if self.has_rules() {
             let root = self.root();
-            let pair = old.map(|old| Old::new(old, new, root));
-            Walk { call, go_on: true }.visit(root, new, old, Ratchet { now: pair, above: None }, "");
+            let pair = old.map(|old| Pair::new(Old::new(old, new, root)));
+            Walk { call, go_on: true }.visit(root, new, old, Ratchet { now: pair.as_ref(), above: None }, "");
         }
     }
 
@@ -51,16 +54,29 @@ fn rules_of(place: Place<'_>) -> &[Rule] {
 /// The old value that a value corresponds to, or else the nearest one above that has any.
 #[derive(Clone, Copy)]
 struct Ratchet<'a> {
-    now: Option<Old<'a>>,
-    above: Option<Old<'a>>,
+    now: Option<&'a Pair<'a>>,
+    above: Option<&'a Pair<'a>>,
 }
 
 impl<'a> Ratchet<'a> {
-    fn below(self, step: impl FnOnce(Old<'a>) -> Option<Old<'a>>) -> Ratchet<'a> {
-        match self.now {
-            Some(now) => Ratchet { now: step(now), above: Some(now) },
-            None => self,
-        }
+    fn below(self, now: Option<&'a Pair<'a>>) -> Ratchet<'a> {
+        Ratchet { now, above: self.now.or(self.above) }
+    }
+}
+
+/// Two values that are compared at most once: every item of an atomic list asks whether the list has changed.
+struct Pair<'a> {
+    values: Old<'a>,
+    is_unchanged: OnceCell<bool>,
+}
+
+impl<'a> Pair<'a> {
+    fn new(values: Old<'a>) -> Pair<'a> {
+        Pair { values, is_unchanged: OnceCell::new() }
+    }
+
+    fn is_unchanged(&self) -> bool {
+        *self.is_unchanged.get_or_init(|| unchanged(self.values))
     }
 }
 
@@ -89,7 +105,7 @@ impl Walk<'_> {
                 path,
                 value,
                 old: old.filter(|old| !old.is_null()),
-                unchanged: ratchet.now.or(ratchet.above).is_some_and(unchanged),
+                unchanged: ratchet.now.or(ratchet.above).is_some_and(Pair::is_unchanged),
                 value_type: place.node.kind.word(),
             };
             self.go_on = (self.call)(call);
@@ -99,23 +115,26 @@ impl Walk<'_> {
                 for (name, member) in members {
                     let old = old.and_then(|old| old.get(name));
                     let is_type = ratchet.above.is_none() && matches!(name.as_str(), "apiVersion" | "kind");
+                    let pair = ratchet.now.and_then(|now| now.values.member(name)).map(Pair::new);
                     let ratchet = match is_type {
                         true => Ratchet { now: None, above: None },
-                        false => ratchet.below(|now| now.member(name)),
+                        false => ratchet.below(pair.as_ref()),
                     };
                     if let Some(field) = place.field(name) {
                         self.visit(field, member, old, ratchet, &join(path, name));
                     } else if let Some(each) = place.each() {
-                        self.visit(each, member, old, ratchet, &format!("{path}[{name}]"));
+                        self.visit(each, member, old, ratchet, &keyed(path, name));
                     }
                 }
             }
             Value::Array(items) => {
                 let Some(each) = place.items() else { return };
-                let pair = old.map(|old| Old::new(old, value, place));
+                let mut elements =
+                    ratchet.now.map(|now| now.values.elements()).unwrap_or_default().into_iter();
                 for (at, item) in items.iter().enumerate() {
-                    let old = pair.and_then(|pair| pair.element(at)).map(Old::value);
-                    let ratchet = ratchet.below(|now| now.element(at));
+                    let element = elements.next().flatten();
+                    let (old, pair) = (element.map(Old::value), element.map(Pair::new));
+                    let ratchet = ratchet.below(pair.as_ref());
                     self.visit(each, item, old, ratchet, &format!("{path}[{at}]"));
                 }
             }

@@ -116,3 +116,21 @@ properties:
     ];
     assert_eq!(calls, expected);
 }
+
+#[test]
+fn patterns_are_those_of_go_and_stored_ones_keep_their_meaning() {
+    for (pattern, good, bad) in [
+        (r"^[\w-.]+$", "a-b.c", "a/b"),
+        (r"^[\p{L}]{1,256}$", "Größe", "a1"),
+        (r"^[\w-~]+$", "a-b~c", "a|b"),
+        (r"^[\w\s-:]+$", "a :-", "a/b"),
+        (r"^[^\000]+$", "a", "\0"),
+        // Go refuses this one; an older version accepted it.
+        (r"^\u00e9$", "é", "e"),
+    ] {
+        let schema = serde_json::json!({"type": "object", "properties": {"a": {"type": "string", "pattern": pattern}}});
+        let schema = Structural::compile(&schema).expect(pattern);
+        let errors = |text| schema.validate(&serde_json::json!({"a": text}), None, &mut Vec::new()).len();
+        assert_eq!((errors(good), errors(bad)), (0, 1), "{pattern}");
+    }
+}

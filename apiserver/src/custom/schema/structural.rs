@@ -3,6 +3,8 @@
 //! Works on the schema as it was written, since the compiled form has no place for what is wrong.
 //! Source: KEP-1693 of apiextensions (structural schemas); the texts are the stock ones.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::compile::below;
@@ -50,12 +52,25 @@ pub(in crate::custom) fn unreadable(schema: &Value) -> Option<String> {
     below(schema).find_map(unreadable)
 }
 
-/// Every reason why the schema is not structural, ordered by text; none if it is.
+/// Every reason why a stored schema is not structural, ordered by text; none if it is.
 pub(in crate::custom) fn complaints(schema: &Value, path: &str) -> Vec<FieldError> {
+    checked(schema, path, &|_| true)
+}
+
+/// The same for a schema that is being written. Its patterns must be Go's, unless the stored definition has them already.
+pub(in crate::custom) fn new_complaints(
+    schema: &Value,
+    path: &str,
+    stored_patterns: &BTreeSet<String>,
+) -> Vec<FieldError> {
+    checked(schema, path, &|pattern| stored_patterns.contains(pattern))
+}
+
+fn checked(schema: &Value, path: &str, is_stored_pattern: &dyn Fn(&str) -> bool) -> Vec<FieldError> {
     if let Some(why) = unreadable(schema) {
         return vec![FieldError::invalid(path, "", why)];
     }
-    let mut check = Check { errors: Vec::new() };
+    let mut check = Check { errors: Vec::new(), is_stored_pattern };
     check.schema(schema, Level::Root, path);
     check.completeness(schema, Some(schema), path, path);
     let mut errors = check.errors;
@@ -63,11 +78,12 @@ pub(in crate::custom) fn complaints(schema: &Value, path: &str) -> Vec<FieldErro
     errors
 }
 
-struct Check {
+struct Check<'a> {
     errors: Vec<FieldError>,
+    is_stored_pattern: &'a dyn Fn(&str) -> bool,
 }
 
-impl Check {
+impl Check<'_> {
     fn invalid(&mut self, path: &str, word: &str, value: impl Into<Value>, detail: &str) {
         self.errors.push(FieldError::invalid(join(path, word), value, detail));
     }
@@ -177,7 +193,9 @@ impl Check {
             self.nested(not, false, &join(path, "not"));
         }
         let expression = text(schema, "/pattern");
-        if let Some(why) = pattern::complaint(expression) {
+        let is_stored = (self.is_stored_pattern)(expression);
+        let complaint = if is_stored { pattern::stored_complaint } else { pattern::complaint };
+        if let Some(why) = complaint(expression) {
             let detail = format!("must be a valid regular expression, but isn't: {why}");
             self.invalid(path, "pattern", expression, &detail);
         }

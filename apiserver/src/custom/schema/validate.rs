@@ -8,9 +8,18 @@ use super::correlate::{Old, unchanged};
 use super::format::Format;
 use super::node::{Fact, Kind, Node, NodeId, Rest};
 use super::number::Typed;
+use super::path::shown_key;
 use super::pattern;
 use super::place::Place;
+use crate::cel::aside;
+use crate::cel::pattern::Budget;
 use crate::error::FieldError;
+use crate::limits;
+
+/// Steps for judging one value by one schema, without its text, its members and its enum.
+const VALUE_STEPS: usize = 32;
+const TOO_MUCH_WORK: &str = "validating the object against its schema takes too much work: \
+                             shorten its strings and lists, or simplify the schema's patterns and combinations";
 
 /// The whole object. With an old one, parts that did not change are not complained about.
 pub(super) fn object(root: Place<'_>, new: &Value, old: Option<&Value>) -> Vec<FieldError> {
@@ -29,13 +38,28 @@ pub(super) fn value(place: Place<'_>, value: &Value, path: &str) -> Vec<FieldErr
 }
 
 fn judged(place: Place<'_>, value: &Value, old: Option<Old<'_>>, below: &str) -> Vec<FieldError> {
-    let mut walk = Walk { path: String::new() };
-    walk.ratcheted(place, value, old).into_errors(below)
+    let attempt = |steps| judged_within(place, value, old, Budget::new(steps));
+    // Patterns and combinations can make much work of a small object, so its size does not tell where to run this.
+    let outcome = attempt(limits::INLINE_SCHEMA_STEPS).or_else(|| aside(|| attempt(limits::SCHEMA_STEPS)));
+    outcome.unwrap_or_else(|| one(Complaint::general(TOO_MUCH_WORK.to_owned()))).into_errors(below)
+}
+
+/// None if the budget was too small: neither `not` nor ratcheting may turn that into a valid object.
+pub(super) fn judged_within(
+    place: Place<'_>,
+    value: &Value,
+    old: Option<Old<'_>>,
+    budget: Budget,
+) -> Option<Outcome> {
+    let mut walk = Walk { path: String::new(), budget };
+    let outcome = walk.ratcheted(place, value, old);
+    (walk.budget.left() > 0).then_some(outcome)
 }
 
 struct Walk {
     /// `spec.containers[0]`; below a map at the root it starts with a dot.
     path: String,
+    budget: Budget,
 }
 
 impl Walk {
@@ -49,6 +73,16 @@ impl Walk {
     }
 
     fn judge(&mut self, place: Place<'_>, value: &Value, old: Option<Old<'_>>) -> Outcome {
+        if self.budget.spend(steps(place.node, value)).is_err() {
+            return Outcome::default();
+        }
+        let outcome = self.keywords(place, value, old);
+        // A complaint can quote a whole enum. The next value or the end of the walk finds out if this was too much.
+        let _ = self.budget.spend(outcome.bytes());
+        outcome
+    }
+
+    fn keywords(&mut self, place: Place<'_>, value: &Value, old: Option<Old<'_>>) -> Outcome {
         let node = place.node;
         let mut outcome = Outcome::default();
         let format = node.facts.iter().find_map(|fact| match fact {
@@ -123,7 +157,7 @@ impl Walk {
         Outcome { matches: 1, ..Outcome::default() }
     }
 
-    fn text(&self, node: &Node, text: &str) -> Outcome {
+    fn text(&mut self, node: &Node, text: &str) -> Outcome {
         let length = || text.chars().count() as i64;
         let complaint = node.facts.iter().find_map(|fact| match fact {
             Fact::MaxLength(most) if length() > *most => Some(Complaint::too_long(&self.path, *most)),
@@ -140,7 +174,7 @@ impl Walk {
         });
         let complaint = complaint.or_else(|| {
             node.facts.iter().find_map(|fact| match fact {
-                Fact::Pattern(pattern) => match pattern::matches(pattern, text) {
+                Fact::Pattern(pattern) => match pattern::matches(pattern, text, &mut self.budget) {
                     Ok(true) => None,
                     Ok(false) => Some(Complaint::should(&self.path, &format!("match '{pattern}'"), text)),
                     Err(error) => {
@@ -171,9 +205,13 @@ impl Walk {
         let mut outcome = Outcome { matches: 1, ..Outcome::default() };
         if let Some(each) = place.items() {
             let length = self.path.len();
+            let mut olds = old.map(Old::elements).unwrap_or_default().into_iter();
             for (at, item) in items.iter().enumerate() {
+                if self.budget.left() == 0 {
+                    break;
+                }
                 self.path.push_str(&format!("[{at}]"));
-                outcome.merge(self.ratcheted(each, item, old.and_then(|old| old.element(at))));
+                outcome.merge(self.ratcheted(each, item, olds.next().flatten()));
                 self.path.truncate(length);
             }
         }
@@ -228,7 +266,7 @@ impl Walk {
                     Rest::Refused => outcome.add(Complaint::forbidden(&self.path, name)),
                     Rest::Each(each) => {
                         self.path.push('.');
-                        self.path.push_str(name);
+                        self.path.push_str(shown_key(name));
                         let old = old.and_then(|old| old.member(name));
                         outcome.merge(self.ratcheted(place.at(each), value, old));
                     }
@@ -333,6 +371,21 @@ impl Walk {
     fn combination(&self, what: &str) -> Complaint {
         Complaint::general(format!("{:?} {what}", self.path))
     }
+}
+
+/// The work of judging a value, without the values in it and without its pattern.
+fn steps(node: &Node, value: &Value) -> usize {
+    let listed = |fact: &Fact| match fact {
+        Fact::Enum(values) => values.len(),
+        Fact::Required(names) => names.len() * 4,
+        _ => 0,
+    };
+    let own = match value {
+        Value::String(text) => text.len() / 4,
+        Value::Object(members) => members.len() * 4,
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => 0,
+    };
+    VALUE_STEPS + own + node.facts.iter().map(listed).sum::<usize>()
 }
 
 fn is_typed(node: &Node) -> bool {

@@ -16,6 +16,7 @@ use super::update::record;
 use super::{Manager, conflict, last_applied, unwritable, validate, without_bookkeeping};
 use crate::error::ApiError;
 use crate::schema::decode::{self, FieldValidation};
+use crate::schema::measure::aside_if_large;
 use crate::schema::{Gvk, Typed};
 
 /// Who is recorded as the owner of an untracked object's fields when it is first applied.
@@ -47,7 +48,16 @@ pub fn apply<'k>(
     manager: &Manager,
     force: bool,
 ) -> Result<Value, ApiError> {
-    let kind = kind.into();
+    aside_if_large([live, Some(applied)], || applied_object(kind.into(), live, applied, manager, force))
+}
+
+fn applied_object(
+    kind: Gvk<'_>,
+    live: Option<&Value>,
+    applied: &Value,
+    manager: &Manager,
+    force: bool,
+) -> Result<Value, ApiError> {
     let ty =
         kind.typed().ok_or_else(|| ApiError::unsupported_media_type(&["application/json-patch+json"]))?;
     check(kind, applied, ty)?;

@@ -32,7 +32,8 @@ impl Comparison {
 }
 
 /// Compares as the stock server does: with every embedded struct there, if only empty, and every required collection,
-/// if only null. So what lies on the way to a field is not taken for an addition, and `resources: {}` equals none.
+/// if only null, and every scalar that Go always writes.
+/// So what lies on the way to a field is not taken for an addition, and `resources: {}` equals none.
 pub(super) fn compare(old: &Value, new: &Value, ty: Typed<'_>) -> Comparison {
     let (old, new) = (with_embedded(old.clone(), ty), with_embedded(new.clone(), ty));
     let found = visit(Some(&old), Some(&new), ty);
@@ -42,7 +43,11 @@ pub(super) fn compare(old: &Value, new: &Value, ty: Typed<'_>) -> Comparison {
 fn with_embedded(value: Value, ty: Typed<'_>) -> Value {
     match value {
         Value::Object(mut object) => {
-            add_embedded(&mut object, ty);
+            // The nameless structs of custom kinds have no such fields, and may have thousands of others.
+            if ty.as_struct().is_some_and(|shape| !shape.name.is_empty()) {
+                add_embedded(&mut object, ty);
+                crate::schema::canonical::add_zeros(&mut object, ty);
+            }
             Value::Object(
                 object
                     .into_iter()

@@ -4,31 +4,42 @@ use super::Operation;
 use super::entries::Id;
 use super::ownership::Conflicts;
 use super::path;
+use super::set::Set;
 use crate::error::{ApiError, StatusCause};
+use crate::limits;
 
 pub(super) fn error(conflicts: &Conflicts) -> ApiError {
-    let flat: Vec<(String, String)> = conflicts
-        .iter()
-        .flat_map(|(id, set)| set.paths().into_iter().map(|path| (describe(id), path::display(&path))))
-        .collect();
-    let causes = flat.iter().map(|(manager, path)| StatusCause {
+    let count = conflicts.values().map(Set::len).sum();
+    // Each path repeats the keys above it, which can be as long as the object.
+    let mut shown: Vec<(String, String)> = Vec::new();
+    let mut bytes = 0;
+    for (id, set) in conflicts {
+        set.each_path(&mut Vec::new(), &mut |steps| {
+            if bytes <= limits::TOLD_BYTES {
+                let (manager, path) = (describe(id), path::display(steps));
+                bytes += manager.len() + path.len();
+                shown.push((manager, path));
+            }
+        });
+    }
+    let causes = shown.iter().map(|(manager, path)| StatusCause {
         reason: "FieldManagerConflict".into(),
         message: format!("conflict with {manager}"),
         field: path.clone(),
     });
-    ApiError::apply_conflict(message(conflicts, &flat), causes.collect())
+    ApiError::apply_conflict(message(count, &shown), causes.collect())
 }
 
-fn message(conflicts: &Conflicts, flat: &[(String, String)]) -> String {
-    if let [(manager, path)] = flat {
+fn message(count: usize, shown: &[(String, String)]) -> String {
+    if let (1, [(manager, path)]) = (count, shown) {
         return format!("Apply failed with 1 conflict: conflict with {manager}: {path}");
     }
     let mut lines = Vec::new();
-    for (id, set) in conflicts {
-        lines.push(format!("conflicts with {}:", describe(id)));
-        lines.extend(set.paths().iter().map(|path| format!("- {}", path::display(path))));
+    for paths in shown.chunk_by(|one, next| one.0 == next.0) {
+        lines.push(format!("conflicts with {}:", paths[0].0));
+        lines.extend(paths.iter().map(|(_, path)| format!("- {path}")));
     }
-    format!("Apply failed with {} conflicts: {}", flat.len(), lines.join("\n"))
+    format!("Apply failed with {count} conflicts: {}", lines.join("\n"))
 }
 
 /// `"kubectl" with subresource "scale" using apps/v1`

@@ -100,7 +100,8 @@ fn describe(owners: &Entries) -> String {
             Operation::Update => "updates",
         };
         let part = if id.subresource.is_empty() { String::new() } else { format!("/{}", id.subresource) };
-        let paths: Vec<String> = entry.set.paths().iter().map(|path| path::display(path)).collect();
+        let mut paths = Vec::new();
+        entry.set.each_path(&mut Vec::new(), &mut |steps| paths.push(path::display(steps)));
         format!("-- {}{part} {operation}: {}\n", id.manager, paths.join(" "))
     };
     owners.iter().map(line).collect()

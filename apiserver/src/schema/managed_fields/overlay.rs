@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::merge::merge;
 use super::shape::{elements, member_type, members};
 use super::validate;
+use crate::limits;
 use crate::schema::types::ListMerge;
 use crate::schema::{Gvk, Typed};
 
@@ -28,6 +29,9 @@ pub fn overlay<'k>(kind: impl Into<Gvk<'k>>, live: &Value, configuration: &Value
 
 /// Places that a merge would replace as a whole: what the configuration does not name there would be lost.
 fn find_atomic(value: &Value, ty: Typed<'_>, path: String, found: &mut Vec<String>) {
+    if found.len() >= limits::COMPLAINTS {
+        return;
+    }
     if let Some(list) = ty.as_list().filter(|_| value.is_array()) {
         if matches!(list.merge, ListMerge::Atomic { .. }) {
             found.push(path.clone());
@@ -40,7 +44,12 @@ fn find_atomic(value: &Value, ty: Typed<'_>, path: String, found: &mut Vec<Strin
             found.push(path.clone());
         }
         for (name, member) in members {
-            find_atomic(member, member_type(ty, name), format!("{path}.{name}"), found);
+            find_atomic(
+                member,
+                member_type(ty, name),
+                format!("{path}.{}", &name[..name.floor_char_boundary(limits::SHOWN_KEY_BYTES)]),
+                found,
+            );
         }
     }
 }

@@ -81,21 +81,8 @@ impl fmt::Display for Step {
 }
 
 /// `.spec.template.spec.containers[name="web"].image`
-pub(super) fn display(path: &[Step]) -> String {
-    path.iter().map(Step::to_string).collect()
-}
-
-impl Atom {
-    fn rank(&self) -> u8 {
-        match self.0 {
-            Value::Number(_) => 0,
-            Value::String(_) => 1,
-            Value::Bool(_) => 2,
-            Value::Array(_) => 3,
-            Value::Object(_) => 4,
-            Value::Null => 5,
-        }
-    }
+pub(super) fn display(path: &[impl fmt::Display]) -> String {
+    path.iter().map(ToString::to_string).collect()
 }
 
 impl PartialEq for Atom {
@@ -114,17 +101,38 @@ impl PartialOrd for Atom {
 
 impl Ord for Atom {
     fn cmp(&self, other: &Self) -> Ordering {
-        match (&self.0, &other.0) {
-            (Value::Number(a), Value::Number(b)) => match (a.as_i64(), b.as_i64()) {
-                (Some(a), Some(b)) => a.cmp(&b),
-                _ => a.as_f64().unwrap_or(f64::MAX).total_cmp(&b.as_f64().unwrap_or(f64::MAX)),
-            },
-            (Value::String(a), Value::String(b)) => a.cmp(b),
-            (Value::Bool(a), Value::Bool(b)) => a.cmp(b),
-            (Value::Array(_), Value::Array(_)) | (Value::Object(_), Value::Object(_)) => {
-                self.0.to_string().cmp(&other.0.to_string())
-            }
-            _ => self.rank().cmp(&other.rank()),
+        order(&self.0, &other.0)
+    }
+}
+
+/// Stops at the first difference, so a large value costs no more than the one that it is compared with.
+fn order(a: &Value, b: &Value) -> Ordering {
+    match (a, b) {
+        (Value::Number(a), Value::Number(b)) => match (a.as_i64(), b.as_i64()) {
+            (Some(a), Some(b)) => a.cmp(&b),
+            _ => a.as_f64().unwrap_or(f64::MAX).total_cmp(&b.as_f64().unwrap_or(f64::MAX)),
+        },
+        (Value::String(a), Value::String(b)) => a.cmp(b),
+        (Value::Bool(a), Value::Bool(b)) => a.cmp(b),
+        (Value::Array(a), Value::Array(b)) => {
+            let mut items = a.iter().zip(b).map(|(a, b)| order(a, b));
+            items.find(|order| order.is_ne()).unwrap_or(a.len().cmp(&b.len()))
         }
+        (Value::Object(a), Value::Object(b)) => {
+            let mut members = a.iter().zip(b).map(|(a, b)| a.0.cmp(b.0).then_with(|| order(a.1, b.1)));
+            members.find(|order| order.is_ne()).unwrap_or(a.len().cmp(&b.len()))
+        }
+        _ => rank(a).cmp(&rank(b)),
+    }
+}
+
+fn rank(value: &Value) -> u8 {
+    match value {
+        Value::Number(_) => 0,
+        Value::String(_) => 1,
+        Value::Bool(_) => 2,
+        Value::Array(_) => 3,
+        Value::Object(_) => 4,
+        Value::Null => 5,
     }
 }

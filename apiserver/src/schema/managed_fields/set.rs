@@ -97,20 +97,21 @@ impl Set {
         self.children.remove(&step);
     }
 
-    /// Every path, members before what is below them.
-    pub(super) fn paths(&self) -> Vec<Vec<Step>> {
-        let mut paths = Vec::new();
-        self.collect(&mut Vec::new(), &mut paths);
-        paths
+    /// The number of paths.
+    pub(super) fn len(&self) -> usize {
+        self.members.len() + self.children.values().map(Set::len).sum::<usize>()
     }
 
-    fn collect(&self, prefix: &mut Vec<Step>, paths: &mut Vec<Vec<Step>>) {
+    /// Visits every path behind `prefix`, members before what is below them.
+    pub(super) fn each_path<'s>(&'s self, prefix: &mut Vec<&'s Step>, visit: &mut dyn FnMut(&[&Step])) {
         for step in &self.members {
-            paths.push(prefix.iter().chain([step]).cloned().collect());
+            prefix.push(step);
+            visit(prefix);
+            prefix.pop();
         }
         for (step, set) in &self.children {
-            prefix.push(step.clone());
-            set.collect(prefix, paths);
+            prefix.push(step);
+            set.each_path(prefix, visit);
             prefix.pop();
         }
     }

@@ -5,17 +5,18 @@ use serde_json::{Map, Value};
 use super::compare::compare;
 use super::entries::{self, Entries, Entry, Id};
 use super::{Manager, ownership, unwritable, without_bookkeeping};
+use crate::schema::measure::aside_if_large;
 use crate::schema::{Gvk, Typed};
 
 /// Sets `new`'s managed fields. `new` may carry the client's own list: that counts (kubectl migrates this way),
 /// an empty list or `[{}]` resets, a malformed one is ignored. `old` is None for a create.
 pub fn update<'k>(kind: impl Into<Gvk<'k>>, old: Option<&Value>, new: &mut Value, manager: &Manager) {
     let Some(ty) = kind.into().typed() else { return };
-    let mut known = known_entries(old, new, manager);
+    let mut known = aside_if_large([old, Some(&*new)], || known_entries(old, new, manager));
     entries::set(new, None);
     // An object that nobody tracks stays so until it is applied or created anew.
     if !(known.is_empty() && old.is_some()) {
-        record(&mut known, old, new, ty, manager);
+        aside_if_large([old, Some(&*new)], || record(&mut known, old, new, ty, manager));
         entries::cap(&mut known);
     }
     entries::set(new, entries::encode(&known));
