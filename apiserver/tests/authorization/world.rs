@@ -91,6 +91,13 @@ pub fn object(kind: &Kind, namespace: &str, name: &str) -> Value {
     if !namespace.is_empty() {
         object["metadata"]["namespace"] = json!(namespace);
     }
+    if kind.plural == "flowschemas" {
+        // The server would write this condition by itself, at a moment that the test cannot know.
+        let message = "This FlowSchema references the PriorityLevelConfiguration object named \"none\" but there is no such object";
+        object["spec"]["priorityLevelConfiguration"] = json!({ "name": "none" });
+        object["status"]["conditions"] =
+            json!([{ "type": "Dangling", "status": "True", "reason": "NotFound", "message": message }]);
+    }
     if kind.plural == "pods" {
         object["spec"]["serviceAccountName"] = json!("mine");
         // No node: no request is passed on.
