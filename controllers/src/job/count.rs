@@ -79,12 +79,15 @@ impl Ended {
         let end = view.spec.completions.unwrap_or(0);
         let parse = |text: &Option<String>| Indexes::parse(text.as_deref().unwrap_or_default(), end);
         let completed = tracked().filter(has_succeeded).filter_map(|pod| view.index_of(pod));
-        ended.completed = parse(&status.completed_indexes).with_each(completed);
+        // An index ends once: the API server refuses one that is both completed and failed.
+        let given_up = parse(&status.failed_indexes);
+        ended.completed =
+            parse(&status.completed_indexes).with_each(completed.filter(|index| !given_up.has(*index)));
         ended.succeeded = ended.completed.len();
         if let Some(limit) = view.spec.backoff_limit_per_index {
             let failed = tracked().filter(|pod| fails_index(view, pod, limit));
             let failed = failed.filter_map(|pod| view.index_of(pod));
-            let failed_indexes = parse(&status.failed_indexes).with_each(failed);
+            let failed_indexes = given_up.with_each(failed.filter(|index| !ended.completed.has(*index)));
             ended.to_replace = to_replace(view, &ended.completed.and(&failed_indexes));
             ended.failed_indexes = Some(failed_indexes);
         }

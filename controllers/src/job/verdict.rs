@@ -68,7 +68,9 @@ impl Verdict {
         set_condition(status, first, true, &self.reason, &self.message, now);
         if is_last {
             set_condition(status, last, true, &self.reason, &self.message, now);
-            status.completion_time = self.is_success.then(|| api_time(now));
+            // The API server requires a start, and no end before it: the job may be suspended, or another leader's clock ahead.
+            let start = status.start_time.get_or_insert_with(|| api_time(now)).0;
+            status.completion_time = self.is_success.then(|| api_time(now.max(start)));
         }
     }
 }

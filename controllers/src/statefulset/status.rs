@@ -45,7 +45,9 @@ fn status_of(
     StatefulSetStatus {
         replicas,
         ready_replicas: nonzero(ready),
-        available_replicas: Some(count(&|pod| is_available(pod, min_ready_seconds(set), now))),
+        available_replicas: Some(count(&|pod| {
+            is_running(pod) && is_available(pod, min_ready_seconds(set), now)
+        })),
         current_replicas: nonzero(if is_done { updated } else { of(&revisions.current) }),
         updated_replicas: nonzero(updated),
         current_revision: Some(current.clone()),
