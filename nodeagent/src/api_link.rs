@@ -362,6 +362,14 @@ fn status_patch(uid: &str, mut status: Value) -> Value {
     json!({ "metadata": { "uid": uid }, "status": status })
 }
 
+/// A Node's addresses merge by their type, which would put both addresses of a dual-stack node into one entry.
+fn replacing_addresses(mut patch: Value) -> Value {
+    if let Some(Value::Array(list)) = patch.pointer_mut("/status/addresses") {
+        list.insert(0, json!({ "$patch": "replace" }));
+    }
+    patch
+}
+
 /// Adds a directive for each passing condition that the server has and the patch has not. False: there is none.
 fn delete_passed_conditions(patch: &mut Value, written: &Pod) -> bool {
     let Some(ours) = patch["status"]["conditions"].as_array_mut() else { return false };
@@ -552,7 +560,12 @@ impl ApiLink for Link {
     }
 
     async fn patch_node_status(&self, name: &str, patch: Value) -> Result<Node, Error> {
-        self.client.patch(&ObjectRef::new("", name).subresource("status"), &Patch::Strategic(patch)).await
+        self.client
+            .patch(
+                &ObjectRef::new("", name).subresource("status"),
+                &Patch::Strategic(replacing_addresses(patch)),
+            )
+            .await
     }
 
     async fn lease(&self, key: &ObjectKey) -> Result<Lease, Error> {

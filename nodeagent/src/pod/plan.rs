@@ -369,6 +369,11 @@ fn keep(world: &World<'_>, plan: &mut Plan, spec: &Spec, sandbox_id: &str) {
                 restart(world, plan, spec, ended);
             }
         }
+        // Only init containers repeat their work in a new sandbox.
+        Some(ended)
+            if ended.state == State::Exited
+                && restart::is_final(world.pod, spec, ended.exit_code)
+                && facts::containers(world.pod).iter().any(|main| main.name == spec.name) => {}
         // Of another sandbox, never started, or none: a fresh start.
         Some(_) | None => start(world, plan, spec, attempt, None),
     }

@@ -337,3 +337,10 @@ fn holds_and_deadlines() {
     pod.status.get_or_insert_default().phase = Some("Succeeded".to_owned());
     check(&pod, "s0 web:exit=0", expect!["stop-sandbox s0"]);
 }
+
+#[test]
+fn a_container_that_has_succeeded_does_not_run_again_in_a_new_sandbox() {
+    let containers = json!([{ "name": "done", "image": "i" }, { "name": "web", "image": "i" }]);
+    let pod = pod(json!({ "restartPolicy": "OnFailure", "containers": containers }));
+    check(&pod, "s0 ~done:exit=0@99 ~web:exit=137@99", expect!["start web 1"]);
+}

@@ -20,6 +20,13 @@ pub fn is_due(world: &World<'_>, spec: &Spec, exit_code: i32) -> bool {
         || world.observed.container(&spec.name).is_some_and(|it| is_outdated(world, it))
 }
 
+/// Nothing in the pod's spec starts the container again after this exit.
+pub(super) fn is_final(pod: &Pod, spec: &Spec, exit_code: i32) -> bool {
+    let restarts_on_resize =
+        spec.resize_policy.iter().flatten().any(|it| it.restart_policy == "RestartContainer");
+    !by_spec(pod, spec, exit_code) && !can_restart_all(pod) && !restarts_on_resize
+}
+
 pub fn is_outdated(world: &World<'_>, container: &Container) -> bool {
     container.round < round(world)
 }

@@ -37,18 +37,17 @@ pub fn compute(world: &World<'_>, plan: &Plan, node: &NodeSide, previous: &PodSt
     let phase = phase(world, plan, &inits, &containers, previous);
     // A pod that fails as a whole says so together with its phase: when nothing of it runs any more.
     let failure = plan.failure.as_ref().filter(|_| phase == "Failed");
-    let ips = pod_ips(world, node, previous);
+    let ips = one_per_family(&pod_ips(world, node, previous));
     let mut status = PodStatus {
         observed_generation: pod.metadata.generation,
         host_ip: node.host_ips.first().cloned(),
-        host_ips: Some(node.host_ips.iter().map(|ip| HostIP { ip: ip.clone() }).collect()),
+        host_ips: Some(one_per_family(&node.host_ips).into_iter().map(|ip| HostIP { ip }).collect()),
         pod_ip: ips.first().cloned(),
         pod_ips: (!ips.is_empty()).then(|| ips.into_iter().map(|ip| PodIP { ip }).collect()),
         start_time: Some(Time(world.memory.started_at)),
         qos_class: Some(facts::qos_class(pod).as_str().to_owned()),
         resources: world.memory.resize.pod_level_in_force(pod),
         allocated_resources: super::resources::allocated(pod),
-        nominated_node_name: previous.nominated_node_name.clone(),
         reason: failure.map(|(reason, _)| reason.clone()).or_else(|| previous.reason.clone()),
         message: failure.map(|(_, message)| message.clone()).or_else(|| previous.message.clone()),
         init_container_statuses: (!inits.is_empty()).then_some(inits),
@@ -72,6 +71,12 @@ fn pod_ips(world: &World<'_>, node: &NodeSide, previous: &PodStatus) -> Vec<Stri
     }
 }
 
+/// The API server takes one address of each family; a CNI plugin may assign more.
+fn one_per_family(ips: &[String]) -> Vec<String> {
+    let other = ips.iter().find(|ip| ip.contains(':') != ips[0].contains(':'));
+    ips.first().into_iter().chain(other).cloned().collect()
+}
+
 fn statuses(
     world: &World<'_>,
     plan: &Plan,
@@ -80,13 +85,27 @@ fn statuses(
     previous: Option<&[ContainerStatus]>,
 ) -> Vec<ContainerStatus> {
     let known = |name: &str| previous.unwrap_or_default().iter().find(|status| status.name == name);
-    let one = |spec: &Spec| container_status(world, plan, node, spec, known(&spec.name));
+    let one = |spec: &Spec| {
+        let status = container_status(world, plan, node, spec, known(&spec.name));
+        // An init container runs again in a new sandbox, but the API server refuses to hear that a final end was none.
+        let is_final = |before: &&ContainerStatus| {
+            exit_code(before).is_some_and(|code| restart::is_final(world.pod, spec, code))
+        };
+        match known(&spec.name).filter(is_final) {
+            Some(ended) if exit_code(&status).is_none() => ended.clone(),
+            Some(_) | None => status,
+        }
+    };
     let mut statuses: Vec<_> = specs.iter().map(one).collect();
     // The API sorts container statuses by name (stock kubelet does), init containers stay in spec order.
     if specs.as_ptr() == facts::containers(world.pod).as_ptr() {
         statuses.sort_by(|a, b| a.name.cmp(&b.name));
     }
     statuses
+}
+
+fn exit_code(status: &ContainerStatus) -> Option<i32> {
+    Some(status.state.as_ref()?.terminated.as_ref()?.exit_code)
 }
 
 fn container_status(
@@ -171,6 +190,11 @@ fn never_observed(
 
 fn user(container: &Container) -> Option<ContainerUser> {
     let user = container.user.clone()?;
+    // An image may name ids that the API server refuses, and with them the whole status.
+    let ids = [user.uid, user.gid].into_iter().chain(user.supplemental_groups.iter().copied());
+    if ids.map(i32::try_from).any(|id| id.is_err()) {
+        return None;
+    }
     let supplemental_groups = Some(user.supplemental_groups).filter(|groups| !groups.is_empty());
     Some(ContainerUser {
         linux: Some(LinuxContainerUser { uid: user.uid, gid: user.gid, supplemental_groups }),

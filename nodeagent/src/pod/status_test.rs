@@ -238,3 +238,18 @@ fn a_verdict_that_others_have_changed_is_seen() {
     assert!(!is_overruled(&status("True"), Some(&PodStatus::default())), "nothing was written yet");
     assert!(!is_overruled(&status("True"), None));
 }
+
+#[test]
+fn a_status_has_one_address_per_family_and_takes_no_final_end_back() {
+    let (pod, memory) = (pod("Never", false), memory());
+    let status_with = |state, previous: &PodStatus| {
+        let ips = ["10.0.0.2", "10.0.0.3", "fd00::2"].map(str::to_owned).to_vec();
+        let sandboxes = vec![Sandbox { id: "s0".to_owned(), attempt: 0, is_ready: true, ips }];
+        let observed = Observed { sandboxes, containers: vec![container(state, 0)] };
+        let world = World { pod: &pod, observed: &observed, memory: &memory, now: now() };
+        compute(&world, &plan(&world), &NodeSide::default(), previous)
+    };
+    let ended = status_with(State::Exited, &PodStatus::default());
+    assert_eq!(json!(ended.pod_ips), json!([{ "ip": "10.0.0.2" }, { "ip": "fd00::2" }]));
+    assert_eq!(status_with(State::Created, &ended).container_statuses, ended.container_statuses);
+}

@@ -197,7 +197,7 @@ impl WriterTask {
             self.writes.spawn(async move {
                 let mut result = Written::Done;
                 if !skip {
-                    result = write(link.as_ref(), &target, &wanted).await;
+                    result = write(link.as_ref(), &target, &wanted, is_last).await;
                 }
                 if is_last && matches!(result, Written::Done) {
                     result = delete(link.as_ref(), &target).await;
@@ -235,13 +235,17 @@ impl WriterTask {
     }
 }
 
-async fn write(link: &dyn ApiLink, target: &Target, status: &Value) -> Written {
+async fn write(link: &dyn ApiLink, target: &Target, status: &Value, is_last: bool) -> Written {
     match link.write_pod_status(&target.key, &target.uid, status.clone()).await {
         Ok(pod) if pod.metadata.uid.as_deref() == Some(&target.uid) => Written::Done,
         Ok(_) => Written::Gone,
         Err(error) if error.is_not_found() || error.is_conflict() => {
             debug!(pod = %target.key, %error, "the pod is gone; its status is dropped");
             Written::Gone
+        }
+        Err(error) if is_last && error.is_invalid() => {
+            warn!(pod = %target.key, %error, "the last status is refused; the pod is deleted without it");
+            Written::Done
         }
         Err(error) => {
             warn!(pod = %target.key, %error, "status not written; tried again");
