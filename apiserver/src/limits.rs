@@ -74,6 +74,8 @@ pub const PATCH_SHIFTED_ELEMENTS: usize = 100_000_000;
 /// out: clients refuse answers whose headers are too large. Stock values.
 pub const WARNINGS_CHARACTERS: usize = 4096;
 pub const WARNING_CHARACTERS: usize = 256;
+/// Warnings about the fields of one object. More would not fit into [`WARNINGS_CHARACTERS`].
+pub(crate) const OBJECT_WARNINGS: usize = 64;
 /// Largest object in storage: etcd refuses requests above 1.5 MiB.
 pub const STORED_OBJECT_BYTES: usize = 1_572_864;
 /// Answers above this are compressed when the client accepts gzip; stock threshold.

@@ -2,16 +2,23 @@
 
 use serde_json::{Value, json};
 
-use super::Hooks;
 use super::admission_rules::match_resources;
 use super::check::{self, Check, Errors};
+use super::cursor::{Cursor, judge, judge_change};
 use super::default_rules::{Constant::*, Rule, fill};
-use super::names::dns_subdomain;
+use super::names::{c_identifier, dns_label_1035, dns_subdomain, path_segment, qualified};
 use super::walk::{items, text};
+use super::{Hooks, conditions, lifecycle, selector};
 use crate::admission::policy_complaints;
 use crate::error::FieldError;
 
-pub(super) const POLICY: Hooks = Hooks { default: default_policy, validate: validate_policy, ..Hooks::NONE };
+pub(super) const POLICY: Hooks = Hooks {
+    default: default_policy,
+    prepare_status: lifecycle::keep_metadata,
+    validate: validate_policy,
+    validate_status: |new, old| judge_change(new, old, |new, _| status(new.at("status"))),
+    ..Hooks::NONE
+};
 pub(super) const BINDING: Hooks =
     Hooks { default: default_binding, validate: validate_binding, ..Hooks::NONE };
 pub(super) const MUTATING_POLICY: Hooks =
@@ -19,6 +26,12 @@ pub(super) const MUTATING_POLICY: Hooks =
 pub(super) const MUTATING_BINDING: Hooks =
     Hooks { default: default_binding, validate: validate_mutating_binding, ..Hooks::NONE };
 
+/// Upstream's bounds.
+const MATCH_CONDITIONS: usize = 64;
+const AUDIT_ANNOTATIONS: usize = 20;
+const AUDIT_EXPRESSION_BYTES: usize = 5 * 1024;
+const CEL_RESERVED: &str = "true false null in as break const continue else for function if import let loop package namespace \
+     return var void while";
 const NOTHING_TO_DO: &str = "validations or auditAnnotations must contain at least one item";
 
 /// Patches are for what a request brings.
@@ -62,8 +75,10 @@ fn validate_policy(policy: &Value) -> Errors {
     }
     for (at, validation) in items(policy, "/spec/validations").iter().enumerate() {
         let message = text(validation, "/message");
-        if message.trim().contains(['\n', '\r']) {
-            let path = format!("spec.validations[{at}].message");
+        let path = format!("spec.validations[{at}].message");
+        if !message.is_empty() && message.trim().is_empty() {
+            errors.push(FieldError::invalid(path, message, "must be non-empty if specified"));
+        } else if message.trim().contains(['\n', '\r']) {
             errors.push(FieldError::invalid(path, message, "must not contain line breaks"));
         }
     }
@@ -98,15 +113,74 @@ fn constraints(policy: &Value, errors: &mut Errors) {
         policy,
         &[
             Check::OneOf("spec", "failurePolicy", &["Fail", "Ignore"]),
-            Check::Required("spec.paramKind", "apiVersion"),
-            Check::Required("spec.paramKind", "kind"),
             Check::Required("spec", "matchConstraints"),
             Check::Required("spec.matchConstraints", "resourceRules"),
-            Check::Required("spec.matchConditions[]", "name"),
         ],
         errors,
     );
+    errors.extend(judge(policy, |policy| {
+        policy.at("spec.paramKind").if_set(parameter_kind);
+        let conditions = policy.at("spec.matchConditions");
+        conditions.list(MATCH_CONDITIONS, |condition| condition.at("name").required_name(qualified));
+        conditions.unique("name");
+        policy.at("spec.variables").items().for_each(|variable| variable_name(variable.at("name")));
+        audit_annotations(policy.at("spec.auditAnnotations"), policy.at("metadata.name").text());
+    }));
     match_resources(&policy["spec"]["matchConstraints"], "spec.matchConstraints", errors);
+}
+
+fn variable_name(name: Cursor) {
+    if name.text().trim().is_empty() {
+        name.missing("name is not specified");
+    } else if !c_identifier(name.text()).is_empty() || CEL_RESERVED.split(' ').any(|word| word == name.text())
+    {
+        name.invalid("must be a valid CEL identifier");
+    }
+}
+
+/// The key of an audit annotation has the name of the policy as its prefix.
+fn audit_annotations(annotations: Cursor, policy: &str) {
+    if annotations.len() > AUDIT_ANNOTATIONS {
+        return annotations.invalid(format!("must not have more than {AUDIT_ANNOTATIONS} auditAnnotations"));
+    }
+    for annotation in annotations.items() {
+        annotation.at("key").name_as(&format!("{policy}/{}", annotation.text_of("key")), qualified);
+        if annotation.text_of("valueExpression").trim().len() > AUDIT_EXPRESSION_BYTES {
+            annotation
+                .at("valueExpression")
+                .missing(&format!("must not exceed {AUDIT_EXPRESSION_BYTES} bytes in length"));
+        }
+    }
+    annotations.unique("key");
+}
+
+fn parameter_kind(parameters: Cursor) {
+    let (api_version, kind) = (parameters.at("apiVersion"), parameters.at("kind"));
+    match api_version.text().split_once('/').unwrap_or(("", api_version.text())) {
+        _ if api_version.is_empty() => api_version.missing(""),
+        (_, version) if version.contains('/') => {
+            api_version.invalid(format!("unexpected GroupVersion string: {}", api_version.text()))
+        }
+        (_, "") => api_version.invalid("version must be specified"),
+        (group, version) => {
+            api_version.holding(&group.into()).optional_name(dns_subdomain);
+            api_version.name_as(version, dns_label_1035);
+        }
+    }
+    let complaints = dns_label_1035(&kind.text().to_lowercase());
+    if kind.required() && !complaints.is_empty() {
+        kind.invalid(format!("may have mixed case, but should otherwise match: {}", complaints.join(",")));
+    }
+}
+
+fn status(status: Cursor) {
+    for warning in status.at("typeChecking.expressionWarnings").items() {
+        warning.at("warning").required();
+        if warning.text_of("fieldRef").trim().is_empty() {
+            warning.at("fieldRef").missing("");
+        }
+    }
+    conditions::validate(status.at("conditions"));
 }
 
 fn patched_operations(object: &Value, field: &str, errors: &mut Errors) {
@@ -172,6 +246,8 @@ fn parameters(reference: &Value, errors: &mut Errors) {
     if !reference.is_object() {
         return;
     }
+    check::named(reference, PATH, "name", path_segment, errors);
+    selector::validate(&reference["selector"], "spec.paramRef.selector", errors);
     match (text(reference, "/name").is_empty(), reference["selector"].is_null()) {
         (true, true) => errors.push(FieldError::required(PATH, "one of name or selector must be specified")),
         (false, false) => {

@@ -59,7 +59,7 @@ fn webhook(hook: &Value, path: &str, errors: &mut Errors) {
     }
     check::one_of(hook, path, "failurePolicy", &["Fail", "Ignore"], errors);
     check::one_of(hook, path, "matchPolicy", &["Equivalent", "Exact"], errors);
-    if text(hook, "/sideEffects").is_empty() {
+    if hook["sideEffects"].is_null() {
         let detail = format!("must specify one of {}", SIDE_EFFECTS.join(", "));
         errors.push(FieldError::required(format!("{path}.sideEffects"), detail));
     }

@@ -20,3 +20,8 @@ pub(super) const AFFINITY_SECONDS: i64 = 86400;
 pub(super) const USER_PRIORITY: i64 = 1_000_000_000;
 /// An event's note.
 pub(super) const NOTE_BYTES: usize = 1024;
+
+/// An event's action, reason and reporting instance.
+pub(super) const EVENT_WORD_BYTES: usize = 128;
+/// Zones, and nodes, in the hints of one endpoint.
+pub(super) const ENDPOINT_HINTS: usize = 8;

@@ -20,7 +20,7 @@ pub(super) enum Check {
     Required(&'static str, &'static str),
     /// If present, zero or more.
     NotNegative(&'static str, &'static str),
-    /// If present and not empty, one of these.
+    /// If present, one of these.
     OneOf(&'static str, &'static str, &'static [&'static str]),
     /// If present and not empty, free of complaints.
     Named(&'static str, &'static str, fn(&str) -> Vec<String>),
@@ -76,18 +76,9 @@ pub(crate) fn not_negative(place: &Value, path: &str, field: &str, errors: &mut 
 
 pub(crate) fn one_of(place: &Value, path: &str, field: &str, allowed: &[&str], errors: &mut Errors) {
     if let Some(value) = place.get(field).and_then(Value::as_str)
-        && !value.is_empty()
         && !allowed.contains(&value)
     {
         errors.push(FieldError::not_supported(join(path, field), value, allowed));
-    }
-}
-
-pub(crate) fn range(place: &Value, path: &str, field: &str, (low, high): (i64, i64), errors: &mut Errors) {
-    if let Some(number) = place.get(field).and_then(Value::as_i64)
-        && !(low..=high).contains(&number)
-    {
-        errors.push(FieldError::invalid(join(path, field), number, names::in_range(low, high)));
     }
 }
 
@@ -107,6 +98,11 @@ pub(crate) fn named(
 /// Appends every complaint about the value, each as its own field error.
 pub(crate) fn value_named(value: &str, path: &str, complaints: fn(&str) -> Vec<String>, errors: &mut Errors) {
     errors.extend(complaints(value).into_iter().map(|text| FieldError::invalid(path, value, text)));
+}
+
+/// Applies a rule to the start of a name. Letters and digits will follow, so a final dash is fine.
+pub(super) fn as_prefix(prefix: &str, rule: fn(&str) -> Vec<String>) -> Vec<String> {
+    rule(&prefix.strip_suffix('-').map_or(prefix.to_owned(), |head| format!("{head}a")))
 }
 
 /// `field is immutable` if the member at the pointer differs.
@@ -129,15 +125,6 @@ pub(crate) fn port(place: &Value, path: &str, field: &str, errors: &mut Errors) 
         let complaints = names::port_number(number);
         errors
             .extend(complaints.into_iter().map(|text| FieldError::invalid(join(path, field), number, text)));
-    }
-}
-
-/// A port number or the name of one, as probes and service ports use it.
-pub(crate) fn port_or_name(place: &Value, path: &str, field: &str, errors: &mut Errors) {
-    match place.get(field) {
-        Some(Value::String(name)) => value_named(name, &join(path, field), names::port_name, errors),
-        Some(Value::Number(_)) => port(place, path, field, errors),
-        _ => errors.push(FieldError::required(join(path, field), "")),
     }
 }
 

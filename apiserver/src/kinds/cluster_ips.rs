@@ -7,9 +7,9 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 
+use super::address::ip;
 use super::check::Errors;
 use super::cursor::{Cursor, judge};
-use super::network::ADDRESS;
 use super::service::has_cluster_ip;
 use super::walk::{items, keep, set, text};
 
@@ -102,7 +102,8 @@ fn addresses(list: Cursor, families: &Value) {
     }
     let mut previous = None;
     for (index, address) in list.items().enumerate() {
-        let Ok(family) = address.text().parse().map(family_of) else { return address.invalid(ADDRESS) };
+        address.name(ip);
+        let Ok(family) = address.text().parse().map(family_of) else { return };
         if previous.replace(family) == Some(family) {
             list.invalid("may specify no more than one IP for each IP family");
         }

@@ -10,7 +10,7 @@ use balsa_proto::meta::Quantity;
 use balsa_proto::meta::json::quantity;
 use serde_json::Value;
 
-use super::check::{Errors, IMMUTABLE, NOT_NEGATIVE};
+use super::check::{Errors, IMMUTABLE, NOT_NEGATIVE, ratchet};
 use super::names;
 use super::walk::join;
 use crate::error::{FieldError, FieldErrorKind};
@@ -36,6 +36,23 @@ enum Step<'a> {
 /// Runs a rule on a whole object.
 pub(super) fn judge(object: &Value, rule: impl FnOnce(Cursor)) -> Errors {
     judge_at(object, "", rule)
+}
+
+/// Runs a rule on a change; the rule also gets the old object. Errors that the old object has by itself are tolerated.
+pub(super) fn judge_change(new: &Value, old: &Value, rule: impl Fn(Cursor, &Value)) -> Errors {
+    let mut errors = judge(new, |new| rule(new, old));
+    if !errors.is_empty() {
+        ratchet(&mut errors, &judge(old, |unchanged| rule(unchanged, old)));
+    }
+    errors
+}
+
+/// Runs a rule that calls [`Cursor::warn`], and returns its warnings.
+pub(super) fn collect_warnings(object: &Value, rule: impl FnOnce(Cursor)) -> impl Iterator<Item = String> {
+    judge(object, rule).into_iter().map(|found| match found.field.as_str() {
+        "" => found.detail,
+        path => format!("{path}: {}", found.detail),
+    })
 }
 
 /// Runs a rule on the part of an object that is at `path`.
@@ -139,6 +156,11 @@ impl Cursor<'_> {
         self.errors.borrow_mut().push(error);
     }
 
+    /// Only for rules that run under [`collect_warnings`].
+    pub fn warn(&self, detail: &str) {
+        self.forbidden(detail);
+    }
+
     pub fn missing(&self, detail: &str) {
         self.report(FieldError::required(self.path(), detail));
     }
@@ -232,6 +254,38 @@ impl Cursor<'_> {
     pub fn within(&self, low: i64, high: i64) {
         if self.is_set() && !(low..=high).contains(&self.int()) {
             self.invalid(names::in_range(low, high));
+        }
+    }
+
+    /// Takes a port number, which is zero if absent, or the name of a port.
+    pub fn port(&self) {
+        match self.value {
+            Value::String(_) => self.name(names::port_name),
+            _ => names::port_number(self.int()).into_iter().for_each(|why| self.invalid_as(self.int(), why)),
+        }
+    }
+
+    pub fn none_negative(&self, members: &[&str]) {
+        members.iter().for_each(|member| self.at(member).not_negative());
+    }
+
+    /// Takes a path below a domain, such as the name of a controller.
+    pub fn domain_path(&self) {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/-._~%!$&'()*+,;=:".contains(c);
+        match self.text().split_once('/') {
+            _ if self.is_empty() => self.missing(""),
+            None | Some(("", _) | (_, "")) => {
+                self.invalid("must be a domain-prefixed path (such as \"acme.io/foo\")")
+            }
+            Some((domain, path)) => {
+                self.name_as(domain, names::dns_subdomain);
+                if !path.chars().all(is_plain) {
+                    self.invalid_as(
+                        path,
+                        r"Invalid path (regex used for validation is '[A-Za-z0-9/\-._~%!$&'()*+,;=:]+')",
+                    );
+                }
+            }
         }
     }
 

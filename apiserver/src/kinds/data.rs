@@ -71,7 +71,7 @@ fn validate_config_map(map: &Value) -> Errors {
             "duplicate of key present in binaryData",
         ));
     }
-    too_large(bytes, "", &mut errors);
+    too_large(bytes, "[]", &mut errors);
     errors
 }
 
@@ -89,9 +89,9 @@ fn keys(object: &Value, field: &str, errors: &mut Errors) -> usize {
     let mut bytes = 0;
     for (key, value) in entries(object, &format!("/{field}")) {
         value_named(key, &format!("{field}[{key}]"), names::config_key, errors);
-        let length = value.as_str().map_or(0, str::len);
+        let value = value.as_str().unwrap_or_default();
         // Base64 makes four bytes of three.
-        bytes += if encoded { length / 4 * 3 } else { length };
+        bytes += if encoded { value.trim_end_matches('=').len() * 3 / 4 } else { value.len() };
     }
     bytes
 }
@@ -117,7 +117,9 @@ fn required_keys(secret: &Value, errors: &mut Errors) {
         }
         "kubernetes.io/dockercfg" => need_json(secret, ".dockercfg", errors),
         "kubernetes.io/dockerconfigjson" => need_json(secret, ".dockerconfigjson", errors),
-        "kubernetes.io/ssh-auth" => need(&["ssh-privatekey"], has, errors),
+        "kubernetes.io/ssh-auth" => {
+            need(&["ssh-privatekey"], |key| has(key) && secret["data"][key] != "", errors)
+        }
         "kubernetes.io/tls" => need(&["tls.crt", "tls.key"], has, errors),
         "kubernetes.io/basic-auth" if !has("username") && !has("password") => {
             need(&["username", "password"], has, errors);

@@ -2,14 +2,37 @@
 
 use serde_json::{Value, json};
 
-use super::Hooks;
-use super::bounds::NOTE_BYTES;
-use super::check::Errors;
+use super::bounds::{EVENT_WORD_BYTES, NOTE_BYTES};
+use super::check::{Errors, IMMUTABLE};
+use super::cursor::{Cursor, judge, judge_change};
 use super::fields::mirror;
 use super::walk::{set_absent, text};
-use crate::error::FieldError;
+use super::{Hooks, names};
 
-pub(super) const CORE: Hooks = Hooks { default, validate, fields, ..Hooks::NONE };
+/// Members of the stored form that a client of events.k8s.io cannot change.
+const FIXED: &[&str] = &[
+    "involvedObject",
+    "reason",
+    "message",
+    "source",
+    "firstTimestamp",
+    "lastTimestamp",
+    "count",
+    "type",
+    "eventTime",
+    "action",
+    "related",
+    "reportingComponent",
+    "reportingInstance",
+];
+
+pub(super) const CORE: Hooks = Hooks {
+    default,
+    validate: |event| judge(event, validate),
+    fields,
+    name: names::path_segment,
+    ..Hooks::NONE
+};
 
 fn default(event: &mut Value) {
     set_absent(event, "source", json!({}));
@@ -22,35 +45,78 @@ fn default(event: &mut Value) {
     set_absent(event, "reportingInstance", "");
 }
 
-fn validate(event: &Value) -> Errors {
-    let mut errors = Vec::new();
-    let about = text(event, "/involvedObject/namespace");
-    let own = text(event, "/metadata/namespace");
+fn validate(event: Cursor) {
+    let (about, own) = (event.at("involvedObject.namespace"), text(event.value, "/metadata/namespace"));
+    let is_new_style = event.has("eventTime");
     // Events about cluster-scoped objects live in `default`.
-    let fits = if about.is_empty() { matches!(own, "default" | "kube-system") } else { about == own };
+    let fits = match about.text() {
+        "" => own == "default" || is_new_style && own == "kube-system",
+        about => is_new_style || about == own,
+    };
     if !fits {
-        let detail = "does not match event.namespace";
-        errors.push(FieldError::invalid("involvedObject.namespace", about, detail));
+        about.invalid_as(about.text(), "does not match event.namespace");
     }
-    let is_new = event.get("eventTime").is_some_and(|time| !time.is_null());
-    if is_new {
-        new_style(event, &mut errors);
+    if is_new_style {
+        new_style(event);
     }
-    errors
 }
 
-/// What only writers of the newer form must keep to.
-fn new_style(event: &Value, errors: &mut Errors) {
-    for field in ["reportingComponent", "reportingInstance", "action", "reason"] {
-        if text(event, &format!("/{field}")).is_empty() {
-            let path = if field == "reportingComponent" { "reportingController" } else { field };
-            errors.push(FieldError::required(path, ""));
+/// Rules for an event with an `eventTime`, in either API group.
+fn new_style(event: Cursor) {
+    event.require_all(&["reportingComponent", "reportingInstance", "action", "reason"]);
+    event.at("reportingComponent").name(names::qualified);
+    for field in ["reportingInstance", "action", "reason", "message"] {
+        let limit = if field == "message" { NOTE_BYTES } else { EVENT_WORD_BYTES };
+        if event.at(field).len() > limit {
+            event.at(field).invalid_as("", format!("can have at most {limit} characters"));
         }
     }
-    if text(event, "/message").len() > NOTE_BYTES {
-        let detail = format!("can have at most {NOTE_BYTES} characters");
-        errors.push(FieldError::invalid("message", "", detail));
+}
+
+/// Adds the stricter rules of events.k8s.io/v1. The objects are in the stored form.
+pub(super) fn validate_grouped(new: &Value, old: Option<&Value>, errors: &mut Errors) {
+    errors.extend(match old {
+        None => judge(new, grouped_create),
+        Some(old) => judge_change(new, old, grouped_update),
+    });
+    for error in errors.iter_mut().filter(|error| error.field == "reportingComponent") {
+        error.field = "reportingController".to_owned();
     }
+}
+
+fn grouped_create(event: Cursor) {
+    event.at("metadata.name").optional_name(names::dns_subdomain);
+    event.at("series").if_set(series);
+    event.at("eventTime").required();
+    if !matches!(event.text_of("type"), "Normal" | "Warning") {
+        event.at("type").invalid_as("", format!("has invalid value: {}", event.text_of("type")));
+    }
+    for field in ["firstTimestamp", "lastTimestamp", "count", "source"].map(|field| event.at(field)) {
+        if !is_blank(field) {
+            field.invalid_as("", "needs to be unset");
+        }
+    }
+}
+
+fn grouped_update(event: Cursor, old: &Value) {
+    event.at("series").if_set(series);
+    for name in FIXED {
+        let field = event.at(name);
+        if *field.value != old[name] && !(is_blank(field) && is_blank(field.holding(&old[name]))) {
+            field.invalid(IMMUTABLE);
+        }
+    }
+}
+
+fn series(series: Cursor) {
+    if series.at("count").int() < 2 {
+        series.at("count").invalid_as("", "should be at least 2");
+    }
+    series.at("lastObservedTime").required();
+}
+
+fn is_blank(field: Cursor) -> bool {
+    field.is_empty() && field.int() == 0
 }
 
 fn fields(event: &Value) -> Vec<(&'static str, String)> {

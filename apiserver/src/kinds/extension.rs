@@ -6,10 +6,11 @@
 
 use serde_json::{Value, json};
 
-use super::check::{self, Check, Errors, required};
+use super::check::{self, Errors, required};
+use super::cursor::judge_change;
 use super::default_rules::{Constant::Number, Rule, fill};
 use super::walk::{child, flag, int, items, join, set, text};
-use super::{Hooks, names};
+use super::{Hooks, lifecycle, names};
 use crate::aggregation::priority;
 use crate::custom::definition;
 use crate::error::FieldError;
@@ -31,7 +32,15 @@ pub(super) const API_SERVICE: Hooks = Hooks {
     default: |service| fill(service, &[Rule("spec.service", "port", Number(443))]),
     prepare_create: |service| set_service_status(service),
     prepare_update: |new, _| set_service_status(new),
+    prepare_status: lifecycle::keep_metadata,
     validate: validate_service,
+    validate_status: |new, old| {
+        judge_change(new, old, |new, _| {
+            new.at("status.conditions")
+                .items()
+                .for_each(|condition| condition.at("status").one_of(&["True", "False", "Unknown"]));
+        })
+    },
     name: names::path_segment,
     ..Hooks::NONE
 };
@@ -68,7 +77,7 @@ fn validate_service(service: &Value) -> Errors {
     let (group, version) = (text(spec, "/group"), text(spec, "/version"));
     let name = text(service, "/metadata/name");
     if name != format!("{version}.{group}") {
-        let detail = "must be `spec.version+\".\"+spec.group`";
+        let detail = format!("must be `spec.version+\".\"+spec.group`: \"{version}.{group}\"");
         errors.push(FieldError::invalid("metadata.name", name, detail));
     }
     if group.is_empty() && version != "v1" {
@@ -84,7 +93,7 @@ fn validate_service(service: &Value) -> Errors {
         },
         &mut errors,
     );
-    check::run(service, &[Check::Named("spec", "version", names::dns_label_1035)], &mut errors);
+    check::value_named(version, "spec.version", names::dns_label_1035, &mut errors);
     for (field, most) in [("groupPriorityMinimum", 20_000), ("versionPriority", 1_000)] {
         let priority = int(spec, &format!("/{field}")).unwrap_or(0);
         if !(1..=most).contains(&priority) {

@@ -5,8 +5,10 @@
 use serde_json::{Value, json};
 
 use super::Hooks;
-use super::check::{self, Check, Errors};
+use super::check::{self, Errors};
+use super::cursor::judge_change;
 use super::default_rules::{Constant::*, Rule, fill, fill_zeros};
+use super::lifecycle;
 use super::names;
 use super::walk::{each_mut, flag, items, join, set_absent, text};
 use crate::error::FieldError;
@@ -16,18 +18,22 @@ use crate::flowcontrol::objects::{self, EXEMPT};
 pub(super) const FLOW_SCHEMA: Hooks = Hooks {
     default: |schema| fill_zeros(schema, &[Rule("spec", "matchingPrecedence", Number(1000))]),
     validate: validate_schema,
-    validate_status: |new, _| conditions(new),
+    prepare_status: lifecycle::keep_metadata,
+    validate_status,
     ..Hooks::NONE
 };
 pub(super) const PRIORITY_LEVEL: Hooks = Hooks {
     default: default_level,
     validate: validate_level,
-    validate_status: |new, _| conditions(new),
+    prepare_status: lifecycle::keep_metadata,
+    validate_status,
     ..Hooks::NONE
 };
 
 const VERBS: [&str; 9] =
     ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];
+/// Only the removed v1beta3 API used this annotation.
+const ZERO_SHARES: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
 const MOST_QUEUES: i64 = 10_000_000;
 const SUBJECTS: [(&str, &str); 3] =
     [("Group", "group"), ("ServiceAccount", "serviceAccount"), ("User", "user")];
@@ -59,7 +65,6 @@ fn validate_schema(schema: &Value) -> Errors {
         validate_rule(rule, &format!("spec.rules[{index}]"), &mut errors);
     }
     require_fixed_spec(schema, objects::SCHEMAS, &mut errors);
-    errors.extend(conditions(schema));
     errors
 }
 
@@ -246,13 +251,19 @@ fn validate_level(level: &Value) -> Errors {
                 errors.push(FieldError::required("spec.limited", "must not be empty when type is Limited"));
             }
         }
+        "" => errors.push(FieldError::required("spec.type", "")),
         _ => errors.push(FieldError::not_supported("spec.type", kind, &["Exempt", "Limited"])),
     }
     for place in ["limited", "exempt"] {
         validate_shares(&spec[place], &join("spec", place), &mut errors);
     }
     require_fixed_spec(level, objects::LEVELS, &mut errors);
-    errors.extend(conditions(level));
+    if level["metadata"]["annotations"].get(ZERO_SHARES).is_some() {
+        errors.push(FieldError::forbidden(
+            "metadata.annotations",
+            format!("annotation '{ZERO_SHARES}' is forbidden"),
+        ));
+    }
     errors
 }
 
@@ -278,6 +289,7 @@ fn validate_response(response: &Value, errors: &mut Errors) {
             errors.push(FieldError::forbidden(join(at, "queuing"), detail));
         }
         ("Reject", None) => {}
+        ("", _) => errors.push(FieldError::required(join(at, "type"), "")),
         ("Queue", Some(queuing)) => validate_queuing(queuing, &join(at, "queuing"), errors),
         ("Queue", None) => {
             let detail = "must not be empty if limited.limitResponse.type is Limited";
@@ -330,8 +342,10 @@ fn require_fixed_spec(object: &Value, plural: &str, errors: &mut Errors) {
     }
 }
 
-fn conditions(object: &Value) -> Errors {
-    let mut errors = Vec::new();
-    check::run(object, &[Check::Required("status.conditions[]", "type")], &mut errors);
-    errors
+fn validate_status(new: &Value, old: &Value) -> Errors {
+    judge_change(new, old, |new, _| {
+        let conditions = new.at("status.conditions");
+        conditions.items().for_each(|condition| condition.require_all(&["type"]));
+        conditions.unique("type");
+    })
 }

@@ -44,8 +44,23 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
     if let Some(at) = kind.pod_spec_path().filter(|_| !features.has(Feature::GenericWorkload)) {
         visit(at, "schedulingGroup", Feature::GenericWorkload.name());
     }
+    if let Some(at) = kind.pod_spec_path() {
+        for list in ["containers", "initContainers"] {
+            visit(&format!("{at}.{list}[].lifecycle"), "stopSignal", "ContainerStopSignals");
+        }
+    }
     let taints = Feature::DraDeviceTaints;
     match kind.plural.as_str() {
+        "pods" => visit("status", "nodeAllocatableResourceClaimStatuses", "DRANodeAllocatableResources"),
+        "csidrivers" => visit("spec", "preventPodSchedulingIfMissing", "VolumeLimitScaling"),
+        "leases" => {
+            visit("spec", "strategy", "CoordinatedLeaderElection");
+            visit("spec", "preferredHolder", "CoordinatedLeaderElection");
+        }
+        "nodes" => {
+            visit("spec", "configSource", "DynamicKubeletConfig");
+            visit("status", "config", "DynamicKubeletConfig");
+        }
         "podgroups" => {
             OF_POD_GROUPS.iter().for_each(|(field, gate)| visit("spec", field, gate));
             visit("status", "resourceClaimStatuses", "DRAWorkloadResourceClaims");
@@ -55,7 +70,12 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
             OF_POD_GROUPS.iter().for_each(|(field, gate)| visit(at, field, gate));
             visit(at, "disruptionMode", "WorkloadAwarePreemption");
         }
-        "resourceslices" if !features.has(taints) => visit("spec.devices[]", "taints", taints.name()),
+        "resourceslices" => {
+            visit("spec.devices[]", "nodeAllocatableResourceMappings", "DRANodeAllocatableResources");
+            if !features.has(taints) {
+                visit("spec.devices[]", "taints", taints.name());
+            }
+        }
         plural @ ("resourceclaims" | "resourceclaimtemplates") if !features.has(taints) => {
             let spec = if plural == "resourceclaims" { "spec" } else { "spec.spec" };
             for request in ["exactly", "firstAvailable[]"] {

@@ -1,15 +1,15 @@
 //! Ingresses and their classes.
 
-use std::net::IpAddr;
+use serde_json::json;
 
-use serde_json::{Value, json};
-
-use super::check::{self, Check, Errors, all_immutable, named, port, required, value_named};
-use super::cursor::{Cursor, judge, judge_at};
+use super::check::all_immutable;
+use super::cursor::{Cursor, judge, judge_change};
 use super::default_rules::{Constant::*, Rule, fill};
-use super::walk::{items, join, set, text};
-use super::{Hooks, names};
+use super::walk::set;
+use super::{Hooks, address, names};
 use crate::error::FieldError;
+
+const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
 
 /// Stock's bound for the name of a controller.
 const CONTROLLER_BYTES: usize = 250;
@@ -22,82 +22,77 @@ pub(super) const CLASS: Hooks = Hooks {
 };
 pub(super) const HOOKS: Hooks = Hooks {
     prepare_create: |ingress| set(ingress, "status", json!({"loadBalancer": {}})),
-    validate: validate_ingress,
+    validate: |ingress| judge(ingress, |ingress| spec(ingress.at("spec"))),
+    validate_status: |new, old| {
+        judge_change(new, old, |new, _| {
+            new.at("status.loadBalancer.ingress").items().for_each(address::load_balancer_ingress)
+        })
+    },
     ..Hooks::NONE
 };
 
-fn validate_ingress(ingress: &Value) -> Errors {
-    let mut errors = Vec::new();
-    let rules = items(ingress, "/spec/rules");
-    let default_backend = ingress.pointer("/spec/defaultBackend");
-    if rules.is_empty() && default_backend.is_none() {
-        let detail = "either `defaultBackend` or `rules` must be specified";
-        errors.push(FieldError::invalid("spec", Value::Null, detail));
-    }
-    if let Some(backend) = default_backend {
-        validate_backend(backend, "spec.defaultBackend", &mut errors);
-    }
-    for (index, rule) in rules.iter().enumerate() {
-        ingress_rule(rule, &format!("spec.rules[{index}]"), &mut errors);
-    }
-    errors.extend(judge(ingress, |ingress| ingress.at("spec.tls").items().for_each(certificate)));
-    check::run(ingress, &[Check::Named("spec", "ingressClassName", names::dns_subdomain)], &mut errors);
-    errors
-}
-
-fn ingress_rule(rule: &Value, path: &str, errors: &mut Errors) {
-    let host = text(rule, "/host");
-    if host.parse::<IpAddr>().is_ok() {
-        errors.push(FieldError::invalid(join(path, "host"), host, "must be a DNS name, not an IP address"));
-    } else if host.contains('*') {
-        value_named(host, &join(path, "host"), names::wildcard_subdomain, errors);
-    } else if !host.is_empty() {
-        value_named(host, &join(path, "host"), names::dns_subdomain, errors);
-    }
-    let Some(http) = rule.get("http") else { return };
-    let path = join(path, "http");
-    required(http, &path, "paths", errors);
-    for (index, entry) in items(http, "/paths").iter().enumerate() {
-        let path = format!("{path}.paths[{index}]");
-        errors.extend(judge_at(entry, &path, url_path));
-        validate_backend(entry.get("backend").unwrap_or(&Value::Null), &join(&path, "backend"), errors);
+/// A new Ingress names one class. Later the two may differ, so that it can move to another controller.
+pub(super) fn class_annotation(ingress: Cursor) {
+    let (annotation, class) =
+        (&ingress.value["metadata"]["annotations"][CLASS_ANNOTATION], ingress.at("spec.ingressClassName"));
+    if !annotation.is_null() && class.is_set() && annotation != class.value {
+        let detail = "must match `ingressClassName` when both are specified";
+        ingress.report(FieldError::invalid(
+            format!("annotations.{CLASS_ANNOTATION}"),
+            annotation.clone(),
+            detail,
+        ));
     }
 }
 
-fn validate_backend(backend: &Value, path: &str, errors: &mut Errors) {
-    match (backend.get("service"), backend.get("resource")) {
-        (None, None) => errors.push(FieldError::invalid(path, "", "resource or service backend is required")),
-        (Some(_), Some(_)) => {
-            let detail = "cannot set both resource and service backends";
-            errors.push(FieldError::invalid(path, "", detail));
-        }
-        (Some(service), None) => backend_service(service, &join(path, "service"), errors),
-        (None, Some(resource)) => errors.extend(judge_at(resource, &join(path, "resource"), reference)),
+fn spec(spec: Cursor) {
+    let rules = spec.at("rules");
+    if rules.is_empty() && !spec.has("defaultBackend") {
+        spec.holding(rules.value).invalid("either `defaultBackend` or `rules` must be specified");
+    }
+    spec.at("defaultBackend").if_set(backend);
+    rules.items().for_each(rule);
+    spec.at("tls").items().for_each(certificate);
+    spec.at("ingressClassName").if_set(|class| class.name(names::dns_subdomain));
+}
+
+fn rule(rule: Cursor) {
+    rule.at("host").optional_name(address::no_ip);
+    rule.at("host").optional_name(host);
+    let paths = rule.at("http.paths");
+    if rule.has("http") {
+        paths.required();
+    }
+    for entry in
+        paths.items().filter(|entry| entry.at("pathType").required_because("pathType must be specified"))
+    {
+        url_path(entry);
+        backend(entry.at("backend"));
     }
 }
 
-fn backend_service(service: &Value, path: &str, errors: &mut Errors) {
-    if required(service, path, "name", errors) {
-        named(service, path, "name", names::dns_label, errors);
-    }
-    let entry = service.get("port").unwrap_or(&Value::Null);
-    let path = join(path, "port");
-    match (text(entry, "/name"), entry.get("number")) {
-        ("", None) => errors.push(FieldError::required(&path, "port name or number is required")),
-        ("", Some(_)) => port(entry, &path, "number", errors),
-        (name, None) => value_named(name, &join(&path, "name"), names::port_name, errors),
-        (_, Some(_)) => {
-            let detail = "cannot set both port name & port number";
-            errors.push(FieldError::invalid(&path, entry.clone(), detail));
-        }
+fn host(name: &str) -> Vec<String> {
+    if name.contains('*') { names::wildcard_subdomain(name) } else { names::dns_subdomain(name) }
+}
+
+fn backend(backend: Cursor) {
+    let service = match (backend.get("service"), backend.get("resource")) {
+        (None, None) => return backend.invalid_as("", "resource or service backend is required"),
+        (Some(_), Some(_)) => return backend.invalid_as("", "cannot set both resource and service backends"),
+        (None, Some(resource)) => return reference(resource),
+        (Some(service), None) => service,
+    };
+    service.at("name").required_name(names::dns_label);
+    match (service.get("port.name"), service.get("port.number")) {
+        (None, None) => backend.missing("port name or number is required"),
+        (Some(_), Some(_)) => backend.invalid_as("", "cannot set both port name & port number"),
+        (Some(port), None) | (None, Some(port)) => port.port(),
     }
 }
 
 fn url_path(entry: Cursor) {
     let (kind, path) = (entry.at("pathType"), entry.at("path"));
-    if !kind.required_because("pathType must be specified") {
-        return;
-    }
+
     kind.one_of(&["Exact", "ImplementationSpecific", "Prefix"]);
     let is_literal = matches!(kind.text(), "Exact" | "Prefix");
     if (is_literal || !path.is_empty()) && !path.text().starts_with('/') {
@@ -115,9 +110,7 @@ fn url_path(entry: Cursor) {
 }
 
 fn certificate(tls: Cursor) {
-    for host in tls.at("hosts").items() {
-        host.name(if host.text().contains('*') { names::wildcard_subdomain } else { names::dns_subdomain });
-    }
+    tls.at("hosts").items().for_each(|name| name.name(host));
     tls.at("secretName").optional_name(names::dns_subdomain);
 }
 
@@ -129,14 +122,8 @@ fn reference(object: Cursor) {
 
 fn class_spec(spec: Cursor) {
     let controller = spec.at("controller");
-    if controller.required() && controller.at_most_bytes(CONTROLLER_BYTES) {
-        match controller.text().split_once('/') {
-            None | Some(("", _) | (_, "")) => {
-                controller.invalid("must be a domain-prefixed path (such as \"acme.io/foo\")")
-            }
-            Some((domain, _)) => controller.name_as(domain, names::dns_subdomain),
-        }
-    }
+    controller.at_most_bytes(CONTROLLER_BYTES);
+    controller.domain_path();
     let Some(parameters) = spec.get("parameters") else { return };
     reference(parameters);
     let (scope, namespace) = (parameters.at("scope"), parameters.at("namespace"));

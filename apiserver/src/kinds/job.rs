@@ -4,19 +4,21 @@ use balsa_proto::meta::cron::Schedule;
 use serde_json::{Value, json};
 
 use super::bounds::CRON_JOB_NAME_BYTES;
-use super::check::{self, Check, Errors, immutable, one_of};
-use super::cursor::judge;
-use super::default_rules::{Constant::*, Rule, fill};
+use super::check::{self, Check, Errors, immutable};
+use super::cursor::{Cursor, judge};
+use super::default_rules::{Constant::*, Rule, fill, fill_zeros};
 use super::pod::{defaults, validate as pod};
-use super::walk::{child, each_mut, flag, int, items, set, set_absent, text};
-use super::{Hooks, job_policy, names};
+use super::walk::{child, each_mut, flag, int, remove, set, set_absent, text};
+use super::{Hooks, conditions, job_policy, job_status, names, selector};
 use crate::error::FieldError;
+
+const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 
 pub(super) const JOB: Hooks = Hooks {
     default: default_job,
-    prepare_create: own_selector,
-    validate: validate_job,
+    validate: |job| judge(job, validate_job),
     validate_update: update_job,
+    validate_status: job_status::validate,
     fields: |job| vec![("status.successful", int(job, "/status/succeeded").unwrap_or(0).to_string())],
     ..Hooks::NONE
 };
@@ -44,48 +46,77 @@ fn default_spec(spec: &mut Value) {
     set_absent(spec, "backoffLimit", if per_index { i64::from(i32::MAX) } else { 6 });
     set_absent(spec, "completionMode", "NonIndexed");
     set_absent(spec, "suspend", false);
+    set_absent(spec, "manualSelector", false);
     let replacement = if spec.get("podFailurePolicy").is_some() { "Failed" } else { "TerminatingOrFailed" };
     set_absent(spec, "podReplacementPolicy", replacement);
-    super::default_rules::fill_zeros(
-        spec,
-        &[Rule("podFailurePolicy.rules[].onPodConditions[]", "status", Text("True"))],
-    );
+    fill_zeros(spec, &[Rule("podFailurePolicy.rules[].onPodConditions[]", "status", Text("True"))]);
 }
 
 /// Pods of two jobs never mix: the selector is the job's uid unless the client insists on its own.
-fn own_selector(job: &mut Value) {
+pub(super) fn generate_selector(job: &mut Value) {
     if flag(job, "/spec/manualSelector") || job.get("spec").is_none() {
         return;
     }
-    let (uid, name) = (text(job, "/metadata/uid").to_owned(), text(job, "/metadata/name").to_owned());
+    let generated = generated_labels(job);
     let spec = child(job, "spec");
+    set_absent(child(child(spec, "selector"), "matchLabels"), UID_LABEL, generated[UID_LABEL].clone());
     let labels = child(child(child(spec, "template"), "metadata"), "labels");
-    for (key, value) in [
-        ("batch.kubernetes.io/controller-uid", &uid),
-        ("batch.kubernetes.io/job-name", &name),
-        ("controller-uid", &uid),
-        ("job-name", &name),
-    ] {
-        set(labels, key, value.as_str());
-    }
-    let own = json!({"batch.kubernetes.io/controller-uid": uid});
-    match spec.get_mut("selector") {
-        Some(selector) => set(child(selector, "matchLabels"), "batch.kubernetes.io/controller-uid", uid),
-        None => set(spec, "selector", json!({"matchLabels": own})),
+    for (key, value) in generated.as_object().into_iter().flatten() {
+        set_absent(labels, key, value.clone());
     }
 }
 
-const RULES: pod::TemplateRules =
-    pod::TemplateRules { owner: "Job", restart_policies: &["OnFailure", "Never"], deadline: true };
+fn generated_labels(job: &Value) -> Value {
+    let (uid, name) = (text(job, "/metadata/uid"), text(job, "/metadata/name"));
+    json!({UID_LABEL: uid, "batch.kubernetes.io/job-name": name, "controller-uid": uid, "job-name": name})
+}
 
-fn validate_job(job: &Value) -> Errors {
-    let mut errors = judge(job, |job| job_policy::validate(job.at("spec")));
-    let selector = job.pointer("/spec/selector");
-    if selector.is_none() {
-        errors.push(FieldError::required("spec.selector", ""));
+fn validate_job(job: Cursor) {
+    let (spec, labels) = (job.at("spec"), job.at("spec.selector"));
+    if labels.is_set() && !spec.at("manualSelector").is_true() {
+        is_generated(job);
     }
-    pod::template(job, selector, &RULES, &mut errors);
-    errors
+    job_spec(spec);
+    if !labels.is_set() {
+        labels.missing("");
+    }
+    labels.check(selector::validate);
+    pod::selected(spec.at("template"), labels.value);
+    let (name, completions) = (job.at("metadata.name"), spec.at("completions").int());
+    if spec.text_of("completionMode") == "Indexed" && completions > 0 {
+        let last_host = format!("{}-{}", name.text(), completions - 1);
+        if !names::dns_label(&last_host).is_empty() {
+            name.invalid(format!("will not able to create pod with invalid DNS label: {last_host}"));
+        }
+    }
+}
+
+/// Without `manualSelector`, a Job cannot select or label pods as those of another Job.
+fn is_generated(job: Cursor) {
+    let (generated, labels) = (generated_labels(job.value), job.at("spec.template.metadata.labels"));
+    for (key, wanted) in generated.as_object().into_iter().flatten() {
+        let (label, detail) = (labels.key(key), format!("must be '{}'", wanted.as_str().unwrap_or_default()));
+        if !label.is_set() {
+            label.missing(&detail);
+        } else if label.value != wanted {
+            label.invalid_as(labels.value.clone(), detail);
+        }
+    }
+    let chosen = job.at("spec.selector");
+    if selector::is_valid(chosen.value) && !selector::selects(chosen.value, Some(&generated)) {
+        chosen.invalid("`selector` not auto-generated");
+    }
+}
+
+/// Checks what a Job shares with the template in a CronJob.
+fn job_spec(spec: Cursor) {
+    job_policy::validate(spec);
+    pod::template(spec.at("template"));
+    let restart = spec.at("template.spec.restartPolicy");
+    match restart.text() {
+        "" | "Always" => restart.missing("valid values: \"OnFailure\", \"Never\""),
+        _ => restart.one_of(&["OnFailure", "Never"]),
+    }
 }
 
 fn update_job(new: &Value, old: &Value) -> Errors {
@@ -112,14 +143,32 @@ fn update_job(new: &Value, old: &Value) -> Errors {
             "can only be modified in tandem with spec.parallelism",
         ));
     }
-    // A job that is suspended and runs no pods may get other nodes and resources.
-    let is_suspended = |condition: &Value| condition["type"] == "Suspended" && condition["status"] == "True";
-    let rests =
-        old["status"]["startTime"].is_null() || items(old, "/status/conditions").iter().any(is_suspended);
-    if !(flag(old, "/spec/suspend") && rests && int(old, "/status/active").unwrap_or(0) == 0) {
-        immutable(new, old, "/spec/template", &mut errors);
-    }
+    template_update(new, old, &mut errors);
     errors
+}
+
+/// A job that is suspended and runs no pods may get other nodes, resources, labels and annotations.
+fn template_update(new: &Value, old: &Value, errors: &mut Errors) {
+    let rests = old["status"]["startTime"].is_null() || conditions::is_true(old, "Suspended");
+    if !(flag(old, "/spec/suspend") && rests && int(old, "/status/active").unwrap_or(0) == 0) {
+        return immutable(new, old, "/spec/template", errors);
+    }
+    let [now, before] = [new, old].map(|job| &job["spec"]["template"]["spec"]);
+    if fixed_part(now) != fixed_part(before) {
+        errors.push(FieldError::invalid("spec.template.spec", now.clone(), check::IMMUTABLE));
+    }
+}
+
+fn fixed_part(pod_spec: &Value) -> Value {
+    let mut spec = pod_spec.clone();
+    for field in ["nodeSelector", "tolerations", "schedulingGates"] {
+        remove(&mut spec, field);
+    }
+    remove(child(&mut spec, "affinity"), "nodeAffinity");
+    for list in ["containers[]", "initContainers[]"] {
+        each_mut(&mut spec, list, &mut |container| drop(remove(container, "resources")));
+    }
+    spec
 }
 
 fn default_cron_job(cron_job: &mut Value) {
@@ -153,16 +202,24 @@ fn validate_cron_job(cron_job: &Value) -> Errors {
         errors.push(FieldError::required("spec.schedule", ""));
     } else if let Err(why) = line.parse::<Schedule>() {
         errors.push(FieldError::invalid("spec.schedule", line, why));
+    } else if line.contains("TZ") {
+        let detail = "cannot use TZ or CRON_TZ in schedule, use timeZone field instead";
+        errors.push(FieldError::invalid("spec.schedule", line, detail));
     }
     if let Some(zone) = cron_job.pointer("/spec/timeZone").and_then(Value::as_str) {
         time_zone(zone, &mut errors);
     }
-    errors.extend(judge(cron_job, |cron_job| job_policy::validate(cron_job.at("spec.jobTemplate.spec"))));
-    let template = cron_job.pointer("/spec/jobTemplate/spec/template/spec").unwrap_or(&Value::Null);
-    let path = "spec.jobTemplate.spec.template.spec";
-    pod::lone_template(&json!({ "spec": template }), "spec.jobTemplate.spec.template", &mut errors);
-    one_of(template, path, "restartPolicy", RULES.restart_policies, &mut errors);
+    errors.extend(judge(cron_job, |cron_job| job_template(cron_job.at("spec.jobTemplate.spec"))));
     errors
+}
+
+fn job_template(spec: Cursor) {
+    job_spec(spec);
+    spec.at("selector").if_set(|selector| selector.invalid("`selector` will be auto-generated"));
+    let manual = spec.at("manualSelector");
+    if manual.is_true() {
+        manual.report(FieldError::not_supported(manual.path(), true, &["nil", "false"]));
+    }
 }
 
 fn time_zone(zone: &str, errors: &mut Errors) {
@@ -171,7 +228,7 @@ fn time_zone(zone: &str, errors: &mut Errors) {
     } else if zone.eq_ignore_ascii_case("local") {
         let detail = "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones";
         errors.push(FieldError::invalid("spec.timeZone", zone, detail));
-    } else if jiff::tz::TimeZone::get(zone).is_err() {
+    } else if !jiff::tz::TimeZone::get(zone).is_ok_and(|found| found.iana_name() == Some(zone)) {
         errors.push(FieldError::invalid("spec.timeZone", zone, format!("unknown time zone {zone}")));
     }
 }

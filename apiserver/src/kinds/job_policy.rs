@@ -1,5 +1,6 @@
 //! Validation of when a Job is done: its counts, its indexes, and its policies for failure and success.
 
+use super::bounds::LABEL_BYTES;
 use super::cursor::Cursor;
 use super::names;
 use crate::error::{FieldError, FieldErrorKind};
@@ -22,7 +23,11 @@ const EXIT_CODES: usize = 255;
 
 /// Takes the spec of a Job, or that in the template of a CronJob.
 pub(super) fn validate(spec: Cursor) {
-    COUNTS.iter().for_each(|field| spec.at(field).not_negative());
+    spec.none_negative(COUNTS);
+    if let Some(manager) = spec.get("managedBy") {
+        manager.domain_path();
+        manager.at_most_bytes(LABEL_BYTES);
+    }
     if spec.has("maxFailedIndexes") && !spec.has("backoffLimitPerIndex") {
         spec.at("backoffLimitPerIndex").missing("when maxFailedIndexes is specified");
     }
@@ -131,8 +136,9 @@ fn success_rule(rule: Cursor, completions: i64) {
     count.not_negative();
     count.at_most(completions, "(the number of specified completions)");
     if indexes.is_set() && indexes.at_most_bytes(INDEX_LIST_BYTES) {
-        match count_indexes(indexes.text(), completions) {
-            Ok(total) => {
+        match parse_indexes(indexes.text(), completions) {
+            Ok(intervals) => {
+                let total = intervals.iter().map(|(first, last)| last - first + 1).sum();
                 count.at_most(total, "(the number of indexes in the specified succeededIndexes field)")
             }
             Err(why) => indexes.invalid(format!("error parsing succeededIndexes: {why}")),
@@ -140,22 +146,27 @@ fn success_rule(rule: Cursor, completions: i64) {
     }
 }
 
-/// Counts the indexes of a list such as `1,3-5`, whose numbers must rise.
-fn count_indexes(list: &str, completions: i64) -> Result<i64, String> {
-    let (mut total, mut previous) = (0, -1);
-    for interval in list.split(',').filter(|_| !list.is_empty()) {
-        for (position, word) in interval.splitn(2, '-').enumerate() {
-            let index: i64 =
-                word.parse().map_err(|_| format!("cannot convert string to integer for index: {word:?}"))?;
-            if index >= completions {
-                return Err(format!("too large index: {word:?}"));
-            }
-            if index <= previous {
-                return Err(format!("non-increasing order, previous: {previous}, current: {index}"));
-            }
-            total += if position == 0 { 1 } else { index - previous };
-            previous = index;
+/// Reads a list such as `1,3-5`, whose numbers must rise. Returns the first and last index of each interval.
+pub(super) fn parse_indexes(list: &str, completions: i64) -> Result<Vec<(i64, i64)>, String> {
+    let mut previous = -1;
+    let mut next = |word: &str| {
+        let index: i64 =
+            word.parse().map_err(|_| format!("cannot convert string to integer for index: {word:?}"))?;
+        if index >= completions {
+            return Err(format!("too large index: {word:?}"));
         }
-    }
-    Ok(total)
+        if index <= previous {
+            return Err(format!("non-increasing order, previous: {previous}, current: {index}"));
+        }
+        previous = index;
+        Ok(index)
+    };
+    let interval = |text: &str| match text.split_once('-') {
+        None => next(text).map(|index| (index, index)),
+        Some((_, last)) if last.contains('-') => Err(format!(
+            "the fragment {text:?} violates the requirement that an index interval can have at most two parts separated by '-'"
+        )),
+        Some((first, last)) => Ok((next(first)?, next(last)?)),
+    };
+    list.split(',').filter(|_| !list.is_empty()).map(interval).collect()
 }

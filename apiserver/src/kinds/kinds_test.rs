@@ -213,3 +213,34 @@ fn a_stored_template_gets_newer_defaults_of_volumes_when_it_is_read() {
     let read = crate::cache::CachedObject::decode(kind, stored.into(), 1).unwrap().value();
     assert_eq!(read["spec"]["template"]["spec"]["volumes"][0]["image"]["pullPolicy"], "Always");
 }
+
+/// Upstream decides this kind by kind. Kinds that are not listed let a status writer change all four members.
+#[test]
+fn a_status_write_keeps_the_metadata_that_upstream_keeps() {
+    let members = ["labels", "annotations", "finalizers", "ownerReferences"];
+    let with = |value: &str| {
+        let metadata: serde_json::Map<_, _> =
+            members.iter().map(|member| (member.to_string(), value.into())).collect();
+        serde_json::json!({"metadata": metadata, "spec": {}, "status": {}})
+    };
+    let mut found = std::collections::BTreeMap::<String, std::collections::BTreeSet<&str>>::new();
+    for kind in super::known().all().iter().filter(|kind| kind.traits.status) {
+        let mut new = with("new");
+        kind.working().prepare_status(&mut new, &with("old"));
+        let kept: Vec<&str> = members.into_iter().filter(|member| new["metadata"][member] == "old").collect();
+        found.entry(kept.join(" ")).or_default().insert(&kind.kind);
+    }
+    found.remove("");
+    let lines: Vec<String> = found
+        .into_iter()
+        .map(|(kept, kinds)| format!("{kept}: {}", Vec::from_iter(kinds).join(" ")))
+        .collect();
+    let expected = [
+        "labels: Deployment",
+        "labels annotations finalizers ownerReferences: APIService DeviceTaintRule FlowSchema PodCertificateRequest PodGroup \
+         PriorityLevelConfiguration ResourceClaim ResourcePoolStatusRequest ServiceCIDR StorageVersion StorageVersionMigration \
+         ValidatingAdmissionPolicy VolumeAttachment",
+        "ownerReferences: Pod",
+    ];
+    assert_eq!(lines, expected);
+}

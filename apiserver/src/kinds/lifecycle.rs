@@ -1,12 +1,12 @@
 //! What every kind shares: status and spec are written apart, generations count, metadata is well-formed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::bounds::ANNOTATIONS_BYTES;
-use super::check::{Errors, immutable, ratchet, value_named};
+use super::check::{Errors, as_prefix, immutable, ratchet, value_named};
 use super::cursor::Cursor;
 use super::walk::{entries, int, items, keep, remove, set, text};
 use super::{Custom, Kind, Part, names};
@@ -14,6 +14,17 @@ use crate::error::FieldError;
 
 /// Finalizers without a prefix that are known by name.
 const BARE_FINALIZERS: &[&str] = &["kubernetes", "foregroundDeletion", "orphan"];
+
+/// Groups whose finalizers need no prefix. The same holds for custom resources and Events.
+const ANY_FINALIZERS: &[&str] = &[
+    "admissionregistration.k8s.io",
+    "apiextensions.k8s.io",
+    "apiregistration.k8s.io",
+    "coordination.k8s.io",
+    "node.k8s.io",
+    "policy",
+];
+const REVISION: &str = "deployment.kubernetes.io/revision";
 
 /// Needs `metadata.name` and `metadata.uid` set.
 pub(super) fn prepare_create(kind: &Kind, object: &mut Value) {
@@ -23,7 +34,8 @@ pub(super) fn prepare_create(kind: &Kind, object: &mut Value) {
         set(object, "status", json!({}));
     }
     (kind.hooks.prepare_create)(object);
-    let generation = kind.traits.generation.then_some(1);
+    // Upstream counts the generations of a CSIDriver from its first change.
+    let generation = (kind.traits.generation && !kind.is("storage.k8s.io", "csidrivers")).then_some(1);
     set_generation(object, generation);
 }
 
@@ -43,11 +55,31 @@ pub(super) fn prepare_part(kind: &Kind, part: &Part, new: &mut Value, old: &Valu
 
 fn count_generation(kind: &Kind, new: &mut Value, old: &Value) {
     let before = int(old, "/metadata/generation");
-    let grown = kind.traits.generation && differs(new, old, kind.traits.status || kind.custom.is_none());
+    let grown = kind.traits.generation && is_new_generation(kind, new, old);
     set_generation(new, if grown { Some(before.unwrap_or(0) + 1) } else { before });
 }
 
-/// All but metadata and status is what it was.
+fn is_new_generation(kind: &Kind, new: &Value, old: &Value) -> bool {
+    let is_changed = differs(new, old, kind.traits.status || kind.custom.is_none());
+    match (&*kind.group, &*kind.plural) {
+        // The controller copies annotations to ReplicaSets. It writes the revision itself.
+        ("apps", "deployments") => {
+            let copied = |object| {
+                entries(object, "/metadata/annotations")
+                    .filter(|(key, _)| *key != REVISION)
+                    .collect::<BTreeMap<_, _>>()
+            };
+            is_changed || copied(new) != copied(old)
+        }
+        ("discovery.k8s.io", "endpointslices") => {
+            is_changed || new["metadata"]["labels"] != old["metadata"]["labels"]
+        }
+        ("scheduling.k8s.io", "priorityclasses") => false,
+        _ => is_changed,
+    }
+}
+
+/// All but metadata and status is what it was. The hook of each kind takes back the metadata that must stay.
 pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
     let mine = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "status");
     if let Some(map) = new.as_object_mut() {
@@ -56,9 +88,7 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
     for (key, member) in old.as_object().into_iter().flatten().filter(|(key, _)| !mine(key)) {
         set(new, key, member.clone());
     }
-    if let (Some(metadata), Some(before)) = (new.get_mut("metadata"), old.get("metadata")) {
-        keep(metadata, before, "ownerReferences");
-    }
+
     if kind.custom.is_some() {
         Custom::prepare_status(new, old);
     }
@@ -68,7 +98,7 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
 
 /// The `prepare_status` hook of kinds whose status writers may not change metadata either.
 pub(super) fn keep_metadata(new: &mut Value, old: &Value) {
-    for member in ["labels", "annotations", "finalizers"] {
+    for member in ["labels", "annotations", "finalizers", "ownerReferences"] {
         keep(&mut new["metadata"], &old["metadata"], member);
     }
 }
@@ -103,18 +133,14 @@ pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
     labels(object, "/metadata/labels", "metadata.labels", &mut errors);
     annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
     owners(object, &mut errors);
-    for finalizer in items(object, "/metadata/finalizers").iter().filter_map(Value::as_str) {
-        validate_finalizer(finalizer, "metadata.finalizers", &mut errors);
-    }
+    finalizers(kind, object, &mut errors);
     errors
 }
 
 fn validate_name(kind: &Kind, object: &Value, errors: &mut Errors) {
     let (name, prefix) = (text(object, "/metadata/name"), text(object, "/metadata/generateName"));
     if !prefix.is_empty() {
-        // What is generated ends in letters and digits: a dash at the end of the prefix is fine.
-        let whole = prefix.strip_suffix('-').map_or(prefix.to_owned(), |head| format!("{head}a"));
-        let complaints = (kind.hooks.name)(&whole);
+        let complaints = as_prefix(prefix, kind.hooks.name);
         errors.extend(
             complaints.into_iter().map(|why| FieldError::invalid("metadata.generateName", prefix, why)),
         );
@@ -153,7 +179,7 @@ pub(super) fn template_metadata(metadata: Cursor) {
     }
 }
 
-fn annotations(map: &Value, path: &str, errors: &mut Errors) {
+pub(super) fn annotations(map: &Value, path: &str, errors: &mut Errors) {
     let mut bytes = 0;
     for (key, value) in entries(map, "") {
         let lower = key.to_lowercase();
@@ -168,46 +194,65 @@ fn annotations(map: &Value, path: &str, errors: &mut Errors) {
 }
 
 fn owners(object: &Value, errors: &mut Errors) {
-    let owners = items(object, "/metadata/ownerReferences");
-    let mut controller: Option<String> = None;
-    for (index, owner) in owners.iter().enumerate() {
-        let path = format!("metadata.ownerReferences[{index}]");
-        for field in ["apiVersion", "kind", "name", "uid"] {
-            if text(owner, &format!("/{field}")).is_empty() {
-                let field_path = format!("{path}.{field}");
-                let detail =
-                    if field == "apiVersion" { "version must not be empty" } else { "must not be empty" };
-                errors.push(FieldError::invalid(field_path, "", detail));
-            }
+    let (path, owners) = ("metadata.ownerReferences", items(object, "/metadata/ownerReferences"));
+    for owner in owners {
+        let version = text(owner, "/apiVersion");
+        if version.is_empty() || version.ends_with('/') || version.matches('/').count() > 1 {
+            errors.push(FieldError::invalid(
+                format!("{path}.apiVersion"),
+                version,
+                "version must not be empty",
+            ));
         }
-        if owner.get("controller") != Some(&Value::Bool(true)) {
-            continue;
+        for field in ["kind", "name", "uid"]
+            .into_iter()
+            .filter(|field| owner[field].as_str().is_none_or(str::is_empty))
+        {
+            errors.push(FieldError::invalid(format!("{path}.{field}"), "", "must not be empty"));
         }
-        let name = text(owner, "/name").to_owned();
-        match &controller {
-            None => controller = Some(name),
-            // Once is enough: the complaint quotes the whole list.
-            Some(first) => {
-                errors.push(FieldError::invalid(
-                    "metadata.ownerReferences",
-                    Value::Array(owners.to_vec()),
-                    format!(
-                        "Only one reference can have Controller set to true. Found \"true\" in references for {first} and {name}"
-                    ),
-                ));
-                return;
-            }
+        if version == "v1" && owner["kind"] == "Event" {
+            errors.push(FieldError::invalid(
+                path,
+                owner.clone(),
+                "/v1, Kind=Event is disallowed from being an owner",
+            ));
         }
+    }
+    let controllers = owners.iter().filter(|owner| owner["controller"] == true);
+    let mut controllers =
+        controllers.map(|owner| format!("{}/{}", text(owner, "/kind"), text(owner, "/name")));
+    // Once is enough: the error quotes the whole list.
+    if let (Some(first), Some(second)) = (controllers.next(), controllers.next()) {
+        let detail = format!(
+            "Only one reference can have Controller set to true. Found \"true\" in references for {first} and {second}"
+        );
+        errors.push(FieldError::invalid(path, owners.to_vec(), detail));
+    }
+}
+
+fn finalizers(kind: &Kind, object: &Value, errors: &mut Errors) {
+    let (path, all) = ("metadata.finalizers", items(object, "/metadata/finalizers"));
+    let needs_prefix =
+        kind.custom.is_none() && !kind.is("", "events") && !ANY_FINALIZERS.contains(&&*kind.group);
+    for (index, name) in all.iter().filter_map(Value::as_str).enumerate() {
+        value_named(name, path, names::qualified, errors);
+        if needs_prefix {
+            value_named(name, &format!("{path}[{index}]"), prefixed_finalizer, errors);
+        }
+    }
+    if ["orphan", "foregroundDeletion"].iter().all(|name| all.iter().any(|finalizer| finalizer == name)) {
+        errors.push(FieldError::invalid(
+            path,
+            all.to_vec(),
+            "finalizer orphan and foregroundDeletion cannot be both set",
+        ));
     }
 }
 
 /// Also used for `spec.finalizers` of namespaces.
-pub(super) fn validate_finalizer(name: &str, path: &str, errors: &mut Errors) {
-    value_named(name, path, names::qualified, errors);
-    if !name.contains('/') && !BARE_FINALIZERS.contains(&name) {
-        let detail = "name is neither a standard finalizer name nor is it fully qualified";
-        errors.push(FieldError::invalid(path, name, detail));
-    }
+pub(super) fn prefixed_finalizer(name: &str) -> Vec<String> {
+    let is_known = name.contains('/') || BARE_FINALIZERS.contains(&name);
+    names::complain_if(!is_known, "name is neither a standard finalizer name nor is it fully qualified")
 }
 
 /// Runs the hooks that judge an update. The stored object may be older than a rule or a default, so a refusal is checked
@@ -233,6 +278,9 @@ pub(super) fn validate_change(kind: &Kind, new: &Value, old: &Value) -> Errors {
 /// `(new, old)`: identity never changes, and a deletion that began takes no new finalizers.
 pub(super) fn validate_metadata_update(kind: &Kind, new: &Value, old: &Value) -> Errors {
     let mut errors = validate_metadata(kind, new);
+    if !errors.is_empty() {
+        ratchet(&mut errors, &validate_metadata(kind, old));
+    }
     for pointer in ["/metadata/name", "/metadata/namespace", "/metadata/uid", "/metadata/creationTimestamp"] {
         immutable(new, old, pointer, &mut errors);
     }

@@ -1,12 +1,14 @@
 //! The fields that only Services of type LoadBalancer have.
 
-use ipnet::IpNet;
 use serde_json::{Value, json};
 
-use super::check::Errors;
-use super::cursor::judge;
-use super::names;
-use super::walk::{child, keep, remove, set};
+use super::check::{Errors, IMMUTABLE};
+use super::cursor::{Cursor, judge, judge_change};
+use super::walk::{child, each_mut, keep, remove, set, set_absent, text};
+use super::{address, names};
+
+const RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
+const ONLY_BALANCED: &str = "may only be used when `type` is 'LoadBalancer'";
 
 const HEALTH_PORT: &str = "healthCheckNodePort";
 
@@ -35,13 +37,56 @@ pub(super) fn validate(service: &Value) -> Errors {
     judge(service, |service| {
         let spec = service.at("spec");
         if !is_balanced(service.value) {
-            let detail = "may only be used when `type` is 'LoadBalancer'";
-            spec.forbid_all(&["loadBalancerClass", "loadBalancerSourceRanges"], detail);
+            spec.forbid_all(&["loadBalancerClass", "allocateLoadBalancerNodePorts"], ONLY_BALANCED);
         }
         spec.at("loadBalancerClass").if_set(|class| class.name(names::qualified));
-        for range in spec.at("loadBalancerSourceRanges").items() {
-            if range.text().trim().parse::<IpNet>().is_err() {
-                range.invalid("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)");
+        source_ranges(service);
+        match spec.get(HEALTH_PORT) {
+            Some(port) if has_health_check(service.value) => port.port(),
+            Some(port) => port.invalid(
+                "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'",
+            ),
+            None => {}
+        }
+    })
+}
+
+/// The field takes the place of the older annotation.
+fn source_ranges(service: Cursor) {
+    let ranges = service
+        .at("spec.LoadBalancerSourceRanges")
+        .holding(&service.value["spec"]["loadBalancerSourceRanges"]);
+    let annotations = service.at("metadata.annotations");
+    let given = if ranges.is_empty() { annotations.key(RANGES_ANNOTATION) } else { ranges };
+    if given.is_set() && !is_balanced(service.value) {
+        given.forbidden(ONLY_BALANCED);
+    }
+    given.items().for_each(|range| range.name_as(range.text().trim(), address::cidr));
+    if !given.text().trim().is_empty() {
+        given.text().split(',').for_each(|range| given.name_as(range.trim(), address::cidr));
+    }
+}
+
+pub(super) fn default_status(service: &mut Value) {
+    each_mut(service, "status.loadBalancer.ingress[]", &mut |entry| {
+        if !text(entry, "/ip").is_empty() {
+            set_absent(entry, "ipMode", "VIP");
+        }
+    });
+}
+
+pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
+    judge_change(new, old, |service, _| {
+        let ingress = service.at("status.loadBalancer.ingress");
+        if !ingress.is_empty() && !is_balanced(service.value) {
+            return ingress.forbidden("may only be used when `spec.type` is 'LoadBalancer'");
+        }
+        for entry in ingress.items() {
+            address::load_balancer_ingress(entry);
+            if entry.at("ip").is_empty() {
+                entry.forbid_all(&["ipMode"], "may not be specified when `ip` is not set");
+            } else {
+                entry.at("ipMode").optional_one_of(&["Proxy", "VIP"]);
             }
         }
     })
@@ -52,6 +97,10 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
         let class = service.at("spec.loadBalancerClass");
         if is_balanced(new) && is_balanced(old) && *class.value != old["spec"]["loadBalancerClass"] {
             class.invalid("may not change once set");
+        }
+        let (port, before) = (&new["spec"][HEALTH_PORT], &old["spec"][HEALTH_PORT]);
+        if has_health_check(new) && has_health_check(old) && !before.is_null() && port != before {
+            service.at("spec").at(HEALTH_PORT).forbidden(IMMUTABLE);
         }
     })
 }

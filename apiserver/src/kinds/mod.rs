@@ -7,6 +7,7 @@
 //! defaulting; everything from `prepare_*` on runs on [`Kind::working`]. Invariant: hooks are pure; time is an argument.
 //! Source: Kubernetes API level 1.36.
 
+mod address;
 mod admission_policy;
 mod admission_rules;
 mod admission_webhook;
@@ -23,7 +24,9 @@ mod cursor;
 mod custom;
 mod data;
 mod default_rules;
+mod deprecated;
 mod device;
+mod endpoints;
 mod event;
 mod extension;
 mod fields;
@@ -33,10 +36,12 @@ mod index;
 mod ingress;
 mod job;
 mod job_policy;
+mod job_status;
 mod lease;
 mod lifecycle;
 mod limit_range;
 mod load_balancer;
+
 mod migration;
 mod namespace;
 mod network;
@@ -48,6 +53,7 @@ mod pod_group;
 mod policy;
 mod quota;
 mod rbac;
+mod request;
 mod resource_names;
 mod row;
 mod runtime_class;
@@ -58,7 +64,9 @@ mod storage;
 mod storage_version;
 pub mod table;
 pub(crate) mod walk;
+mod warnings;
 mod workload;
+mod workload_status;
 
 use std::sync::{Arc, LazyLock};
 

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::check::Errors;
+use super::check::{Errors, value_named};
 use super::fields::mirror;
-use super::walk::{child, items, keep, set, text};
+use super::walk::{child, items, keep, set, set_absent, text};
 use super::{Hooks, lifecycle, names};
 use crate::error::FieldError;
 
@@ -15,6 +15,7 @@ pub(super) const HOOKS: Hooks = Hooks {
     prepare_create,
     // Finalizers of the spec change through the finalize subresource only.
     prepare_update: |new, old| keep(new, old, "spec"),
+    prepare_status: |new, _| set_absent(child(new, "status"), "phase", "Active"),
     validate,
     validate_status,
     fields: |namespace| vec![mirror(namespace, "status.phase", "/status/phase")],
@@ -44,7 +45,8 @@ fn prepare_create(namespace: &mut Value) {
 fn validate(namespace: &Value) -> Errors {
     let mut errors = Vec::new();
     for finalizer in items(namespace, "/spec/finalizers").iter().filter_map(Value::as_str) {
-        lifecycle::validate_finalizer(finalizer, "spec.finalizers", &mut errors);
+        value_named(finalizer, "spec.finalizers", names::qualified, &mut errors);
+        value_named(finalizer, "spec.finalizers", lifecycle::prefixed_finalizer, &mut errors);
     }
     errors
 }

@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 
 use super::bounds::USER_PRIORITY;
 use super::check::{self, Errors, count_or_percent, immutable};
+use super::cursor::judge_change;
 use super::default_rules::{Constant::*, Rule, fill};
-use super::walk::{int, set, text};
-use super::{Hooks, selector};
+use super::walk::{flag, int, set, text};
+use super::{Hooks, conditions, names, selector};
 use crate::error::FieldError;
 
 pub(super) const DISRUPTION_BUDGET: Hooks = Hooks {
@@ -16,6 +17,18 @@ pub(super) const DISRUPTION_BUDGET: Hooks = Hooks {
         set(budget, "status", counts);
     },
     validate: validate_budget,
+    validate_status: |new, old| {
+        judge_change(new, old, |new, _| {
+            conditions::validate(new.at("status.conditions"));
+            new.at("status").none_negative(&[
+                "disruptionsAllowed",
+                "currentHealthy",
+                "desiredHealthy",
+                "expectedPods",
+            ]);
+        })
+    },
+    name: names::path_segment,
     ..Hooks::NONE
 };
 pub(super) const PRIORITY_CLASS: Hooks = Hooks {
@@ -23,7 +36,7 @@ pub(super) const PRIORITY_CLASS: Hooks = Hooks {
     validate: validate_priority,
     validate_update: |new, old| {
         let mut errors = Vec::new();
-        if new.get("value") != old.get("value") {
+        if int(new, "/value").unwrap_or(0) != int(old, "/value").unwrap_or(0) {
             errors.push(FieldError::forbidden("value", "may not be changed in an update."));
         }
         immutable(new, old, "/preemptionPolicy", &mut errors);
@@ -56,19 +69,29 @@ fn validate_budget(budget: &Value) -> Errors {
 
 fn validate_priority(class: &Value) -> Errors {
     let mut errors = Vec::new();
-    let name = text(class, "/metadata/name");
-    let value = int(class, "/value").unwrap_or(0);
-    let known = matches!(name, "system-cluster-critical" | "system-node-critical");
-    if name.starts_with("system-") && !known {
-        let detail = "priority class names with 'system-' prefix are reserved for system use only. error: "
-            .to_owned()
-            + &format!("{name} is not a known system priority class");
-        errors.push(FieldError::forbidden("metadata.name", detail));
-    }
-    if !known && value > USER_PRIORITY {
+    let (name, value) = (text(class, "/metadata/name"), int(class, "/value").unwrap_or(0));
+    if name.starts_with("system-") {
+        let reserved = "priority class names with 'system-' prefix are reserved for system use only. error: ";
+        errors.extend(
+            system_class_error(class, name, value)
+                .map(|why| FieldError::forbidden("metadata.name", format!("{reserved}{why}"))),
+        );
+    } else if value > USER_PRIORITY {
         let detail = format!("maximum allowed value of a user defined priority is {USER_PRIORITY}");
         errors.push(FieldError::forbidden("value", detail));
     }
     check::one_of(class, "", "preemptionPolicy", &["Never", "PreemptLowerPriority"], &mut errors);
     errors
+}
+
+fn system_class_error(class: &Value, name: &str, value: i64) -> Option<String> {
+    let wanted = match name {
+        "system-cluster-critical" => 2 * USER_PRIORITY,
+        "system-node-critical" => 2 * USER_PRIORITY + 1000,
+        _ => return Some(format!("{name} is not a known system priority class")),
+    };
+    if value != wanted {
+        return Some(format!("value of {name} PriorityClass must be {wanted}"));
+    }
+    flag(class, "/globalDefault").then(|| format!("globalDefault of {name} PriorityClass must be false"))
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::amounts::to_thousandths;
 use super::check::IMMUTABLE;
-use super::cursor::{Cursor, judge};
+use super::cursor::{Cursor, judge, judge_change};
 use super::{Hooks, resource_names};
 
 const OF_PODS: &[&str] =
@@ -19,15 +19,18 @@ pub(super) const HOOKS: Hooks = Hooks {
     default: |quota| to_thousandths(quota, &["spec.hard", "status.hard", "status.used"]),
     validate: |quota| judge(quota, |quota| spec(quota.at("spec"))),
     validate_update: |new, old| judge(new, |new| same_scopes(new.at("spec.scopes"), &old["spec"]["scopes"])),
+    validate_status: |new, old| {
+        judge_change(new, old, |new, _| {
+            amounts(new.at("status.hard"));
+            amounts(new.at("status.used"));
+        })
+    },
     ..Hooks::NONE
 };
 
 fn spec(spec: Cursor) {
     let (hard, scopes) = (spec.at("hard"), spec.at("scopes"));
-    for (name, amount) in hard.entries() {
-        amount.name_as(name, resource_names::of_quota);
-        resource_names::amount(name, amount);
-    }
+    amounts(hard);
     if scopes.items().any(|scope| resources_of(scope.text()).is_none()) {
         scopes.invalid("unsupported scope");
     }
@@ -35,6 +38,13 @@ fn spec(spec: Cursor) {
     let expressions = spec.at("scopeSelector.matchExpressions");
     expressions.items().for_each(|item| requirement(expressions.holding(item.value)));
     compatible(expressions, &expressions.items().map(|item| item.text_of("scopeName")).collect(), hard);
+}
+
+fn amounts(list: Cursor) {
+    for (name, amount) in list.entries() {
+        amount.name_as(name, resource_names::of_quota);
+        resource_names::amount(name, amount);
+    }
 }
 
 /// Returns the standard resources that a scope can count, or None if there is no such scope.

@@ -2,17 +2,19 @@
 
 use serde_json::Value;
 
-use super::check::{self, Check, Errors, one_of, required};
+use super::check::{self, Check, Errors, required};
+use super::cursor::{Cursor, judge};
 use super::default_rules::{Constant::*, Rule, fill_zeros};
 use super::walk::{each, each_mut, items, join, text};
-use super::{Hooks, names};
+use super::{Hooks, names, selector};
 use crate::error::FieldError;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 
 const ROLES: Hooks = Hooks { name: names::path_segment, ..Hooks::NONE };
 pub(super) const ROLE: Hooks = Hooks { validate: |role| rules(role, true), ..ROLES };
-pub(super) const CLUSTER_ROLE: Hooks = Hooks { validate: |role| rules(role, false), ..ROLES };
+pub(super) const CLUSTER_ROLE: Hooks =
+    Hooks { validate: |role| [rules(role, false), judge(role, aggregation)].concat(), ..ROLES };
 pub(super) const ROLE_BINDING: Hooks = Hooks {
     default: default_binding,
     validate: |binding| validate_binding(binding, true),
@@ -30,6 +32,17 @@ fn rules(role: &Value, namespaced: bool) -> Errors {
     let mut errors = Vec::new();
     each(role, "rules[]", &mut |path, rule| rule_errors(rule, path, namespaced, &mut errors));
     errors
+}
+
+fn aggregation(role: Cursor) {
+    let selectors = role.at("aggregationRule.clusterRoleSelectors");
+    if role.has("aggregationRule") {
+        selectors.required_because("at least one clusterRoleSelector required if aggregationRule is non-nil");
+    }
+    for labels in selectors.items().filter(|labels| !selector::is_valid(labels.value)) {
+        labels.check(selector::validate);
+        labels.invalid_as(Value::Null, "invalid label selector.");
+    }
 }
 
 fn rule_errors(rule: &Value, path: &str, namespaced: bool, errors: &mut Errors) {
@@ -84,10 +97,9 @@ fn validate_binding(binding: &Value, namespaced: bool) -> Errors {
         errors.push(FieldError::not_supported("roleRef.apiGroup", group, &[GROUP]));
     }
     let kinds: &[&str] = if namespaced { &["Role", "ClusterRole"] } else { &["ClusterRole"] };
-    if text(role, "/kind").is_empty() {
-        errors.push(FieldError::not_supported("roleRef.kind", "", kinds));
+    if !kinds.contains(&text(role, "/kind")) {
+        errors.push(FieldError::not_supported("roleRef.kind", text(role, "/kind"), kinds));
     }
-    one_of(role, "roleRef", "kind", kinds, &mut errors);
     if required(role, "roleRef", "name", &mut errors) {
         check::run(binding, &[Check::Named("roleRef", "name", names::path_segment)], &mut errors);
     }

@@ -69,6 +69,6 @@ pub(super) fn amount(name: &str, amount: Cursor) {
     }
 }
 
-fn is_native(name: &str) -> bool {
+pub(super) fn is_native(name: &str) -> bool {
     !name.contains('/') || name.contains("kubernetes.io/")
 }

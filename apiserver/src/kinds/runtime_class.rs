@@ -1,5 +1,7 @@
 //! RuntimeClasses: a handler of the container runtime, and what it adds to its pods.
 
+use std::collections::BTreeSet;
+
 use serde_json::json;
 
 use super::check::all_immutable;
@@ -17,5 +19,11 @@ fn validate(class: Cursor) {
     class.at("handler").required_name(names::dns_label);
     resources::amounts(class.at("overhead").holding(&json!({"limits": class.value["overhead"]["podFixed"]})));
     class.at("scheduling.nodeSelector").check(|map, path, errors| lifecycle::labels(map, "", path, errors));
-    class.at("scheduling.tolerations").items().for_each(|item| item.check(scheduling::toleration));
+    let (tolerations, mut seen) = (class.at("scheduling.tolerations"), BTreeSet::new());
+    for toleration in tolerations.items() {
+        scheduling::toleration(toleration);
+        if !seen.insert(["key", "operator", "value", "effect"].map(|field| toleration.text_of(field))) {
+            toleration.duplicate(toleration.value.clone());
+        }
+    }
 }

@@ -40,6 +40,12 @@ fn validate_expression(expression: &Value, path: &str, errors: &mut Errors) {
     }
 }
 
+pub(super) fn is_valid(selector: &Value) -> bool {
+    let mut errors = Vec::new();
+    validate(selector, "", &mut errors);
+    errors.is_empty()
+}
+
 /// True for `{}` and for absence: it would select everything.
 pub(super) fn is_empty(selector: Option<&Value>) -> bool {
     selector.is_none_or(|s| {

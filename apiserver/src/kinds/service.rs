@@ -5,30 +5,34 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::bounds::AFFINITY_SECONDS;
-use super::check::{Errors, one_of, port, value_named};
+use super::check::Errors;
+use super::cursor::{Cursor, judge};
 use super::default_rules::{Constant::*, Rule, fill};
 use super::fields::mirror;
-use super::walk::{each_mut, flag, int, items, join, remove, set, set_absent, text};
-use super::{Hooks, cluster_ips, lifecycle, load_balancer, names};
-use crate::error::FieldError;
+use super::network::PROTOCOLS;
+use super::walk::{each_mut, int, items, remove, set, set_absent, text};
+use super::{Hooks, address, cluster_ips, lifecycle, load_balancer, names};
 
 pub(super) const HOOKS: Hooks = Hooks {
     default,
     prepare_create: |service| set(service, "status", json!({"loadBalancer": {}})),
     prepare_update,
+    prepare_status: |new, _| load_balancer::default_status(new),
     validate,
     validate_update: |new, old| {
         [cluster_ips::validate_update(new, old), load_balancer::validate_update(new, old)].concat()
     },
+    validate_status: load_balancer::validate_status,
     fields: |service| {
         vec![mirror(service, "spec.clusterIP", "/spec/clusterIP"), mirror(service, "spec.type", "/spec/type")]
     },
-    name: names::dns_label_1035,
+    name: names::dns_label,
     ..Hooks::NONE
 };
 
 const TYPES: &[&str] = &["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
-const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
+const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
+const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 
 /// Everything but an ExternalName is reached through the cluster's addresses.
 pub(crate) fn has_cluster_ip(service: &Value) -> bool {
@@ -40,6 +44,14 @@ pub(crate) fn has_node_ports(service: &Value) -> bool {
         "NodePort" => true,
         "LoadBalancer" => service.pointer("/spec/allocateLoadBalancerNodePorts") != Some(&Value::Bool(false)),
         _ => false,
+    }
+}
+
+/// Whether traffic from outside the cluster reaches the Service with this spec.
+fn is_external(spec: &Value) -> bool {
+    match text(spec, "/type") {
+        "NodePort" | "LoadBalancer" => true,
+        kind => kind == "ClusterIP" && !items(spec, "/externalIPs").is_empty(),
     }
 }
 
@@ -56,8 +68,14 @@ fn default(service: &mut Value) {
     cluster_ips::default(spec);
     match text(spec, "/sessionAffinity") {
         "ClientIP" => {
-            set_absent(spec, "sessionAffinityConfig", json!({"clientIP": {}}));
-            fill(spec, &[Rule("sessionAffinityConfig.clientIP", "timeoutSeconds", Number(10800))]);
+            fill(
+                spec,
+                &[
+                    Rule("", "sessionAffinityConfig", Object),
+                    Rule("sessionAffinityConfig", "clientIP", Object),
+                    Rule("sessionAffinityConfig.clientIP", "timeoutSeconds", Number(10800)),
+                ],
+            );
         }
         _ => {
             remove(spec, "sessionAffinityConfig");
@@ -68,7 +86,7 @@ fn default(service: &mut Value) {
     if kind != "ExternalName" {
         set_absent(spec, "internalTrafficPolicy", "Cluster");
     }
-    if matches!(kind.as_str(), "NodePort" | "LoadBalancer") {
+    if is_external(spec) {
         set_absent(spec, "externalTrafficPolicy", "Cluster");
     }
     if kind == "LoadBalancer" {
@@ -124,7 +142,9 @@ fn drop_unused(new: &mut Value, old: &Value) {
             }
         }
     }
-    if has_node_ports(old) && !has_node_ports(new) {
+    // A load balancer keeps the ports that it has when it stops allocating them.
+    let may_have_ports = |service: &Value| matches!(text(service, "/spec/type"), "NodePort" | "LoadBalancer");
+    if may_have_ports(old) && !may_have_ports(new) {
         let kept: Vec<i64> = items(old, "/spec/ports").iter().filter_map(|p| int(p, "/nodePort")).collect();
         each_mut(new, "spec.ports[]", &mut |port| {
             if int(port, "/nodePort").is_some_and(|number| kept.contains(&number)) {
@@ -132,142 +152,104 @@ fn drop_unused(new: &mut Value, old: &Value) {
             }
         });
     }
-    if !matches!(text(new, "/spec/type"), "NodePort" | "LoadBalancer")
-        && unchanged(new, "/spec/externalTrafficPolicy")
-    {
+    if !is_external(&new["spec"]) && unchanged(new, "/spec/externalTrafficPolicy") {
         remove(&mut new["spec"], "externalTrafficPolicy");
     }
 }
 
 fn validate(service: &Value) -> Errors {
-    let mut errors = Vec::new();
-    let spec = service.get("spec").unwrap_or(&Value::Null);
-    let headless = text(spec, "/clusterIP") == "None";
-    match text(spec, "/type") {
-        "" => errors.push(FieldError::required("spec.type", "")),
-        "ExternalName" => external_name(spec, &mut errors),
-        kind @ ("LoadBalancer" | "NodePort") if headless => {
-            let detail = format!("may not be set to 'None' for {kind} services");
-            errors.push(FieldError::invalid("spec.clusterIPs[0]", "None", detail));
+    let own = judge(service, |service| {
+        let spec = service.at("spec");
+        topology_annotations(service.at("metadata.annotations"));
+        service_type(spec);
+        ports(spec);
+        spec.at("selector").check(|map, path, errors| lifecycle::labels(map, "", path, errors));
+        affinity(spec);
+        for external in spec.at("externalIPs").items() {
+            external.name(address::ip);
+            address::routable(external);
         }
-        _ => one_of(spec, "spec", "type", TYPES, &mut errors),
-    }
-    ports(spec, headless, &mut errors);
-    lifecycle::labels(spec, "/selector", "spec.selector", &mut errors);
-    affinity(spec, &mut errors);
-    errors.extend(cluster_ips::validate(service));
-    external_addresses(spec, &mut errors);
-    policies(spec, &mut errors);
-    errors.extend(load_balancer::validate(service));
-    errors
+        policies(spec);
+    });
+    [own, cluster_ips::validate(service), load_balancer::validate(service)].concat()
 }
 
-fn external_name(spec: &Value, errors: &mut Errors) {
-    if !text(spec, "/clusterIP").is_empty() {
-        let detail = "may not be set when `type` is 'ExternalName'";
-        errors.push(FieldError::forbidden("spec.clusterIPs", detail));
-    }
-    match text(spec, "/externalName").trim_end_matches('.') {
-        "" => errors.push(FieldError::required("spec.externalName", "")),
-        name => value_named(name, "spec.externalName", names::dns_subdomain, errors),
+fn topology_annotations(annotations: Cursor) {
+    let (mode, hints) = (annotations.key(TOPOLOGY_MODE), annotations.key(TOPOLOGY_HINTS));
+    if mode.is_set() && hints.is_set() && mode.value != hints.value {
+        mode.invalid(format!("must match annotations[{TOPOLOGY_HINTS}] when both are specified"));
     }
 }
 
-fn ports(spec: &Value, headless: bool, errors: &mut Errors) {
-    let ports = items(spec, "/ports");
-    if ports.is_empty() && !headless && text(spec, "/type") != "ExternalName" {
-        errors.push(FieldError::required("spec.ports", ""));
-    }
-    let (mut seen_names, mut seen_ports) = (BTreeSet::new(), BTreeSet::new());
-    for (index, entry) in ports.iter().enumerate() {
-        let path = format!("spec.ports[{index}]");
-        one_port(entry, &path, ports.len() > 1, &mut seen_names, errors);
-        node_port(spec, entry, &path, errors);
-        let key = (text(entry, "/protocol"), int(entry, "/port"));
-        if !seen_ports.insert(key) {
-            errors.push(FieldError::duplicate(&path, json!({"port": key.1, "protocol": key.0})));
+fn service_type(spec: Cursor) {
+    let kind = spec.at("type");
+    match kind.text() {
+        "" => kind.missing(""),
+        "ExternalName" => {
+            if !spec.at("clusterIP").is_empty() {
+                spec.at("clusterIPs").forbidden("may not be set for ExternalName services");
+            }
+            let name = spec.text_of("externalName");
+            let name = Value::from(name.strip_suffix('.').unwrap_or(name));
+            spec.at("externalName").holding(&name).required_name(names::dns_subdomain);
         }
-    }
-}
-
-fn one_port<'v>(
-    entry: &'v Value,
-    path: &str,
-    needs_name: bool,
-    seen: &mut BTreeSet<&'v str>,
-    errors: &mut Errors,
-) {
-    let name = text(entry, "/name");
-    if name.is_empty() && needs_name {
-        errors.push(FieldError::required(join(path, "name"), ""));
-    } else if !name.is_empty() {
-        value_named(name, &join(path, "name"), names::dns_label, errors);
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(join(path, "name"), name));
+        kind @ ("LoadBalancer" | "NodePort") if spec.text_of("clusterIP") == "None" => {
+            spec.at("clusterIPs[0]")
+                .invalid_as("None", format!("may not be set to 'None' for {kind} services"));
         }
-    }
-    match entry.get("port") {
-        None => errors.push(FieldError::invalid(join(path, "port"), 0, names::in_range(1, 65535))),
-        Some(_) => port(entry, path, "port", errors),
-    }
-    match text(entry, "/protocol") {
-        "" => errors.push(FieldError::required(join(path, "protocol"), "")),
-        _ => one_of(entry, path, "protocol", PROTOCOLS, errors),
-    }
-    match entry.get("targetPort") {
-        Some(Value::String(name)) => value_named(name, &join(path, "targetPort"), names::port_name, errors),
-        Some(_) => port(entry, path, "targetPort", errors),
-        None => {}
+        _ => kind.one_of(TYPES),
     }
 }
 
-fn node_port(spec: &Value, entry: &Value, path: &str, errors: &mut Errors) {
-    let kind = text(spec, "/type");
-    if int(entry, "/nodePort").is_some_and(|number| number != 0)
-        && !matches!(kind, "NodePort" | "LoadBalancer")
-    {
-        let detail = format!("may not be used when `type` is '{kind}'");
-        errors.push(FieldError::forbidden(join(path, "nodePort"), detail));
+fn ports(spec: Cursor) {
+    let (ports, kind) = (spec.at("ports"), spec.text_of("type"));
+    if spec.text_of("clusterIP") != "None" && kind != "ExternalName" {
+        ports.required();
     }
-}
-
-fn affinity(spec: &Value, errors: &mut Errors) {
-    match text(spec, "/sessionAffinity") {
-        "" => errors.push(FieldError::required("spec.sessionAffinity", "")),
-        _ => one_of(spec, "spec", "sessionAffinity", &["ClientIP", "None"], errors),
-    }
-    if let Some(seconds) = int(spec, "/sessionAffinityConfig/clientIP/timeoutSeconds")
-        && !(1..=AFFINITY_SECONDS).contains(&seconds)
-    {
-        let path = "spec.sessionAffinityConfig.clientIP.timeoutSeconds";
-        let detail = format!("must be greater than 0 and less than {AFFINITY_SECONDS}");
-        errors.push(FieldError::invalid(path, seconds, detail));
-    }
-}
-
-fn external_addresses(spec: &Value, errors: &mut Errors) {
-    for (index, address) in items(spec, "/externalIPs").iter().filter_map(Value::as_str).enumerate() {
-        if address.parse::<std::net::IpAddr>().is_err() {
-            let detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
-            errors.push(FieldError::invalid(format!("spec.externalIPs[{index}]"), address, detail));
+    let (mut seen_names, mut seen_ports, mut seen_node_ports) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for entry in ports.items() {
+        let (name, protocol) = (entry.text_of("name"), entry.text_of("protocol"));
+        if ports.len() > 1 && entry.at("name").required() && !seen_names.insert(name) {
+            entry.at("name").duplicate(name);
+        }
+        one_port(entry);
+        let (number, node_port) = (entry.at("port").int(), entry.at("nodePort"));
+        if node_port.int() != 0 && matches!(kind, "ClusterIP" | "ExternalName") {
+            node_port.forbidden(&format!("may not be used when `type` is '{kind}'"));
+        }
+        if node_port.int() != 0 && !seen_node_ports.insert((protocol, node_port.int())) {
+            node_port.duplicate(node_port.int());
+        }
+        if !seen_ports.insert((protocol, number)) {
+            entry.duplicate(json!({"port": number, "protocol": protocol}));
         }
     }
 }
 
-fn policies(spec: &Value, errors: &mut Errors) {
-    one_of(spec, "spec", "internalTrafficPolicy", &["Cluster", "Local"], errors);
-    one_of(spec, "spec", "externalTrafficPolicy", &["Cluster", "Local"], errors);
-    let external = matches!(text(spec, "/type"), "NodePort" | "LoadBalancer");
-    if !external && spec.get("externalTrafficPolicy").is_some() && items(spec, "/externalIPs").is_empty() {
-        let detail = "may only be set for externally-accessible services";
-        errors.push(FieldError::invalid(
-            "spec.externalTrafficPolicy",
-            spec["externalTrafficPolicy"].clone(),
-            detail,
-        ));
+fn one_port(entry: Cursor) {
+    entry.at("name").optional_name(names::dns_label);
+    entry.at("port").port();
+    entry.at("protocol").one_of(PROTOCOLS);
+    entry.at("targetPort").port();
+    entry.at("appProtocol").if_set(|protocol| protocol.name(names::qualified));
+}
+
+fn affinity(spec: Cursor) {
+    spec.at("sessionAffinity").one_of(&["ClientIP", "None"]);
+    let seconds = spec.at("sessionAffinityConfig.clientIP.timeoutSeconds");
+    if seconds.is_set() && !(1..=AFFINITY_SECONDS).contains(&seconds.int()) {
+        seconds.invalid(format!("must be greater than 0 and less than {AFFINITY_SECONDS}"));
     }
-    if flag(spec, "/allocateLoadBalancerNodePorts") && text(spec, "/type") != "LoadBalancer" {
-        let detail = "may only be used when `type` is 'LoadBalancer'";
-        errors.push(FieldError::forbidden("spec.allocateLoadBalancerNodePorts", detail));
+}
+
+fn policies(spec: Cursor) {
+    let external = spec.at("externalTrafficPolicy");
+    if is_external(spec.value) {
+        external.optional_one_of(&["Cluster", "Local"]);
+    } else if external.is_set() {
+        external.invalid("may only be set for externally-accessible services");
     }
+    spec.at("internalTrafficPolicy").optional_one_of(&["Cluster", "Local"]);
+    spec.at("trafficDistribution").optional_one_of(&["PreferClose", "PreferSameZone", "PreferSameNode"]);
 }

@@ -12,9 +12,9 @@ use super::row::{
     part, review, status, subresource,
 };
 use super::{
-    Kind, Subresource, admission_policy, admission_webhook, autoscaler, convert, data, device, event,
-    extension, flow_control, ingress, job, lease, limit_range, namespace, network, node, pod, policy, quota,
-    rbac, runtime_class, service, signing_request, storage, workload,
+    Kind, Subresource, admission_policy, admission_webhook, autoscaler, convert, data, device, endpoints,
+    event, extension, flow_control, ingress, job, lease, limit_range, namespace, network, node, pod, policy,
+    quota, rbac, runtime_class, service, signing_request, storage, workload,
 };
 use crate::table as print;
 
@@ -63,7 +63,7 @@ fn rows() -> Vec<Kind> {
             .short(&["ep"])
             .creates_on_update()
             .deprecated("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice")
-            .hooks(network::ENDPOINTS)
+            .hooks(endpoints::ENDPOINTS)
             .prints(print::ENDPOINTS),
         namespaced("", "v1", Words("Event", "events", "event"))
             .short(&["ev"])
@@ -313,6 +313,7 @@ fn rows() -> Vec<Kind> {
         .short(&["pdb"])
         .with_status(const { &[status("PodDisruptionBudget")] })
         .counts_generations()
+        .needs_resource_version()
         .hooks(policy::DISRUPTION_BUDGET)
         .prints(print::DISRUPTION_BUDGET),
         // rbac.authorization.k8s.io
@@ -335,9 +336,11 @@ fn rows() -> Vec<Kind> {
         // storage.k8s.io
         cluster("storage.k8s.io", "v1", Words("CSIDriver", "csidrivers", "csidriver"))
             .counts_generations()
+            .needs_resource_version()
             .hooks(storage::csi::DRIVER)
             .prints(print::CSI_DRIVER),
         cluster("storage.k8s.io", "v1", Words("CSINode", "csinodes", "csinode"))
+            .needs_resource_version()
             .hooks(storage::csi::NODE)
             .prints(print::CSI_NODE),
         namespaced(
@@ -345,6 +348,7 @@ fn rows() -> Vec<Kind> {
             "v1",
             Words("CSIStorageCapacity", "csistoragecapacities", "csistoragecapacity"),
         )
+        .needs_resource_version()
         .hooks(storage::csi::CAPACITY)
         .prints(print::CSI_CAPACITY),
         cluster("storage.k8s.io", "v1", Words("StorageClass", "storageclasses", "storageclass"))
@@ -353,6 +357,7 @@ fn rows() -> Vec<Kind> {
             .prints(print::STORAGE_CLASS),
         cluster("storage.k8s.io", "v1", Words("VolumeAttachment", "volumeattachments", "volumeattachment"))
             .with_status(const { &[status("VolumeAttachment")] })
+            .needs_resource_version()
             .hooks(storage::attachment::HOOKS)
             .prints(print::VOLUME_ATTACHMENT),
         cluster(
@@ -466,12 +471,14 @@ fn rows() -> Vec<Kind> {
             .prints(print::LEASE),
         // node.k8s.io
         cluster("node.k8s.io", "v1", Words("RuntimeClass", "runtimeclasses", "runtimeclass"))
+            .creates_on_update()
+            .needs_resource_version()
             .hooks(runtime_class::HOOKS)
             .prints(print::RUNTIME_CLASS),
         // discovery.k8s.io
         namespaced("discovery.k8s.io", "v1", Words("EndpointSlice", "endpointslices", "endpointslice"))
             .counts_generations()
-            .hooks(network::ENDPOINT_SLICE)
+            .hooks(endpoints::SLICE)
             .prints(print::ENDPOINT_SLICE),
         // flowcontrol.apiserver.k8s.io
         cluster("flowcontrol.apiserver.k8s.io", "v1", Words("FlowSchema", "flowschemas", "flowschema"))

@@ -2,21 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::check::{self, Check, Errors, count_or_percent, immutable, not_negative, one_of, percent};
-use super::cursor::judge_at;
+use super::check::{self, Check, Errors, count_or_percent, immutable, not_negative, percent};
+use super::cursor::{Cursor, judge, judge_at};
 use super::default_rules::{Constant::*, Rule, fill};
 use super::pod::{defaults, validate as pod};
 use super::storage::claim;
-use super::walk::{each_mut, entries, int, items, keep, remove, set, set_absent, text};
-use super::{Hooks, names, selector};
+use super::walk::{each_mut, int, items, keep, remove, set, set_absent, text};
+use super::{Hooks, names, selector, workload_status};
 use crate::error::FieldError;
 
 pub(super) const DEPLOYMENT: Hooks = Hooks {
     default: default_deployment,
+    prepare_status: |new, old| keep(&mut new["metadata"], &old["metadata"], "labels"),
     validate: validate_deployment,
     validate_update: same_selector,
+    validate_status: workload_status::validate,
+
     ..Hooks::NONE
 };
 pub(super) const REPLICA_SET: Hooks = Hooks {
@@ -24,6 +27,8 @@ pub(super) const REPLICA_SET: Hooks = Hooks {
     prepare_create: |set_| set(set_, "status", json!({"replicas": 0})),
     validate: validate_replica_set,
     validate_update: same_selector,
+    validate_status: workload_status::validate,
+
     fields: replicas_field,
     ..Hooks::NONE
 };
@@ -32,6 +37,8 @@ pub(super) const STATEFUL_SET: Hooks = Hooks {
     prepare_create: |set_| set(set_, "status", json!({"availableReplicas": 0, "replicas": 0})),
     validate: validate_stateful_set,
     validate_update: stateful_set_update,
+    validate_status: workload_status::validate,
+    name: names::dns_label,
     ..Hooks::NONE
 };
 pub(super) const DAEMON_SET: Hooks = Hooks {
@@ -47,12 +54,16 @@ pub(super) const DAEMON_SET: Hooks = Hooks {
     },
     validate: validate_daemon_set,
     validate_update: same_selector,
+    validate_status: workload_status::validate,
+
     ..Hooks::NONE
 };
 pub(super) const REPLICATION_CONTROLLER: Hooks = Hooks {
     default: default_replication_controller,
     prepare_create: |rc| set(rc, "status", json!({"replicas": 0})),
     validate: validate_replication_controller,
+    validate_status: workload_status::validate,
+
     fields: replicas_field,
     ..Hooks::NONE
 };
@@ -62,11 +73,7 @@ pub(super) const POD_TEMPLATE: Hooks = Hooks {
             defaults::template(template);
         }
     },
-    validate: |object| {
-        let mut errors = Vec::new();
-        pod::lone_template(object.get("template").unwrap_or(&Value::Null), "template", &mut errors);
-        errors
-    },
+    validate: |object| judge(object, |object| pod::template(object.at("template"))),
     ..Hooks::NONE
 };
 pub(super) const CONTROLLER_REVISION: Hooks = Hooks {
@@ -177,12 +184,6 @@ fn default_replication_controller(rc: &mut Value) {
     each_mut(rc, "metadata", &mut |metadata| set_absent(metadata, "labels", labels.clone()));
 }
 
-const ALWAYS: &[&str] = &["Always"];
-
-fn rules(owner: &'static str) -> pod::TemplateRules {
-    pod::TemplateRules { owner, restart_policies: ALWAYS, deadline: false }
-}
-
 const COUNTS: &[Check] = &[
     Check::NotNegative("spec", "replicas"),
     Check::NotNegative("spec", "minReadySeconds"),
@@ -190,31 +191,48 @@ const COUNTS: &[Check] = &[
     Check::NotNegative("spec", "progressDeadlineSeconds"),
 ];
 
-/// Counts, selector and template; `word` names the kind in the complaint about an empty selector.
-fn common(owner: &Value, kind: &'static str, word: &str) -> Errors {
+/// Checks counts, selector and template. `kind` and `word` name the kind in the errors about a deadline and an empty selector.
+fn common(owner: &Value, kind: &str, word: &str) -> Errors {
     let mut errors = Vec::new();
     check::run(owner, COUNTS, &mut errors);
-    let selector = owner.pointer("/spec/selector");
-    match selector {
-        // No selector at all selects nothing.
-        None => errors.extend([FieldError::required("spec.selector", ""), pod::unselected(owner)]),
-        Some(selector) => {
-            selector::validate(selector, "spec.selector", &mut errors);
-            if selector::is_empty(Some(selector)) {
-                let detail = format!("empty selector is invalid for {word}");
-                errors.push(FieldError::invalid("spec.selector", selector.clone(), detail));
-            }
+    errors.extend(judge_at(&owner["spec"], "spec", |spec| {
+        let labels = spec.at("selector");
+        labels.check(selector::validate);
+        if !labels.is_set() && kind != "DaemonSet" {
+            labels.missing("");
+        } else if labels.is_set() && selector::is_empty(Some(labels.value)) {
+            labels.invalid(format!("empty selector is invalid for {word}"));
         }
-    }
-    pod::template(owner, selector, &rules(kind), &mut errors);
+        if selector::is_valid(labels.value) || kind == "DaemonSet" {
+            pod::selected(spec.at("template"), labels.value);
+            endless_template(spec.at("template"), kind);
+        } else {
+            labels.invalid(if kind == "StatefulSet" { "" } else { "invalid label selector" });
+        }
+    }));
     errors
 }
 
+/// The controller keeps these pods running, so they must not end by themselves.
+fn endless_template(template: Cursor, kind: &str) {
+    pod::template(template);
+    let spec = template.at("spec");
+    spec.at("restartPolicy").one_of(&["Always"]);
+    spec.forbid_all(&["activeDeadlineSeconds"], &format!("activeDeadlineSeconds in {kind} is not Supported"));
+}
+
+/// Upstream reports an unknown type on the strategy as a whole.
+fn strategy_type(strategy: &Value, path: &str, known: &[&str], errors: &mut Errors) {
+    if !known.contains(&text(strategy, "/type")) {
+        errors.push(FieldError::not_supported(path, strategy.clone(), known));
+    }
+}
+
 fn validate_deployment(deployment: &Value) -> Errors {
-    let mut errors = common(deployment, "Deployment", "deployment");
+    let mut errors = common(deployment, "ReplicaSet", "deployment");
     let strategy = deployment.pointer("/spec/strategy").unwrap_or(&Value::Null);
     let path = "spec.strategy";
-    one_of(strategy, path, "type", &["Recreate", "RollingUpdate"], &mut errors);
+    strategy_type(strategy, path, &["Recreate", "RollingUpdate"], &mut errors);
     match (text(strategy, "/type"), strategy.get("rollingUpdate")) {
         ("Recreate", Some(_)) => {
             let detail = "may not be specified when strategy `type` is 'Recreate'";
@@ -281,8 +299,10 @@ fn as_its_pods(set: &Value) -> Value {
 fn validate_stateful_set(set: &Value) -> Errors {
     let mut errors = common(&as_its_pods(set), "StatefulSet", "statefulset");
     let spec = set.get("spec").unwrap_or(&Value::Null);
-    one_of(spec, "spec", "podManagementPolicy", &["OrderedReady", "Parallel"], &mut errors);
     errors.extend(judge_at(spec, "spec", |spec| {
+        if !matches!(spec.text_of("podManagementPolicy"), "OrderedReady" | "Parallel") {
+            spec.at("podManagementPolicy").invalid("must be 'OrderedReady' or 'Parallel'");
+        }
         spec.at("serviceName").optional_name(names::dns_label);
         spec.at("ordinals.start").not_negative();
         for event in ["whenDeleted", "whenScaled"] {
@@ -294,18 +314,19 @@ fn validate_stateful_set(set: &Value) -> Errors {
     let path = "spec.updateStrategy";
     let kind = text(strategy, "/type");
     if !matches!(kind, "OnDelete" | "RollingUpdate") {
-        errors.push(FieldError::invalid(
-            format!("{path}.type"),
-            strategy.clone(),
-            "must be 'RollingUpdate' or 'OnDelete'",
-        ));
+        errors.push(FieldError::invalid(path, strategy.clone(), "must be 'RollingUpdate' or 'OnDelete'"));
     }
     if let Some(update) = strategy.get("rollingUpdate") {
         if kind == "OnDelete" {
             let detail = "only allowed for updateStrategy 'RollingUpdate'";
             errors.push(FieldError::invalid(format!("{path}.rollingUpdate"), update.clone(), detail));
         }
-        not_negative(update, &format!("{path}.rollingUpdate"), "partition", &mut errors);
+        let path = format!("{path}.rollingUpdate");
+        not_negative(update, &path, "partition", &mut errors);
+        count_or_percent(update, &path, "maxUnavailable", true, &mut errors);
+        if let Some(amount) = update.get("maxUnavailable").filter(|amount| is_zero(Some(amount))) {
+            errors.push(FieldError::invalid(format!("{path}.maxUnavailable"), amount.clone(), "cannot be 0"));
+        }
     }
     errors
 }
@@ -313,8 +334,8 @@ fn validate_stateful_set(set: &Value) -> Errors {
 fn validate_daemon_set(set: &Value) -> Errors {
     let mut errors = common(set, "DaemonSet", "daemonset");
     let strategy = set.pointer("/spec/updateStrategy").unwrap_or(&Value::Null);
-    one_of(strategy, "spec.updateStrategy", "type", &["RollingUpdate", "OnDelete"], &mut errors);
-    if let Some(update) = strategy.get("rollingUpdate") {
+    strategy_type(strategy, "spec.updateStrategy", &["RollingUpdate", "OnDelete"], &mut errors);
+    if let Some(update) = strategy.get("rollingUpdate").filter(|_| strategy["type"] == "RollingUpdate") {
         let path = "spec.updateStrategy.rollingUpdate";
         count_or_percent(update, path, "maxUnavailable", true, &mut errors);
         count_or_percent(update, path, "maxSurge", true, &mut errors);
@@ -323,11 +344,7 @@ fn validate_daemon_set(set: &Value) -> Errors {
         match (is_zero(unavailable), is_zero(surge)) {
             (true, true) => {
                 let detail = "cannot be 0 when maxSurge is 0";
-                errors.push(FieldError::invalid(
-                    format!("{path}.maxUnavailable"),
-                    shown(unavailable),
-                    detail,
-                ));
+                errors.push(FieldError::required(format!("{path}.maxUnavailable"), detail));
             }
             (false, false) => {
                 let detail = "may not be set when maxUnavailable is non-zero";
@@ -342,20 +359,28 @@ fn validate_daemon_set(set: &Value) -> Errors {
 fn validate_replication_controller(rc: &Value) -> Errors {
     let mut errors = Vec::new();
     check::run(rc, COUNTS, &mut errors);
-    let labels: Map<String, Value> =
-        entries(rc, "/spec/selector").map(|(k, v)| (k.clone(), v.clone())).collect();
-    if labels.is_empty() {
-        errors.push(FieldError::required("spec.selector", ""));
-    }
-    pod::template(rc, Some(&json!({"matchLabels": labels})), &rules("ReplicationController"), &mut errors);
+    errors.extend(judge_at(&rc["spec"], "spec", |spec| {
+        let (labels, template) = (spec.at("selector"), spec.at("template"));
+        labels.required();
+        if !template.is_set() {
+            return template.missing("");
+        }
+        let found = template.at("metadata.labels");
+        if labels.entries().any(|(key, value)| found.value[key] != *value.value) {
+            found.invalid(pod::UNSELECTED);
+        }
+        endless_template(template, "ReplicationController");
+    }));
     errors
 }
 
 fn validate_revision(revision: &Value) -> Errors {
     let mut errors = Vec::new();
     not_negative(revision, "", "revision", &mut errors);
-    if revision.get("data").is_none() {
-        errors.push(FieldError::required("data", "data is mandatory"));
+    match &revision["data"] {
+        Value::Object(_) => {}
+        Value::Null => errors.push(FieldError::required("data", "data is mandatory")),
+        _ => errors.push(FieldError::required("data", "data must be a valid JSON object")),
     }
     errors
 }

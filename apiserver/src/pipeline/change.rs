@@ -166,14 +166,18 @@ impl Change<'_> {
             Aspect::Status | Aspect::Part(_) | Aspect::Exact => Claims::default(),
         };
         let mut tolerated = Vec::new();
-        let errors = match self.aspect {
+        let mut errors = match self.aspect {
             Aspect::Object => hub.validate_update(&new, old, &mut tolerated),
             Aspect::Status => hub.validate_status(&new, old, &mut tolerated),
             Aspect::Part(part) => hub.validate_part(part, &new, old),
             Aspect::Exact => Vec::new(),
         };
+        self.target.kind.refine_errors(&mut errors, &new, Some(old), api.features);
         if !errors.is_empty() {
             return Err(ApiError::invalid(&self.target.group_kind(), &self.target.name, errors));
+        }
+        if matches!(self.aspect, Aspect::Object) {
+            tolerated.extend(hub.object_warnings(&new, Some(old)));
         }
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;
@@ -218,7 +222,10 @@ impl Change<'_> {
         drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
         match self.aspect {
             Aspect::Object => hub.prepare_update(new, old),
-            Aspect::Status => hub.prepare_status(new, old),
+            Aspect::Status => {
+                hub.prepare_status(new, old);
+                hub.stamp_status(new, old, Timestamp::now());
+            }
             Aspect::Part(part) => hub.prepare_part(part, new, old, Timestamp::now()),
             Aspect::Exact => {}
         }

@@ -90,11 +90,14 @@ pub async fn make(
         drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     }
     check_escalation(&api.authorizer, &writer.user, &target.info("create"), object, None).await?;
+    hub.finish_create(object);
     hub.default(object);
-    let errors = hub.validate(object);
+    let mut errors = hub.validate(object);
+    target.kind.refine_errors(&mut errors, object, None, api.features);
     if !errors.is_empty() {
         return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
     }
+    hub.object_warnings(object, None).iter().for_each(|text| writer.warnings.add(text));
     admission::validate(&context, object, None).await?;
     api.require_signer_rights(&context, object, None).await?;
     api.judge(&context, Some(object), None).await?;

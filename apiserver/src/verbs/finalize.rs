@@ -29,7 +29,12 @@ pub async fn finalize(
             Some(list) => new["spec"]["finalizers"] = list.clone(),
             None => drop(new["spec"].as_object_mut().map(|spec| spec.remove("finalizers"))),
         }
-        Ok(new)
+        let errors = target.kind.validate_update(&new, old, &mut Vec::new());
+        if errors.is_empty() {
+            Ok(new)
+        } else {
+            Err(ApiError::invalid(&target.group_kind(), &target.name, errors))
+        }
     };
     change.run(api, modify).await
 }

@@ -18,6 +18,7 @@ spec:
   backoffLimit: 6
   completionMode: NonIndexed
   completions: 1
+  manualSelector: false
   parallelism: 1
   podReplacementPolicy: TerminatingOrFailed
   suspend: false

@@ -16,6 +16,6 @@ spec:
 #! spec.template.metadata.labels: Invalid value: {"app":"other"}: `selector` does not match template `labels`
 #! spec.template.spec.containers[0].image: Required value
 #! spec.template.spec.restartPolicy: Unsupported value: "Never": supported values: "Always"
-#! spec.template.spec.activeDeadlineSeconds: Forbidden: activeDeadlineSeconds in Deployment is not Supported
+#! spec.template.spec.activeDeadlineSeconds: Forbidden: activeDeadlineSeconds in ReplicaSet is not Supported
 #! spec.strategy.rollingUpdate.maxUnavailable: Invalid value: 0: may not be 0 when `maxSurge` is 0
 #! spec.progressDeadlineSeconds: Invalid value: 600: must be greater than minReadySeconds

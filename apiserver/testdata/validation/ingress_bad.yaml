@@ -10,6 +10,5 @@ spec:
       - {path: /, backend: {}}
 #! spec.rules[0].host: Invalid value: "10.1.1.1": must be a DNS name, not an IP address
 #! spec.rules[0].http.paths[0].path: Invalid value: "web": must be an absolute path
-#! spec.rules[0].http.paths[0].backend.service.port: Invalid value: {"name":"http","number":80}: cannot set both port name & port number
+#! spec.rules[0].http.paths[0].backend: Invalid value: "": cannot set both port name & port number
 #! spec.rules[0].http.paths[1].pathType: Required value: pathType must be specified
-#! spec.rules[0].http.paths[1].backend: Invalid value: "": resource or service backend is required

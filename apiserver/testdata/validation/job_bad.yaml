@@ -12,4 +12,4 @@ spec:
     spec: {containers: [{name: once, image: busybox}]}
 #! spec.parallelism: Invalid value: -1: must be greater than or equal to 0
 #! spec.completions: Required value: when completion mode is Indexed
-#! spec.template.spec.restartPolicy: Unsupported value: "Always": supported values: "OnFailure", "Never"
+#! spec.template.spec.restartPolicy: Required value: valid values: "OnFailure", "Never"

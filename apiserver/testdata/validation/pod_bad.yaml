@@ -43,20 +43,20 @@ spec:
 #! spec.volumes[0].hostPath: Forbidden: may not specify more than 1 volume type
 #! spec.volumes[1].secret.secretName: Required value
 #! spec.volumes[1].name: Invalid value: "Data": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')
-#! spec.containers[0].image: Invalid value: " nginx": must not have leading or trailing whitespace
 #! spec.containers[0].imagePullPolicy: Unsupported value: "Sometimes": supported values: "Always", "IfNotPresent", "Never"
+#! spec.containers[0].ports[0].name: Invalid value: "way-too-long-a-port-name": must be no more than 15 characters
+#! spec.containers[0].ports[0].containerPort: Invalid value: 99999: must be between 1 and 65535, inclusive
+#! spec.containers[0].ports[1].protocol: Unsupported value: "ICMP": supported values: "SCTP", "TCP", "UDP"
 #! spec.containers[0].env[0].name: Invalid value: "A=B": a valid environment variable name must consist only of printable ASCII characters other than '='
-#! spec.containers[0].env[1].valueFrom: Invalid value: "": may not be specified when `value` is not empty
 #! spec.containers[0].env[1].valueFrom.fieldRef.fieldPath: Invalid value: "spec.nothing": error converting fieldPath: field label not supported: spec.nothing
+#! spec.containers[0].env[1].valueFrom: Invalid value: "": may not be specified when `value` is not empty
+#! spec.containers[0].env[2].name: Required value
 #! spec.containers[0].env[2].valueFrom: Invalid value: "": must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`
 #! spec.containers[0].livenessProbe: Required value: must specify a handler type
 #! spec.containers[0].livenessProbe.periodSeconds: Invalid value: -1: must be greater than or equal to 0
 #! spec.containers[0].livenessProbe.successThreshold: Invalid value: 2: must be 1
 #! spec.containers[0].readinessProbe.httpGet.port: Invalid value: "HTTP!": must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)
 #! spec.containers[0].readinessProbe.httpGet.port: Invalid value: "HTTP!": must contain at least one letter (a-z)
-#! spec.containers[0].ports[0].name: Invalid value: "way-too-long-a-port-name": must be no more than 15 characters
-#! spec.containers[0].ports[0].containerPort: Invalid value: 99999: must be between 1 and 65535, inclusive
-#! spec.containers[0].ports[1].protocol: Unsupported value: "ICMP": supported values: "SCTP", "TCP", "UDP"
 #! spec.containers[1].image: Required value
 #! spec.containers[1].name: Duplicate value: "web"
 #! spec.restartPolicy: Unsupported value: "Sometimes": supported values: "Always", "OnFailure", "Never"
@@ -73,3 +73,4 @@ spec:
 #! spec.containers[0].resources.requests[odd]: Invalid value: "odd": must be a standard resource type or fully qualified
 #! spec.containers[0].resources.requests[odd]: Invalid value: "odd": must be a standard resource for containers
 #! spec.containers[0].resources.requests: Invalid value: "2": must be less than or equal to cpu limit of 1
+#! spec.containers[0].image: Invalid value: " nginx": must not have leading or trailing whitespace

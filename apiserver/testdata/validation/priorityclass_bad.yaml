@@ -3,4 +3,3 @@ kind: PriorityClass
 metadata: {name: system-mine}
 value: 2000000000
 #! metadata.name: Forbidden: priority class names with 'system-' prefix are reserved for system use only. error: system-mine is not a known system priority class
-#! value: Forbidden: maximum allowed value of a user defined priority is 1000000000

@@ -9,7 +9,6 @@ spec:
   - {port: 0, nodePort: 30000}
   - {port: 80, name: a, targetPort: "80"}
   - {port: 80, name: a}
-#! metadata.name: Invalid value: "1web": a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')
 #! spec.ports[0].name: Required value
 #! spec.ports[0].port: Invalid value: 0: must be between 1 and 65535, inclusive
 #! spec.ports[0].targetPort: Invalid value: 0: must be between 1 and 65535, inclusive

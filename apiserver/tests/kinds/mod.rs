@@ -236,3 +236,47 @@ async fn both_doors_refuse_unknown_fields_in_what_is_applied() {
     let scaled = component.patch::<Deployment>(&scale, &intent(&right)).await.expect_err("it is no Scale");
     assert_eq!(scaled.code(), Some(400));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ambiguous_ranges_pass_only_without_the_gate_and_stay_writable_with_it() {
+    const POLICIES: &str = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies";
+    let gate = "--feature-gates=StrictIPCIDRValidation=false";
+    let mut cluster = Cluster::start_with(async |_, _| vec![gate.to_owned()]).await;
+    let admin = cluster.admin();
+    let policy = |name: &str| json!({ "metadata": { "name": name }, "spec": { "ingress": [{ "from": [{ "ipBlock": { "cidr": "10.0.0.1/8" } }] }] } });
+    admin.post(POLICIES, &policy("old")).await.ok();
+    let loopback =
+        json!({ "metadata": { "name": "e" }, "subsets": [{ "addresses": [{ "ip": "::ffff:127.0.0.1" }] }] });
+    let refusal = admin.post("/api/v1/namespaces/default/endpoints", &loopback).await.failure();
+    assert!(refusal.contains("may not be in the loopback range"), "{refusal}");
+
+    cluster.flags = Vec::new();
+    cluster.restart_server().await;
+    let refusal = admin.post(POLICIES, &policy("new")).await.failure();
+    assert!(refusal.ends_with("must not have bits set beyond the prefix length"), "{refusal}");
+    admin
+        .patch(&format!("{POLICIES}/old"), MERGE, &json!({ "metadata": { "labels": { "a": "b" } } }))
+        .await
+        .ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_write_path_runs_the_rules_that_depend_on_the_request() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    let event = json!({ "metadata": { "name": "e" }, "type": "Normal" });
+    let refusal = admin.post("/apis/events.k8s.io/v1/namespaces/default/events", &event).await.failure();
+    assert!(refusal.ends_with("eventTime: Required value"), "{refusal}");
+    admin.post("/api/v1/namespaces/default/events", &event).await.ok();
+
+    let spec = json!({ "accessModes": ["ReadWriteOnce"], "capacity": { "storage": "1Gi" }, "nfs": { "server": "s", "path": "/" }, "persistentVolumeReclaimPolicy": "Recycle" });
+    let made =
+        admin.post("/api/v1/persistentvolumes", &json!({ "metadata": { "name": "v" }, "spec": spec })).await;
+    assert!(made.headers["warning"].to_str().expect("text").contains("Recycle reclaim policy is deprecated"));
+    let phase = json!({ "status": { "phase": "Available", "lastPhaseTransitionTime": null } });
+    let changed = admin.patch("/api/v1/persistentvolumes/v/status", MERGE, &phase).await.ok();
+    assert!(changed["status"]["lastPhaseTransitionTime"].is_string());
+
+    let namespace = json!({ "metadata": { "name": "default" }, "spec": { "finalizers": ["mine"] } });
+    assert_eq!(admin.put("/api/v1/namespaces/default/finalize", &namespace).await.code, 422);
+}

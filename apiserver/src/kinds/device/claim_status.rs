@@ -9,7 +9,7 @@ use super::{claim, class, naming};
 use crate::kinds::cursor::Cursor;
 use crate::kinds::storage::csi::driver_name;
 use crate::kinds::walk::{items, text};
-use crate::kinds::{names, node_selector};
+use crate::kinds::{conditions, lifecycle, names, node_selector};
 
 const CONSUMERS: usize = 256;
 const CONDITIONS: usize = 8;
@@ -19,6 +19,7 @@ const HARDWARE_ADDRESS_BYTES: usize = 128;
 
 /// Drops the reports about devices that are given back: the writer that deallocates need not know them.
 pub(super) fn prepare(new: &mut Value, old: &Value) {
+    lifecycle::keep_metadata(new, old);
     let now = allocated(new);
     let released: BTreeSet<_> = allocated(old).into_iter().filter(|device| !now.contains(device)).collect();
     if let Some(Value::Array(reports)) = new.pointer_mut("/status/devices") {
@@ -102,13 +103,9 @@ fn device_reference(device: Cursor) {
 
 fn report(report: Cursor) {
     device_reference(report);
-    report.at("conditions").list(CONDITIONS, |condition| {
-        condition.at("type").name(names::qualified);
-        condition.at("status").one_of(&["False", "True", "Unknown"]);
-        condition.at("observedGeneration").not_negative();
-        condition.require_all(&["lastTransitionTime", "reason"]);
-    });
-    report.at("conditions").unique("type");
+    if report.at("conditions").at_most_items(CONDITIONS) {
+        conditions::validate(report.at("conditions"));
+    }
     report.at("data").if_set(class::driver_data);
     let network = report.at("networkData");
     network.at("interfaceName").at_most_bytes(INTERFACE_NAME_BYTES);

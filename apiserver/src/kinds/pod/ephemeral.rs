@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use super::super::Part;
 use super::super::check::Errors;
+use super::super::cursor::judge_at;
 use super::super::walk::{child, items, keep, text};
+use super::annotations::MIRROR;
 use super::container;
 use crate::error::FieldError;
 
@@ -23,9 +25,9 @@ const FORBIDDEN: &[&str] = &[
     "resources",
     "resizePolicy",
     "restartPolicy",
+    "restartPolicyRules",
 ];
 const NOT_HERE: &str = "cannot be set for an Ephemeral Container";
-const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// The old pod with the new list.
 fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
@@ -46,7 +48,7 @@ fn validate(new: &Value, old: &Value) -> Errors {
     let mut errors = Vec::new();
     if old["metadata"]["annotations"].get(MIRROR).is_some() {
         let detail = "static pods do not support ephemeral containers";
-        errors.push(FieldError::forbidden("", detail));
+        return vec![FieldError::forbidden("[]", detail)];
     }
     let list = items(new, "/spec/ephemeralContainers");
     for known in items(old, "/spec/ephemeralContainers") {
@@ -72,7 +74,13 @@ fn each(pod: &Value, errors: &mut Errors) {
     let targets = names.clone();
     for (index, container) in items(spec, "/ephemeralContainers").iter().enumerate() {
         let path = format!("spec.ephemeralContainers[{index}]");
-        container::one(container, &path, errors);
+        errors.extend(judge_at(container, &path, |container| {
+            container::one(container);
+            container
+                .at("volumeMounts")
+                .items()
+                .for_each(|mount| mount.forbid_all(&["subPath", "subPathExpr"], NOT_HERE));
+        }));
         let name = text(container, "/name");
         if !name.is_empty() && !names.insert(name) {
             errors.push(FieldError::duplicate(format!("{path}.name"), name));

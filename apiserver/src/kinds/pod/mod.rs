@@ -3,12 +3,15 @@
 //! [`defaults`] and [`validate`] work on a pod or on a template; [`update`] is what may change later, [`resize`] and
 //! [`ephemeral`] what may change through subresources of their own.
 
+mod annotations;
 mod container;
+mod container_status;
 pub(super) mod defaults;
 mod downward;
 pub(super) mod ephemeral;
 mod mount;
 mod pod_level;
+mod probe;
 mod projection;
 pub mod qos;
 pub(super) mod resize;
@@ -16,10 +19,12 @@ pub(super) mod resources;
 pub(super) mod scheduling;
 mod security;
 mod startup;
+mod status;
 mod sysctl;
 mod update;
 pub(super) mod validate;
 mod volume;
+pub(super) mod warnings;
 mod windows;
 
 pub use defaults::may_lack_defaults;
@@ -28,19 +33,21 @@ pub(crate) use update::protected_annotations;
 use serde_json::{Value, json};
 
 use super::Hooks;
-use super::check::Errors;
-use super::cursor::judge;
+
+use super::cursor::{Cursor, judge, judge_change};
 use super::fields::mirror;
-use super::walk::{int, items, keep, set, set_absent, text};
+use super::walk::{int, items, set, text};
 
 pub(super) const HOOKS: Hooks = Hooks {
     default: defaults::pod,
     prepare_create,
     prepare_update: |_, _| {},
-    prepare_status,
-    validate: validate_pod,
+    prepare_status: status::prepare,
+    validate: |pod| judge(pod, validate::pod),
     validate_update: update::validate,
-    validate_status: |new, old| update::validate_status(new, old),
+    validate_status: |new, old| {
+        [update::validate_status(new, old), judge_change(new, old, status::validate)].concat()
+    },
     fields,
     grace_seconds,
     ..Hooks::NONE
@@ -62,21 +69,19 @@ fn prepare_create(pod: &mut Value) {
     }
 }
 
-/// The class was decided on create; a writer that leaves it out does not take it away.
-fn prepare_status(new: &mut Value, old: &Value) {
-    if let (Some(status), Some(before)) = (new.get_mut("status"), old.pointer("/status/qosClass")) {
-        set_absent(status, "qosClass", before.clone());
-    }
-    if let (Some(metadata), Some(before)) = (new.get_mut("metadata"), old.get("metadata")) {
-        keep(metadata, before, "deletionTimestamp");
-    }
+pub(super) fn finish_create(pod: &mut Value) {
+    scheduling::merge_label_keys(pod);
+    annotations::copy_app_armor(pod);
 }
 
-fn validate_pod(pod: &Value) -> Errors {
-    let mut errors = Vec::new();
-    validate::spec(pod.get("spec").unwrap_or(&Value::Null), "spec", &mut errors);
-    errors.extend(judge(pod, volume::of_pod));
-    errors
+/// Rules that a pod outgrows: it is bound, debugged and annotated later.
+pub(super) fn validate_create(pod: Cursor) {
+    let spec = pod.at("spec");
+    spec.forbid_all(&["ephemeralContainers"], "cannot be set on create");
+    if !spec.at("schedulingGates").is_empty() {
+        spec.forbid_all(&["nodeName"], "cannot be set until all schedulingGates have been cleared");
+    }
+    annotations::match_fields(pod.at("metadata.annotations"), spec);
 }
 
 fn fields(pod: &Value) -> Vec<(&'static str, String)> {

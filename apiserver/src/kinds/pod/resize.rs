@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::super::Part;
 use super::super::check::Errors;
 use super::super::walk::{each_mut, items, keep, text};
-use super::{ephemeral, qos, validate};
+use super::{annotations, ephemeral, qos, validate};
 use crate::error::FieldError;
 
 pub(in crate::kinds) const PART: Part = Part { prepare, validate: validate_resize };
@@ -16,17 +16,18 @@ const POD_LEVEL: &str = "spec.resources";
 /// What can be changed while a container runs.
 const RESIZABLE: &[&str] = &["cpu", "memory"];
 
-/// The old pod with the new resources, container by container of the same name.
+/// The old pod with the new resources. A list with other containers stays as it was sent, and is refused.
 fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
     let mut pod = old.clone();
     for list in LISTS {
-        let wanted = items(new, &format!("/spec/{list}"));
+        if !container_names(new, list).eq(container_names(old, list)) {
+            keep(&mut pod["spec"], &new["spec"], list);
+        }
+        let mut wanted = items(new, &format!("/spec/{list}")).iter();
         each_mut(&mut pod, &format!("spec.{list}[]"), &mut |container| {
-            let same = wanted.iter().find(|given| text(given, "/name") == text(container, "/name"));
-            if let Some(given) = same {
-                keep(container, given, "resources");
-                keep(container, given, "resizePolicy");
-            }
+            let given = wanted.next().unwrap_or(&Value::Null);
+            keep(container, given, "resources");
+            keep(container, given, "resizePolicy");
         });
     }
     keep(&mut pod["spec"], &new["spec"], "resources");
@@ -34,7 +35,44 @@ fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
     *new = pod;
 }
 
+fn container_names<'p>(pod: &'p Value, list: &str) -> impl Iterator<Item = &'p str> + use<'p> {
+    items(pod, &format!("/spec/{list}")).iter().map(|container| text(container, "/name"))
+}
+
+/// Returns why the containers of the two pods cannot be compared, or why this pod cannot be resized at all.
+fn obstacle(new: &Value, old: &Value) -> Option<FieldError> {
+    if old["metadata"]["annotations"].get(annotations::MIRROR).is_some() {
+        return Some(FieldError::forbidden("[]", "static pods cannot be resized"));
+    }
+    if old["spec"]["os"]["name"] == "windows" {
+        return Some(FieldError::forbidden("[]", "windows pods cannot be resized"));
+    }
+    let running =
+        items(old, "/status/containerStatuses").iter().find(|status| status["state"]["running"].is_object());
+    if running.is_some_and(|status| status["resources"].is_null()) {
+        return Some(FieldError::forbidden("spec", "Pod running on node without support for resize"));
+    }
+    LISTS.iter().find_map(|list| {
+        if container_names(new, list).count() != container_names(old, list).count() {
+            return Some(FieldError::forbidden(
+                format!("spec.{list}"),
+                format!("{list} may not be added or removed on resize"),
+            ));
+        }
+        let index = container_names(new, list)
+            .zip(container_names(old, list))
+            .position(|(now, before)| now != before)?;
+        Some(FieldError::forbidden(
+            format!("spec.{list}[{index}].name"),
+            format!("{list} may not be renamed or reordered on resize"),
+        ))
+    })
+}
+
 fn validate_resize(new: &Value, old: &Value) -> Errors {
+    if let Some(error) = obstacle(new, old) {
+        return vec![error];
+    }
     let mut errors = Vec::new();
     let (class, before) = (qos::class(new), qos::class(old));
     if class != before {
@@ -52,6 +90,9 @@ fn validate_resize(new: &Value, old: &Value) -> Errors {
         let pairs = items(new, &format!("/spec/{list}")).iter().zip(items(old, &format!("/spec/{list}")));
         for (index, (now, before)) in pairs.enumerate() {
             let path = format!("spec.{list}[{index}].resources");
+            if now["resources"]["claims"] != before["resources"]["claims"] {
+                errors.push(FieldError::forbidden("spec", "only cpu and memory resources are mutable"));
+            }
             for side in ["requests", "limits"] {
                 changes(side, now, before, &path, &mut errors);
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use balsa_proto::meta::Quantity;
+use serde_json::json;
 
 use super::{container, pod_level};
 use crate::error::FieldError;
@@ -22,6 +23,7 @@ pub(super) fn validate(spec: Cursor) {
         container_claims(container.at("resources.claims"), &known);
     });
     pod_level::validate(spec);
+    spec.at("overhead").if_set(|overhead| amounts(overhead.holding(&json!({"limits": overhead.value}))));
 }
 
 pub(in crate::kinds) fn amounts(resources: Cursor) {

@@ -1,128 +1,155 @@
-//! Validation of what steers a pod to nodes: tolerations, affinity terms, spread constraints, gates.
+//! What steers a pod to nodes: tolerations, affinity terms, spread constraints and gates.
 
-use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::check::{Errors, named, one_of, range, value_named};
-use super::super::cursor::judge_at;
-use super::super::walk::{int, items, join, text};
-use super::super::{names, node_selector, selector};
-use crate::error::FieldError;
+use serde_json::{Value, json};
 
-const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
-const UNSATISFIABLE: &[&str] = &["DoNotSchedule", "ScheduleAnyway"];
+use crate::kinds::cursor::Cursor;
+use crate::kinds::walk::{each_mut, items, set};
+use crate::kinds::{names, node_selector, selector};
 
-pub(super) fn validate(spec: &Value, path: &str, errors: &mut Errors) {
-    for (index, toleration) in items(spec, "/tolerations").iter().enumerate() {
-        self::toleration(toleration, &format!("{path}.tolerations[{index}]"), errors);
+pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+pub(super) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+pub(super) const SIDES: [&str; 2] = ["podAffinity", "podAntiAffinity"];
+
+/// Turns the `matchLabelKeys` and `mismatchLabelKeys` of a new pod into requirements of its selectors (KEP-3633).
+pub(super) fn merge_label_keys(pod: &mut Value) {
+    let labels = pod["metadata"]["labels"].clone();
+    let mut merge = |term: &mut Value| {
+        let mut requirements = items(term, "/labelSelector/matchExpressions").to_vec();
+        for (keys, operator) in [("/matchLabelKeys", "In"), ("/mismatchLabelKeys", "NotIn")] {
+            for key in items(term, keys).iter().filter_map(Value::as_str) {
+                // A longer label is refused later. Copying it here could make a small request large.
+                let value = labels[key].as_str().filter(|value| value.len() <= names::LABEL_BYTES);
+                requirements
+                    .extend(value.map(|value| json!({"key": key, "operator": operator, "values": [value]})));
+            }
+        }
+        if term["labelSelector"].is_object() && !requirements.is_empty() {
+            set(&mut term["labelSelector"], "matchExpressions", requirements);
+        }
+    };
+    for side in SIDES {
+        each_mut(pod, &format!("spec.affinity.{side}.{REQUIRED}[]"), &mut merge);
+        each_mut(pod, &format!("spec.affinity.{side}.{PREFERRED}[].podAffinityTerm"), &mut merge);
     }
-    for (index, constraint) in items(spec, "/topologySpreadConstraints").iter().enumerate() {
-        spread(constraint, &format!("{path}.topologySpreadConstraints[{index}]"), errors);
-    }
-    if let Some(affinity) = spec.get("affinity") {
-        self::affinity(affinity, &join(path, "affinity"), errors);
-    }
-    for (index, gate) in items(spec, "/schedulingGates").iter().enumerate() {
-        named(gate, &format!("{path}.schedulingGates[{index}]"), "name", names::qualified, errors);
-    }
+    each_mut(pod, "spec.topologySpreadConstraints[]", &mut merge);
 }
 
-pub(in crate::kinds) fn toleration(toleration: &Value, path: &str, errors: &mut Errors) {
-    let (key, operator) = (text(toleration, "/key"), text(toleration, "/operator"));
-    if !key.is_empty() {
-        value_named(key, &join(path, "key"), names::qualified, errors);
-    }
-    if key.is_empty() && operator != "Exists" {
+pub(super) fn validate(spec: Cursor) {
+    spec.at("tolerations").items().for_each(toleration);
+    spread(spec.at("topologySpreadConstraints"));
+    spec.at("affinity").if_set(affinity);
+    spec.at("schedulingGates")
+        .set(usize::MAX, "name", |gate| gate.name_as(gate.text_of("name"), names::qualified));
+}
+
+pub(in crate::kinds) fn toleration(toleration: Cursor) {
+    let [key, operator, value, effect] =
+        ["key", "operator", "value", "effect"].map(|field| toleration.at(field));
+    key.optional_name(names::qualified);
+    if key.is_empty() && operator.text() != "Exists" {
         let detail =
             "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
-        errors.push(FieldError::invalid(join(path, "operator"), operator, detail));
+        operator.invalid_as(operator.text(), detail);
     }
-    let effect = text(toleration, "/effect");
-    if toleration.get("tolerationSeconds").is_some() && effect != "NoExecute" {
-        let detail = "effect must be 'NoExecute' when `tolerationSeconds` is set";
-        errors.push(FieldError::invalid(join(path, "effect"), effect, detail));
+    if toleration.has("tolerationSeconds") && effect.text() != "NoExecute" {
+        effect.invalid_as(effect.text(), "effect must be 'NoExecute' when `tolerationSeconds` is set");
     }
-    match operator {
-        "" | "Equal" => named(toleration, path, "value", names::label_value, errors),
-        "Exists" if !text(toleration, "/value").is_empty() => {
-            let detail = "value must be empty when `operator` is 'Exists'";
-            errors.push(FieldError::invalid(join(path, "operator"), text(toleration, "/value"), detail));
+    match operator.text() {
+        "" | "Equal" => operator.name_as(value.text(), names::label_value),
+        "Exists" if !value.is_empty() => {
+            operator.invalid_as(value.text(), "value must be empty when `operator` is 'Exists'")
         }
-        "Exists" => {}
-        other => errors.push(FieldError::not_supported(join(path, "operator"), other, &["Equal", "Exists"])),
+        _ => operator.one_of(&["Equal", "Exists"]),
     }
-    one_of(toleration, path, "effect", EFFECTS, errors);
-}
-
-fn spread(constraint: &Value, path: &str, errors: &mut Errors) {
-    let skew = int(constraint, "/maxSkew").unwrap_or(0);
-    if skew <= 0 {
-        errors.push(FieldError::invalid(join(path, "maxSkew"), skew, "must be greater than zero"));
-    }
-    if text(constraint, "/topologyKey").is_empty() {
-        errors.push(FieldError::required(join(path, "topologyKey"), "can not be empty"));
-    } else {
-        named(constraint, path, "topologyKey", names::qualified, errors);
-    }
-    match text(constraint, "/whenUnsatisfiable") {
-        "" => errors.push(FieldError::required(join(path, "whenUnsatisfiable"), "")),
-        _ => one_of(constraint, path, "whenUnsatisfiable", UNSATISFIABLE, errors),
-    }
-    if let Some(labels) = constraint.get("labelSelector") {
-        selector::validate(labels, &join(path, "labelSelector"), errors);
+    if !effect.is_empty() {
+        effect.one_of(&["NoSchedule", "PreferNoSchedule", "NoExecute"]);
     }
 }
 
-fn affinity(affinity: &Value, path: &str, errors: &mut Errors) {
-    if let Some(node) = affinity.get("nodeAffinity") {
-        node_affinity(node, &join(path, "nodeAffinity"), errors);
-    }
-    for side in ["podAffinity", "podAntiAffinity"] {
-        if let Some(terms) = affinity.get(side) {
-            pod_affinity(terms, &join(path, side), errors);
+fn spread(constraints: Cursor) {
+    let mut seen = BTreeMap::new();
+    for constraint in constraints.items() {
+        let (key, action) = (constraint.text_of("topologyKey"), constraint.text_of("whenUnsatisfiable"));
+        constraint.at("maxSkew").positive();
+        constraint.at("topologyKey").required_because("can not be empty");
+        constraint.at("whenUnsatisfiable").one_of(&["DoNotSchedule", "ScheduleAnyway"]);
+        if let Some(earlier) = seen.insert((key, action), constraint) {
+            earlier.at("{topologyKey, whenUnsatisfiable}").duplicate(format!("{{{key}, {action}}}"));
         }
+        if let Some(domains) = constraint.get("minDomains") {
+            domains.positive();
+            if action != "DoNotSchedule" {
+                domains.invalid(format!(
+                    "can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {action}"
+                ));
+            }
+        }
+        for policy in ["nodeAffinityPolicy", "nodeTaintsPolicy"] {
+            constraint.at(policy).optional_one_of(&["Honor", "Ignore"]);
+        }
+        label_keys(constraint);
+        constraint.at("labelSelector").check(selector::validate);
     }
 }
 
-fn node_affinity(node: &Value, path: &str, errors: &mut Errors) {
-    if let Some(hard) = node.get("requiredDuringSchedulingIgnoredDuringExecution") {
-        let path = join(path, "requiredDuringSchedulingIgnoredDuringExecution");
-        errors.extend(judge_at(hard, &path, node_selector::validate));
+fn affinity(affinity: Cursor) {
+    let node = affinity.at("nodeAffinity");
+    node.at(REQUIRED).if_set(node_selector::validate);
+    for preferred in node.at(PREFERRED).items() {
+        weight(preferred.at("weight"));
+        node_selector::term(preferred.at("preference"));
     }
-    for (index, soft) in items(node, "/preferredDuringSchedulingIgnoredDuringExecution").iter().enumerate() {
-        let path = format!("{path}.preferredDuringSchedulingIgnoredDuringExecution[{index}]");
-        range(soft, &path, "weight", (1, 100), errors);
-        errors.extend(judge_at(&soft["preference"], &join(&path, "preference"), node_selector::term));
-    }
-}
-
-fn pod_affinity(side: &Value, path: &str, errors: &mut Errors) {
-    for (index, term) in items(side, "/requiredDuringSchedulingIgnoredDuringExecution").iter().enumerate() {
-        pod_term(term, &format!("{path}.requiredDuringSchedulingIgnoredDuringExecution[{index}]"), errors);
-    }
-    for (index, soft) in items(side, "/preferredDuringSchedulingIgnoredDuringExecution").iter().enumerate() {
-        let path = format!("{path}.preferredDuringSchedulingIgnoredDuringExecution[{index}]");
-        range(soft, &path, "weight", (1, 100), errors);
-        pod_term(
-            soft.get("podAffinityTerm").unwrap_or(&Value::Null),
-            &join(&path, "podAffinityTerm"),
-            errors,
-        );
-    }
-}
-
-fn pod_term(term: &Value, path: &str, errors: &mut Errors) {
-    if text(term, "/topologyKey").is_empty() {
-        errors.push(FieldError::required(join(path, "topologyKey"), "can not be empty"));
-    } else {
-        named(term, path, "topologyKey", names::qualified, errors);
-    }
-    for field in ["labelSelector", "namespaceSelector"] {
-        if let Some(labels) = term.get(field) {
-            selector::validate(labels, &join(path, field), errors);
+    for side in SIDES.map(|side| affinity.at(side)) {
+        side.at(REQUIRED).items().for_each(pod_term);
+        for preferred in side.at(PREFERRED).items() {
+            weight(preferred.at("weight"));
+            pod_term(preferred.at("podAffinityTerm"));
         }
     }
-    let namespaces = items(term, "/namespaces").iter().filter_map(Value::as_str).enumerate();
-    namespaces.for_each(|(index, name)| {
-        value_named(name, &format!("{path}.namespaces[{index}]"), names::dns_label, errors);
-    });
+}
+
+fn weight(weight: Cursor) {
+    if !(1..=100).contains(&weight.int()) {
+        weight.invalid_as(weight.int(), "must be in the range 1-100");
+    }
+}
+
+fn pod_term(term: Cursor) {
+    term.at("labelSelector").check(selector::validate);
+    term.at("namespaceSelector").check(selector::validate);
+    term.at("namespaces")
+        .items()
+        .for_each(|name| term.at("namespace").name_as(name.text(), names::dns_label));
+    label_keys(term);
+    term.at("topologyKey").required_because("can not be empty");
+    term.at("topologyKey").name(names::qualified);
+}
+
+fn label_keys(term: Cursor) {
+    let (matching, differing, labels) =
+        (term.at("matchLabelKeys"), term.at("mismatchLabelKeys"), term.at("labelSelector"));
+    for keys in [matching, differing].into_iter().filter(|keys| !keys.is_empty()) {
+        if labels.is_set() {
+            keys.items().for_each(|key| key.name(names::qualified));
+        } else {
+            keys.forbidden("must not be specified when labelSelector is not set");
+        }
+    }
+    // In a pod each key is in the selector once, because it was merged. A second use is the client's own.
+    let (fixed, requirements) = (labels.at("matchLabels"), labels.at("matchExpressions"));
+    let mut used: BTreeSet<&str> = fixed.entries().map(|(key, _)| key).collect();
+    let repeated: BTreeSet<&str> =
+        requirements.items().map(|one| one.text_of("key")).filter(|key| !used.insert(key)).collect();
+    let differing: BTreeSet<&str> = differing.items().map(|key| key.text()).collect();
+    for (index, key) in matching.items().enumerate() {
+        if repeated.contains(key.text()) {
+            term.key(&index.to_string())
+                .invalid_as(key.text(), "exists in both matchLabelKeys and labelSelector");
+        }
+        if differing.contains(key.text()) {
+            key.invalid("exists in both matchLabelKeys and mismatchLabelKeys");
+        }
+    }
 }

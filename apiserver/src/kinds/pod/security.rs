@@ -5,7 +5,7 @@ use crate::kinds::cursor::Cursor;
 use crate::kinds::names;
 
 const PROFILE_TYPES: &[&str] = &["Localhost", "RuntimeDefault", "Unconfined"];
-const LARGEST_ID: i64 = i32::MAX as i64;
+pub(super) const LARGEST_ID: i64 = i32::MAX as i64;
 /// The longest path of Linux, without its final zero.
 const APP_ARMOR_NAME_BYTES: usize = 4095;
 
@@ -77,7 +77,7 @@ fn seccomp(profile: Cursor) {
     }
 }
 
-fn app_armor(profile: Cursor) {
+pub(super) fn app_armor(profile: Cursor) {
     let (kind, name) = (profile.at("type"), profile.at("localhostProfile"));
     match kind.text() {
         "" => kind.missing("type is required when appArmorProfile is set"),

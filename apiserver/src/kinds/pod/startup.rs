@@ -1,16 +1,22 @@
 //! Validation of fields that shape a container's start: restart rules, environment files and the overridden host name.
 
+use std::collections::BTreeMap;
+
 use super::super::cursor::Cursor;
 use super::super::names;
 use super::container;
+use crate::error::FieldError;
 
 pub(super) fn validate(spec: Cursor) {
     for list in ["containers", "initContainers"] {
         spec.at(list).items().for_each(restart_rules);
     }
+    let volumes = spec.at("volumes");
+    let is_empty_dir =
+        volumes.items().map(|volume| (volume.text_of("name"), volume.has("emptyDir"))).collect();
     container::visit(spec, |container| {
         for variable in container.at("env").items() {
-            variable.at("valueFrom").at("fileKeyRef").if_set(|source| env_file(spec, source));
+            variable.at("valueFrom").at("fileKeyRef").if_set(|source| env_file(source, &is_empty_dir));
         }
     });
     spec.at("hostnameOverride").if_set(|name| {
@@ -40,11 +46,14 @@ fn restart_rules(container: Cursor) {
     });
 }
 
-fn env_file(spec: Cursor, source: Cursor) {
+fn env_file(source: Cursor, is_empty_dir: &BTreeMap<&str, bool>) {
     source.at("key").required_name(names::environment_variable);
-    let (name, path, volumes) = (source.at("volumeName"), source.at("path"), spec.at("volumes"));
-    if name.required() && !volumes.items().any(|it| it.text_of("name") == name.text() && it.has("emptyDir")) {
-        name.invalid("referenced volume must be of type emptyDir");
+    let (name, path) = (source.at("volumeName"), source.at("path"));
+    name.required_name(names::dns_label);
+    match is_empty_dir.get(name.text()) {
+        None => name.report(FieldError::not_found(name.path(), name.text())),
+        Some(false) => name.invalid("referenced volume must be of type emptyDir"),
+        Some(true) => {}
     }
     if path.required() && path.text().split('/').any(|part| part == "..") {
         path.invalid("must not contain '..'");

@@ -39,6 +39,14 @@ pub(super) fn of_pod(pod: Cursor) {
     }
     for volume in volumes.items() {
         volume.at("image").if_set(|image| image.require_all(&["reference"]));
+        if pod.at("spec.serviceAccountName").is_empty() {
+            for source in volume.at("projected.sources").items() {
+                source.forbid_all(
+                    &["serviceAccountToken"],
+                    "must not be specified when serviceAccountName is not set",
+                );
+            }
+        }
         let claim = volume.at("persistentVolumeClaim.claimName");
         if made.contains(claim.text()) {
             claim.invalid("must not reference a PVC that gets created for an ephemeral volume");

@@ -6,13 +6,14 @@ use super::{class, csi, volume};
 use crate::kinds::check::all_immutable;
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::walk::set;
-use crate::kinds::{Hooks, names};
+use crate::kinds::{Hooks, lifecycle, names};
 
 /// Stock's bound for the message of an error.
 const MESSAGE_BYTES: usize = 1024;
 
 pub(in crate::kinds) const HOOKS: Hooks = Hooks {
     prepare_create: |object| set(object, "status", json!({"attached": false})),
+    prepare_status: lifecycle::keep_metadata,
     validate: |object| judge(object, |object| spec(object.at("spec"))),
     validate_update: |new, old| all_immutable(new, old, &["/spec"]),
     validate_status: |new, _| judge(new, |new| status(new.at("status"))),

@@ -2,11 +2,23 @@
 
 use serde_json::{Value, json};
 
+use crate::error::FieldError;
 use crate::kinds::amounts::to_thousandths;
-use crate::kinds::cursor::{Cursor, judge};
+use crate::kinds::check::IMMUTABLE;
+use crate::kinds::cursor::{Cursor, judge, judge_change};
 use crate::kinds::default_rules::{Constant::*, Rule, fill};
-use crate::kinds::walk::{child, keep, remove, set, text};
-use crate::kinds::{Hooks, names, selector};
+use crate::kinds::walk::{child, keep, remove, set, set_absent, text};
+use crate::kinds::{Hooks, names, resource_names, selector};
+
+/// The older way to name a class.
+const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
+const RESIZE_STATES: &[&str] = &[
+    "ControllerResizeInProgress",
+    "ControllerResizeInfeasible",
+    "NodeResizeInProgress",
+    "NodeResizeInfeasible",
+    "NodeResizePending",
+];
 
 const MODES: &[&str] = &["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];
 const SOURCES: [&str; 2] = ["dataSource", "dataSourceRef"];
@@ -25,8 +37,10 @@ pub(in crate::kinds) const HOOKS: Hooks = Hooks {
             mirror_sources(child(new, "spec"));
         }
     },
+    prepare_status: |new, _| set_absent(child(new, "status"), "phase", "Pending"),
     validate: |claim| judge(claim, |claim| spec(claim.at("spec"))),
     validate_update: |new, old| judge(new, |new| update(new, old)),
+    validate_status: |new, old| judge_change(new, old, |new, _| status(new.at("status"))),
     ..Hooks::NONE
 };
 
@@ -56,7 +70,11 @@ pub(in crate::kinds) fn spec(spec: Cursor) {
     spec.at("storageClassName").optional_name(names::dns_subdomain);
     spec.at("volumeMode").optional_one_of(&["Block", "Filesystem"]);
     SOURCES.iter().for_each(|field| spec.at(field).if_set(data_source));
-    if let [Some(one), Some(other)] = SOURCES.map(|field| spec.get(field))
+    let namespace = spec.at("dataSourceRef.namespace");
+    namespace.optional_name(names::dns_label);
+    if !namespace.is_empty() && spec.has("dataSource") {
+        spec.invalid_as(json!({}), "may not be specified when dataSourceRef.namespace is specified");
+    } else if let [Some(one), Some(other)] = SOURCES.map(|field| spec.get(field))
         && ["apiGroup", "kind", "name"].iter().any(|field| one.text_of(field) != other.text_of(field))
     {
         spec.invalid_as(json!({}), "must match dataSourceRef");
@@ -88,18 +106,23 @@ fn update(new: Cursor, old: &Value) {
     if before.at("volumeName").is_empty() {
         keep(&mut masked, before.value, "volumeName");
     }
-    if !before.has("storageClassName") {
+    if names_class(new, old) {
         keep(&mut masked, before.value, "storageClassName");
     }
     if old.at("status.phase").text() == "Bound" {
         keep(&mut masked, before.value, "volumeAttributesClassName");
-        keep(&mut masked, before.value, "resources");
+        keep(
+            child(child(&mut masked, "resources"), "requests"),
+            &before.value["resources"]["requests"],
+            "storage",
+        );
     }
     if masked != *before.value {
         let detail = "spec is immutable after creation except resources.requests and volumeAttributesClassName \
                       for bound claims";
         spec.forbidden(detail);
     }
+    new.at("volumeMode").holding(&spec.value["volumeMode"]).unchanged(&before.value["volumeMode"]);
     // An expansion that failed can be taken back, but not down to the size that the volume has.
     let [size, former] = [&spec, &before].map(|spec| spec.at("resources.requests.storage"));
     if size.quantity() < former.quantity() && size.quantity() <= old.at("status.capacity.storage").quantity()
@@ -112,5 +135,47 @@ fn update(new: Cursor, old: &Value) {
         class.forbidden(&format!(
             "update to {to} is forbidden when status.currentVolumeAttributesClassName is not nil"
         ));
+    }
+}
+
+/// Whether the change may set `storageClassName`. The annotation is immutable, but its value may move to that field.
+fn names_class(new: Cursor, old: Cursor) -> bool {
+    let [now, before] =
+        [new.value, old.value].map(|claim| &claim["metadata"]["annotations"][CLASS_ANNOTATION]);
+    let class = &new.value["spec"]["storageClassName"];
+    let may_name = !old.has("spec.storageClassName") && (before.is_null() || before == class);
+    let is_moved = may_name && now.is_null();
+    let [now, before] = [now, before].map(|annotation| annotation.as_str().unwrap_or_default());
+    if now != before && !is_moved {
+        new.report(FieldError::invalid(format!("metadata.annotations.{CLASS_ANNOTATION}"), now, IMMUTABLE));
+    }
+    may_name
+}
+
+fn status(status: Cursor) {
+    let (states, allocated) = (status.at("allocatedResourceStatuses"), status.at("allocatedResources"));
+    status.at("capacity").entries().for_each(|(_, amount)| size(amount));
+    for (name, state) in states.entries() {
+        resource(states, name);
+        if !RESIZE_STATES.contains(&state.text()) {
+            states.report(FieldError::not_supported(states.path(), name, RESIZE_STATES));
+        }
+    }
+    for (name, amount) in allocated.entries() {
+        resource(allocated, name);
+        size(amount);
+    }
+}
+
+fn resource(list: Cursor, name: &str) {
+    list.name_as(name, names::qualified);
+    if names::qualified(name).is_empty() && resource_names::is_native(name) {
+        list.holding(&name.into()).one_of(&["storage"]);
+    }
+}
+
+fn size(amount: Cursor) {
+    if let Some(negative) = amount.quantity().filter(|amount| amount.is_negative()) {
+        amount.invalid_as(negative.value(), "must be a valid resource quantity");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::source::{self, Owner};
@@ -10,13 +11,18 @@ use crate::error::FieldError;
 use crate::kinds::amounts::to_thousandths;
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::default_rules::{Constant::*, Rule, fill};
-use crate::kinds::walk::{each_mut, remove, set, text};
+use crate::kinds::walk::{child, each_mut, keep, remove, set, set_absent, text};
 use crate::kinds::{Hooks, names, node_selector};
 
 /// Of several sources the first in this order counts, and the others are refused.
 const SOURCES: &str = "hostPath gcePersistentDisk awsElasticBlockStore glusterfs flocker nfs rbd quobyte cephfs iscsi \
     cinder fc flexVolume azureFile vsphereVolume photonPersistentDisk portworxVolume azureDisk scaleIO local \
     storageos csi";
+const PHASE_TIME: &str = "lastPhaseTransitionTime";
+const MOUNT_OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
+/// Sources that take no mount options from the annotation.
+const WITHOUT_OPTIONS: &[&str] =
+    &["hostPath", "flocker", "fc", "flexVolume", "portworxVolume", "scaleIO", "local", "storageos", "csi"];
 const CSI_SECRETS: &[&str] = &[
     "controllerPublishSecretRef",
     "controllerExpandSecretRef",
@@ -44,14 +50,34 @@ pub(in crate::kinds) const HOOKS: Hooks = Hooks {
         fill(volume, DEFAULTS);
         each_mut(volume, "spec", &mut |spec| fill(spec, source::DEFAULTS));
     },
-    prepare_create: |volume| set(volume, "status", json!({"phase": "Pending"})),
+    prepare_create: |volume| {
+        let status = json!({"phase": "Pending", PHASE_TIME: volume["metadata"]["creationTimestamp"]});
+        set(volume, "status", status);
+    },
+    prepare_status: |new, _| set_absent(child(new, "status"), "phase", "Pending"),
     validate: |volume| judge(volume, validate),
     validate_update: |new, old| judge(new, |new| update(new, &old["spec"])),
     ..Hooks::NONE
 };
 
+/// Notes when the phase changed, unless the client does so itself.
+pub(in crate::kinds) fn stamp_phase(new: &mut Value, old: &Value, now: Timestamp) {
+    let (status, before) = (child(new, "status"), &old["status"]);
+    if !status[PHASE_TIME].is_null() && status[PHASE_TIME] != before[PHASE_TIME] {
+        return;
+    }
+    if status["phase"] == before["phase"] {
+        keep(status, before, PHASE_TIME);
+    } else {
+        set(status, PHASE_TIME, now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string());
+    }
+}
+
 fn validate(volume: Cursor) {
-    let spec = volume.at("spec");
+    let (spec, annotations) = (volume.at("spec"), volume.at("metadata.annotations"));
+    if annotations.key(MOUNT_OPTIONS).is_set() && WITHOUT_OPTIONS.iter().any(|source| spec.has(source)) {
+        annotations.at(MOUNT_OPTIONS).forbidden("may not specify mount options for this volume type");
+    }
     modes_and_source(spec);
     let portal = spec.at("iscsi.targetportal").holding(spec.at("iscsi.targetPortal").value);
     source::iscsi_interface(spec.at("iscsi"), volume.at("metadata.name").text(), portal);

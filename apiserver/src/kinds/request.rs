@@ -1,0 +1,48 @@
+//! Rules that depend on the request as well as on the object: its verb, its API version, its time and the feature gates.
+
+use balsa_proto::flags::kubernetes::{Feature, Features};
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::check::Errors;
+use super::cursor::judge;
+use super::{Kind, address, event, ingress, job, pod, storage};
+
+impl Kind {
+    /// Derives fields from what mutating admission has left. Unlike `prepare_create`, it runs exactly once.
+    pub(crate) fn finish_create(&self, object: &mut Value) {
+        match (&*self.group, &*self.plural) {
+            ("", "pods") => pod::finish_create(object),
+            ("batch", "jobs") => job::generate_selector(object),
+            _ => {}
+        }
+    }
+
+    /// Sets the times in a status that the server maintains.
+    pub(crate) fn stamp_status(&self, new: &mut Value, old: &Value, now: Timestamp) {
+        if self.is("", "persistentvolumes") {
+            storage::volume::stamp_phase(new, old, now);
+        }
+    }
+
+    /// Completes the errors that the working kind has found. `self` is the requested version; `old` is absent on create.
+    pub(crate) fn refine_errors(
+        &self,
+        errors: &mut Errors,
+        new: &Value,
+        old: Option<&Value>,
+        features: Features,
+    ) {
+        match (&*self.group, &*self.plural, old) {
+            ("", "pods", None) => errors.extend(judge(new, pod::validate_create)),
+            ("networking.k8s.io", "ingresses", None) => errors.extend(judge(new, ingress::class_annotation)),
+            ("events.k8s.io", "events", _) => event::validate_grouped(new, old, errors),
+            _ => {}
+        }
+        let is_always_strict =
+            ["ipaddresses", "servicecidrs"].iter().any(|plural| self.is("networking.k8s.io", plural));
+        if !features.has(Feature::StrictIpCidrValidation) && !is_always_strict {
+            errors.retain(|error| !address::is_strict_only(error));
+        }
+    }
+}
