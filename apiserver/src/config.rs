@@ -253,10 +253,15 @@ fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
     if first == 0 || first > last { Err(refuse()) } else { Ok(first..=last) }
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "runs at the start, or just after a blocking thread has seen the file change"
+)]
 pub(crate) fn read(path: &Path) -> Result<String, ConfigError> {
     std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })
 }
 
+#[expect(clippy::disallowed_methods, reason = "/proc does not wait for a disk")]
 pub(crate) fn host_name() -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     name.trim().to_lowercase()

@@ -39,7 +39,9 @@ impl FollowedFiles {
                 () = tokio::time::sleep(limits::FILE_CHECK_INTERVAL) => {}
                 () = shutdown.cancelled() => return None,
             }
-            let now: Vec<Option<Stamp>> = self.paths.iter().map(|path| stamp(path)).collect();
+            let paths = self.paths.clone();
+            let look = move || paths.iter().map(|path| stamp(path)).collect::<Vec<_>>();
+            let now = shutdown.run_until_cancelled(tokio::task::spawn_blocking(look)).await?.ok()?;
             if now != self.seen {
                 self.seen = now;
                 return Some(());

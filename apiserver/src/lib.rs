@@ -5,6 +5,8 @@
 //! [`verbs`] → [`storage`] (one etcd Txn). Reads never touch etcd's values: they come from [`cache`], which
 //! only the store's watch feeds. What differs per kind is a row in [`kinds`].
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod error;
 pub mod request;
 pub mod serving;

@@ -54,6 +54,7 @@ impl Error {
 }
 
 /// Reads the file that a flag names.
+#[expect(clippy::disallowed_methods, reason = "runs at the start, or on a blocking thread")]
 pub(crate) fn read_file(flag: &'static str, path: &str) -> Result<String, Error> {
     std::fs::read_to_string(path).map_err(|error| Error::flag(flag, format!("cannot read {path}: {error}")))
 }

@@ -11,6 +11,8 @@
 //!
 //! A controller at its fixpoint plans nothing that writes: `testing/settle.rs` proves it for each of them.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod args;
 pub mod catalog;
 pub mod error;

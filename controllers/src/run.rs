@@ -43,6 +43,7 @@ pub struct LeaderElection {
 
 impl LeaderElection {
     /// The identity is this host and process, as the stock components do it: `host_uuid`.
+    #[expect(clippy::disallowed_methods, reason = "/proc does not wait for a disk")]
     pub fn new(namespace: String, name: String) -> Self {
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         Self {

@@ -7,6 +7,8 @@
 //! ```
 //! The proxy reads only the table, so it goes on serving while the apiserver is away.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 mod access;
 mod args;
 mod feeds;

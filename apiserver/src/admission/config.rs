@@ -148,6 +148,7 @@ fn logins(value: Value) -> Result<Logins, Vec<String>> {
 }
 
 /// A YAML file; JSON is YAML.
+#[expect(clippy::disallowed_methods, reason = "runs before the server starts")]
 fn parse<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, String> {
     let text =
         std::fs::read_to_string(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;

@@ -2,6 +2,11 @@
 //!
 //! Old files are named as the stock server names them, `audit-2026-01-31T12-00-00.000.log`, so that either goes on with the other's.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the log is opened at the start, and written on blocking threads"
+)]
+
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};

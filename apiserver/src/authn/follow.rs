@@ -117,6 +117,10 @@ impl Authenticator {
     }
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "runs at the start, or just after a blocking thread has seen the file change"
+)]
 pub fn read(path: &Path) -> Result<String, String> {
     std::fs::read_to_string(path).map_err(|why| format!("cannot read {}: {why}", path.display()))
 }

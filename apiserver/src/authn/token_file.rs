@@ -15,6 +15,10 @@ pub struct StaticTokens {
 }
 
 impl StaticTokens {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "runs at the start, or just after a blocking thread has seen the file change"
+    )]
     pub fn read(path: &Path) -> Result<StaticTokens, String> {
         let text =
             std::fs::read_to_string(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;

@@ -81,6 +81,10 @@ struct ConditionSection {
 }
 
 /// The chain that a file describes, or everything that is wrong with it.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "runs at the start, or just after a blocking thread has seen the file change"
+)]
 pub fn read(path: &Path) -> Result<Chain, Vec<String>> {
     let text = std::fs::read_to_string(path)
         .map_err(|why| vec![format!("cannot read {}: {why}", path.display())])?;

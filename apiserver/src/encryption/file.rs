@@ -88,6 +88,7 @@ pub fn digest(text: &[u8]) -> [u8; 32] {
 }
 
 impl Rules {
+    #[expect(clippy::disallowed_methods, reason = "runs before the server starts")]
     pub fn read(path: &Path) -> Result<Rules, String> {
         let text = std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
         let rules = Rules::parse(&text);

@@ -31,7 +31,7 @@ impl Reloader {
     /// Whether anything has changed.
     pub(super) async fn reload(&self) -> Result<bool, String> {
         let present = &self.encryption.0.rules;
-        let read = std::fs::read(&self.path).map_err(|error| error.to_string())?;
+        let read = tokio::fs::read(&self.path).await.map_err(|error| error.to_string())?;
         if file::digest(&read) == present.load().digest {
             return Ok(false);
         }

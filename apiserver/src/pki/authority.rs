@@ -114,6 +114,7 @@ impl Authority {
     }
 
     /// Loads the pair, and never creates one. The certificate file may be a bundle.
+    #[expect(clippy::disallowed_methods, reason = "the server itself never calls it")]
     pub fn open(cert_path: &Path, key_path: &Path) -> Result<Self, PkiError> {
         let read = |path: &Path| {
             std::fs::read_to_string(path).map_err(|source| PkiError::Read { path: path.to_owned(), source })

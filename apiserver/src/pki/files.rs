@@ -3,6 +3,8 @@
 //! A write goes to a temporary file with the final mode, is synced and renamed over the target, so a power
 //! cut leaves the old or the new content and a key is never readable by others, not even for a moment.
 
+#![expect(clippy::disallowed_methods, reason = "the server calls these only before it starts")]
+
 use std::fs;
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};

@@ -302,7 +302,7 @@ fn ensure_token_key(directory: &Path, ownership: &Ownership) -> Result<TokenKey,
         }
         return Ok(TokenKey { private_pem, public_pem });
     }
-    if public_path.exists() {
+    if files::read_if_there(&public_path)?.is_some() {
         return Err(PkiError::HalfPair { missing: private_path, present: public_path });
     }
     let key = authority::new_key("service accounts")?;

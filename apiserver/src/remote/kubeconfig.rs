@@ -136,6 +136,10 @@ struct User {
 }
 
 impl Kubeconfig {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "runs at the start, or just after a blocking thread has seen the file change"
+    )]
     fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let text = std::fs::read_to_string(path)
             .map_err(|source| KubeconfigError::Read { path: path.to_owned(), source })?;
@@ -233,6 +237,10 @@ impl File<'_> {
     }
 
     /// What a field says itself, or the file that its other form names.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "runs at the start, or just after a blocking thread has seen the file change"
+    )]
     fn bytes(
         &self,
         data: &Option<String>,

@@ -41,6 +41,7 @@ impl TracingArgs {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs before the server starts")]
 fn read(path: &Path) -> Result<TracingConfig, String> {
     parse(&std::fs::read_to_string(path).map_err(|error| error.to_string())?)
 }

@@ -39,6 +39,7 @@ impl ConfigFile {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs before the controllers start")]
 fn read(path: &str) -> Result<Map<String, Value>, String> {
     let mut text = String::new();
     let bytes = File::open(path).and_then(|file| file.take(CONFIG_FILE_BYTES + 1).read_to_string(&mut text));

@@ -114,7 +114,8 @@ impl Port {
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         peer: Peer,
     ) {
-        let trust = self.delegation.trust();
+        let port = self.clone();
+        let Ok(trust) = tokio::task::spawn_blocking(move || port.delegation.trust()).await else { return };
         let trust =
             trust.inspect_err(|error| warn!(%error, "no client certificate is accepted")).unwrap_or_default();
         let Ok(stream) = self.tls.acceptor(&trust).accept(stream).await else { return };

@@ -189,6 +189,7 @@ impl File {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs before the scheduler starts")]
 pub fn read(path: &Path) -> Result<String, String> {
     let mut text = String::new();
     let bytes =

@@ -53,6 +53,7 @@ struct ResourcesFile {
 
 impl Policy {
     /// The error is one sentence for the person who starts the server.
+    #[expect(clippy::disallowed_methods, reason = "runs before the server starts")]
     pub fn read(path: &Path) -> Result<Policy, String> {
         let text = std::fs::read_to_string(path)
             .map_err(|error| format!("failed to read file path {:?}: {error}", path.display().to_string()))?;
