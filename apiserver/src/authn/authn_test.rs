@@ -12,6 +12,9 @@ use serde_json::{Value, json};
 use super::{Authenticator, AuthnConfig, TokenKeys, impersonate};
 use crate::authz::fake::{FakeReader, now};
 use crate::authz::{Authorizer, bootstrap};
+use crate::cache::{CachedObject, Reader};
+use crate::error::ApiError;
+use crate::kinds::Kind;
 use crate::pki::{Pki, PkiOptions};
 use crate::request::User;
 
@@ -251,6 +254,31 @@ fn token_requests_are_checked() {
     for (spec, expected) in table {
         assert_eq!(token(&world, spec).expect_err("refused"), expected);
     }
+}
+
+#[test]
+fn an_account_that_cannot_be_read_is_not_reported_as_absent() {
+    struct Damaged;
+    impl Reader for Damaged {
+        fn get(&self, _: &Kind, _: &str, _: &str) -> Option<Arc<CachedObject>> {
+            None
+        }
+        fn list(&self, _: &Kind, _: &str) -> Vec<Arc<CachedObject>> {
+            Vec::new()
+        }
+        fn version(&self, _: &Kind) -> u64 {
+            1
+        }
+        fn complete(&self, _: &Kind) -> Result<(), ApiError> {
+            Err(ApiError::internal("an object cannot be read"))
+        }
+    }
+    let pki = world().pki;
+    let authenticator =
+        Authenticator::new(config(pki.ca_pem(), &pki.token_key().private_pem), Arc::new(Damaged));
+    let answer =
+        authenticator.expect("authenticator").create_token("a", "bot", json!({"spec": {}}), Timestamp::now());
+    assert_eq!(answer.expect_err("no token").code(), 500);
 }
 
 #[test]
