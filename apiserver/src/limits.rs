@@ -211,6 +211,9 @@ pub const EVICTION_PAUSE: Duration = Duration::from_millis(500);
 pub const DISRUPTED_PODS: usize = 2000;
 /// A request waits no longer for its turn; stock value, a quarter of what it may take in all.
 pub const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a watch keeps its seats for sending its initial state. Well below [`QUEUE_TIMEOUT`], so that watches that their client
+/// does not read cannot starve the other users of a priority level.
+pub(crate) const WATCH_SEAT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Streams per HTTP/2 connection; stock value for the secure port.
 pub const HTTP2_STREAMS: u32 = 1000;
 /// A client that has not finished its TLS handshake by then is dropped.

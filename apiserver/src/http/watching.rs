@@ -343,7 +343,7 @@ mod tests {
         let _last = start().await.expect("the place of the one that was sent");
         assert!(start().await.is_err());
 
-        tokio::time::sleep(limits::REQUEST_TIMEOUT * 2).await;
+        tokio::time::sleep(limits::QUEUE_TIMEOUT / 2).await;
         assert!(start().await.is_ok(), "nobody has read, and yet there are places");
     }
 }

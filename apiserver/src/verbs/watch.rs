@@ -171,14 +171,14 @@ pub(crate) fn from_state(
     Ok(watcher)
 }
 
-/// Holds the place of a watch while it sends its initial state. A client that does not read keeps it no longer than any request
-/// may take.
+/// Holds the place of a watch while it sends its initial state. A client that does not read gives it back before the requests
+/// that wait for it time out.
 fn until_sent(place: Arc<Place>) -> DropGuard {
     let sent = CancellationToken::new();
     let until = sent.clone().cancelled_owned();
     tokio::spawn(async move {
         // Both ends give it back.
-        let _ = tokio::time::timeout(limits::REQUEST_TIMEOUT, until).await;
+        let _ = tokio::time::timeout(limits::WATCH_SEAT_TIMEOUT, until).await;
         drop(place);
     });
     sent.drop_guard()
