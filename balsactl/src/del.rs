@@ -5,12 +5,12 @@ use balsa_proto::etcd::etcdserverpb::DeleteRangeRequest;
 use super::failure::Failure;
 use super::flags::Flags;
 use super::get::{Spread, keys};
-use super::{Answer, connect, print};
+use super::{Answer, connect, print, raw_word};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The key, and where the range ends
-    #[arg(value_name = "KEY RANGE_END")]
+    #[arg(value_name = "KEY RANGE_END", value_parser = raw_word::parser())]
     pub keys: Vec<String>,
     /// Delete keys with matching prefix
     #[arg(long)]

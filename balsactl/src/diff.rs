@@ -14,6 +14,7 @@ use super::connect::{self, Connection};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::json_patch::{self, Step};
+use super::raw_word;
 use super::readable::{Readable, ValueFlags, printable};
 use super::say;
 
@@ -26,7 +27,7 @@ pub struct Args {
     /// The newer revision; 0 is now
     to: i64,
     /// Only keys that begin with this
-    #[arg(default_value = "", hide_default_value = true)]
+    #[arg(default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     prefix: String,
     /// Only which keys changed, and how
     #[arg(long)]
@@ -98,7 +99,7 @@ impl Listing {
     fn new(prefix: &str, revision: i64) -> Self {
         let (next, end) = match prefix {
             "" => (vec![0].into(), vec![0].into()),
-            prefix => (prefix.to_owned().into(), prefix_end(prefix.as_bytes()).into()),
+            prefix => (raw_word::bytes(prefix).into(), prefix_end(&raw_word::bytes(prefix)).into()),
         };
         Self { next, end, revision, page: Default::default(), more: true }
     }

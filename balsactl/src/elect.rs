@@ -8,7 +8,7 @@ use super::failure::Failure;
 use super::flags::Flags;
 use super::session::Session;
 use super::turn::Place;
-use super::{Answer, connect, print, signal};
+use super::{Answer, connect, print, raw_word, signal};
 
 /// As stock's sessions live by default.
 const TTL_SECONDS: i64 = 60;
@@ -16,7 +16,7 @@ const TTL_SECONDS: i64 = 60;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The election, and what to propose
-    #[arg(value_name = "ELECTION-NAME [PROPOSAL]")]
+    #[arg(value_name = "ELECTION-NAME [PROPOSAL]", value_parser = raw_word::parser())]
     words: Vec<String>,
     /// Observation mode
     #[arg(short, long)]
@@ -38,15 +38,16 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 
 async fn observe(flags: &Flags, name: &str) -> Result<(), Failure> {
     let mut client = ElectionClient::new(connect::patiently(flags).await?);
-    let request = LeaderRequest { name: name.to_owned().into() };
+    let request = LeaderRequest { name: raw_word::bytes(name).into() };
+    let mut stop = std::pin::pin!(signal::asked_to_stop());
     let mut leaders = tokio::select! {
         leaders = client.observe(request) => leaders?.into_inner(),
-        () = signal::asked_to_stop() => return Ok(()),
+        () = &mut stop => return Ok(()),
     };
     loop {
         let leader = tokio::select! {
             leader = leaders.message() => leader?,
-            () = signal::asked_to_stop() => return Ok(()),
+            () = &mut stop => return Ok(()),
         };
         let Some(leader) = leader else { return Err(Failure::error("elect: observer lost")) };
         let kvs: Vec<_> = leader.kv.into_iter().collect();
@@ -58,20 +59,25 @@ async fn observe(flags: &Flags, name: &str) -> Result<(), Failure> {
 async fn campaign(flags: &Flags, name: &str, proposal: &str) -> Result<(), Failure> {
     let connection = connect::patiently(flags).await?;
     let session = Session::open(flags, connection.clone(), TTL_SECONDS).await?;
+    let stop = signal::asked_to_stop();
     let mut place = Place::take(flags, connection, name, session.lease(), proposal).await?;
     let led = tokio::select! {
-        failed = lead(flags, &mut place) => failed,
+        led = lead(flags, &mut place, stop) => led,
         () = session.lost() => return Err(Failure::error("elect: session expired")),
-        () = signal::asked_to_stop() => Ok(()),
     };
-    place.leave(flags).await?;
-    session.close(flags).await?;
-    led
+    let released = place.release(flags, session).await;
+    led.and(released)
 }
 
-async fn lead(flags: &Flags, place: &mut Place) -> Result<(), Failure> {
-    place.turn().await?;
-    let response = place.look(flags).await?;
+/// A signal before the election is won is a failure.
+async fn lead(flags: &Flags, place: &mut Place, stop: impl Future<Output = ()>) -> Result<(), Failure> {
+    let mut stop = std::pin::pin!(stop);
+    let response = tokio::select! {
+        biased;
+        () = &mut stop => return Err(signal::canceled()),
+        response = place.acquire(flags) => response?,
+    };
     print(flags, &Answer::Get { response, value_only: false })?;
-    std::future::pending().await
+    stop.await;
+    Ok(())
 }

@@ -7,12 +7,12 @@ use super::display::decoded::{self, Parts};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::readable::ValueFlags;
-use super::{Answer, connect, print, say};
+use super::{Answer, connect, print, raw_word, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The key, and where the range ends
-    #[arg(value_name = "KEY RANGE_END")]
+    #[arg(value_name = "KEY RANGE_END", value_parser = raw_word::parser())]
     pub keys: Vec<String>,
     /// Linearizable(l) or Serializable(s)
     #[arg(long, default_value = "l")]
@@ -129,19 +129,18 @@ pub fn keys(args: &[String], spread: Spread, usage: &str) -> Result<(Vec<u8>, Ve
         let text = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
         return Err(Failure::bad_args(text));
     }
-    match args {
-        [key] if spread.prefix && !key.is_empty() => {
-            Ok((key.clone().into_bytes(), prefix_end(key.as_bytes())))
-        }
+    let args: Vec<Vec<u8>> = args.iter().map(|word| raw_word::bytes(word)).collect();
+    match &args[..] {
+        [key] if spread.prefix && !key.is_empty() => Ok((key.clone(), prefix_end(key))),
         [key] if spread.prefix || spread.from_key => {
-            let key = if key.is_empty() { vec![0] } else { key.clone().into_bytes() };
+            let key = if key.is_empty() { vec![0] } else { key.clone() };
             Ok((key, vec![0]))
         }
-        [key] => Ok((key.clone().into_bytes(), Vec::new())),
+        [key] => Ok((key.clone(), Vec::new())),
         [_, _] if spread.prefix || spread.from_key => Err(Failure::bad_args(
             "too many arguments, only accept one argument when `--prefix` or `--from-key` is set",
         )),
-        [key, end] => Ok((key.clone().into_bytes(), end.clone().into_bytes())),
+        [key, end] => Ok((key.clone(), end.clone())),
         _ => Err(Failure::bad_args(usage)),
     }
 }

@@ -1,17 +1,61 @@
-//! Makes clap read flags as Go's flag packages do: `--prefix=true` beside `--prefix`, and values that begin with a dash.
+//! Makes clap read flags as Go's flag packages do: `--prefix=true` beside `--prefix`, values that begin with a dash, flags
+//! that are repeated, and flags before their subcommand.
+
+use std::ffi::OsString;
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, Command, CommandFactory, FromArgMatches};
 
 /// The command line of `T`, read Go's way.
 pub fn command<T: CommandFactory>() -> Command {
-    tame(T::command())
+    tame(T::command()).args_override_self(true)
 }
 
 /// For words that are not the process's own arguments.
 pub fn parse<T: CommandFactory + FromArgMatches>(words: Vec<String>) -> Result<T, clap::Error> {
+    parse_raw(words.into_iter().map(OsString::from).collect())
+}
+
+pub(crate) fn parse_raw<T: CommandFactory + FromArgMatches>(words: Vec<OsString>) -> Result<T, clap::Error> {
     let matches = command::<T>().try_get_matches_from(words)?;
     T::from_arg_matches(&matches)
+}
+
+/// Moves the flags that precede the last subcommand behind it, in their order. `words` begins with the program's name. A line
+/// that names no complete command stays as it is.
+pub(crate) fn flags_last(root: &Command, words: Vec<OsString>) -> Vec<OsString> {
+    let (mut command, mut known): (_, Vec<&Arg>) = (root, root.get_arguments().collect());
+    let mut rest = words.iter();
+    let (mut path, mut flags): (Vec<_>, Vec<_>) = (rest.next().into_iter().collect(), Vec::new());
+    let mut follows_flag = false;
+    while command.has_subcommands() {
+        let Some(word) = rest.next().filter(|word| *word != "--") else { return words };
+        if let Some(subcommand) = command.find_subcommand(word) {
+            command = subcommand;
+            known.extend(command.get_arguments());
+            path.push(word);
+            follows_flag = false;
+        } else if known.iter().any(|arg| takes_next_word(arg, word)) {
+            flags.extend([Some(word), rest.next()].into_iter().flatten());
+            follows_flag = false;
+        } else {
+            // A flag of a later subcommand is not known yet. The word after it is its value, unless that is a subcommand.
+            let is_flag = word.as_encoded_bytes().starts_with(b"-");
+            if !is_flag && !follows_flag {
+                return words;
+            }
+            flags.push(word);
+            follows_flag = is_flag;
+        }
+    }
+    path.into_iter().chain(flags).chain(rest).cloned().collect()
+}
+
+fn takes_next_word(arg: &Arg, word: &OsString) -> bool {
+    let names =
+        [arg.get_long().map(|long| format!("--{long}")), arg.get_short().map(|short| format!("-{short}"))];
+    let is_named = names.iter().flatten().any(|name| word == name.as_str());
+    is_named && arg.get_action().takes_values() && !arg.is_require_equals_set()
 }
 
 fn tame(command: Command) -> Command {

@@ -22,7 +22,7 @@ use super::connect::{self, Connection};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::readable::{Readable, ValueFlags, printable};
-use super::{say, watch, writer};
+use super::{raw_word, say, watch, writer};
 
 /// Revisions per question for times.
 const TIMES_PER_REQUEST: usize = 1_000;
@@ -32,7 +32,7 @@ const QUIET: Duration = Duration::from_millis(500);
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The key
-    #[arg(value_name = "KEY")]
+    #[arg(value_name = "KEY", value_parser = raw_word::parser())]
     name: String,
     /// At most so many versions, the newest (0 is all)
     #[arg(long, default_value_t = 0)]
@@ -57,7 +57,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         return Err(Failure::new(BAD_FEATURE, "history is printed as simple or json"));
     }
     let connection = connect::any(flags).await?;
-    let mut all = changes(flags, &connection, args.name.into_bytes().into()).await?;
+    let mut all = changes(flags, &connection, raw_word::bytes(&args.name).into()).await?;
     all.reverse();
     let changes = if args.limit > 0 { &all[..args.limit.min(all.len())] } else { &all };
     let revisions: Vec<i64> = changes.iter().map(|change| change.kv.mod_revision).collect();

@@ -5,13 +5,12 @@ use std::time::Duration;
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
 use clap::Subcommand;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
 use super::connect::Connection;
 use super::failure::{BAD_ARGS, BAD_CONNECTION, Failure};
 use super::flags::Flags;
 use super::put::lease_id;
+use super::renewals::Renewals;
 use super::{Answer, connect, print, say};
 
 #[derive(Debug, Subcommand)]
@@ -113,29 +112,23 @@ async fn list(flags: &Flags) -> Result<(), Failure> {
 
 /// Renews three times per time to live, until the lease is gone.
 async fn keep_alive(flags: &Flags, id: i64, once: bool) -> Result<(), Failure> {
-    let mut client = connected(flags).await?;
-    let (requests, stream) = mpsc::channel(1);
-    let request = pb::LeaseKeepAliveRequest { id };
-    // The channel is empty and its reader is at hand.
-    let _ = requests.send(request).await;
-    let mut responses = connect::ask(flags, client.lease_keep_alive(ReceiverStream::new(stream))).await?;
+    let mut renewals = Renewals::new(flags, connect::any(flags).await?, id);
+    let mut patience = flags.command_timeout;
     loop {
-        let response = tokio::time::timeout(flags.command_timeout, responses.message()).await;
-        let response = response.map_err(|_| Failure::deadline())??;
-        match response {
-            Some(response) if response.ttl > 0 => {
-                let ttl = response.ttl;
-                print(flags, &Answer::LeaseKeepAlive(response))?;
-                if once {
-                    return Ok(());
-                }
-                tokio::time::sleep(Duration::from_secs(ttl as u64) / 3).await;
-                let _ = requests.send(request).await;
-            }
-            _ if once => {
-                return Err(Failure::new(BAD_CONNECTION, balsa_store::error::Error::LeaseNotFound.text()));
-            }
-            _ => return say(format!("lease {id:016x} expired or revoked.\n")),
+        let response =
+            tokio::time::timeout(patience, renewals.renew()).await.map_err(|_| Failure::deadline())??;
+        if response.ttl <= 0 && once {
+            return Err(Failure::new(BAD_CONNECTION, balsa_store::error::Error::LeaseNotFound.text()));
         }
+        if response.ttl <= 0 {
+            return say(format!("lease {id:016x} expired or revoked.\n"));
+        }
+        let ttl = Duration::from_secs(response.ttl.unsigned_abs());
+        print(flags, &Answer::LeaseKeepAlive(response))?;
+        if once {
+            return Ok(());
+        }
+        tokio::time::sleep(ttl / 3).await;
+        patience = ttl.max(flags.command_timeout);
     }
 }

@@ -36,7 +36,9 @@ pub mod move_leader;
 pub mod offline;
 pub mod progress;
 pub mod put;
+mod raw_word;
 pub mod readable;
+mod renewals;
 pub mod report;
 pub mod role;
 pub mod session;
@@ -96,7 +98,9 @@ pub fn main() -> ExitCode {
 
 /// The whole program, with `decoder` for values that are not JSON.
 pub fn main_with(decoder: readable::Decoder) -> ExitCode {
-    let parsed = command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
+    let command = command();
+    let words = go_flags::flags_last(&command, std::env::args_os().collect());
+    let parsed = command.try_get_matches_from(words).and_then(|matches| Cli::from_arg_matches(&matches));
     let cli = match parsed {
         Ok(cli) => cli,
         Err(error) if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
@@ -166,6 +170,55 @@ pub fn say(text: impl AsRef<[u8]>) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
+    use std::ffi::OsString;
+    use std::os::unix::ffi::OsStringExt;
+
+    use super::*;
+
+    fn parse(line: &[u8]) -> Result<Cli, clap::Error> {
+        let words = [&b"balsactl"[..]].into_iter().chain(line.split(|byte| *byte == b' '));
+        let words =
+            go_flags::flags_last(&command(), words.map(|word| OsString::from_vec(word.to_vec())).collect());
+        Cli::from_arg_matches(&command().try_get_matches_from(words)?)
+    }
+
+    #[test]
+    fn flags_may_repeat_and_stand_before_the_subcommand() {
+        let line = b"--endpoints a --user put --limit -1 --prefix -w json get k --limit=2 --endpoints b,c -w fields --prefix";
+        let Cli { flags, verb: Verb::Get(get) } = parse(line).unwrap() else { panic!("it is a get") };
+        assert_eq!(flags.endpoints, ["a", "b", "c"]);
+        assert_eq!((flags.user.as_deref(), flags.write_out.as_str()), (Some("put"), "fields"));
+        assert_eq!((get.keys, get.limit, get.prefix), (vec!["k".to_owned()], 2, true));
+
+        let nested = parse(b"--keys lease --hex timetolive 1").unwrap();
+        assert!(nested.flags.hex);
+        assert!(matches!(nested.verb, Verb::Lease { verb: lease::Verb::Timetolive { keys: true, .. } }));
+        assert_eq!(parse(b"--nope get k").unwrap_err().kind(), ErrorKind::UnknownArgument);
+        assert_eq!(parse(b"nope get k").unwrap_err().kind(), ErrorKind::InvalidSubcommand);
+    }
+
+    #[test]
+    fn keys_values_and_commands_may_hold_any_bytes() {
+        let Verb::Put(args) = parse(b"put k\xff \xc3").unwrap().verb else { panic!("it is a put") };
+        let request = put::request(args, false).unwrap();
+        assert_eq!((&request.key[..], &request.value[..]), (&b"k\xff"[..], &b"\xc3"[..]));
+        let Verb::Get(args) = parse(b"get --prefix k\xfe").unwrap().verb else { panic!("it is a get") };
+        assert_eq!(get::request(args).unwrap().range_end, &b"k\xff"[..]);
+        let lines: [&[u8]; 8] = [
+            b"del \xff",
+            b"watch \xff -- echo \xff",
+            b"lock \xff echo \xff -- \xff",
+            b"elect \xff \xff",
+            b"history \xff",
+            b"diff 1 2 \xff",
+            b"make-mirror --prefix \xff --dest-prefix \xfe there",
+            b"role grant-permission r read \xff",
+        ];
+        for line in lines {
+            assert!(parse(line).is_ok(), "{}", line.escape_ascii());
+        }
+    }
+
     #[test]
     fn the_command_line_is_well_formed() {
         super::command().debug_assert();

@@ -1,20 +1,24 @@
 //! `lock`: holds a named lock until a signal comes, or while a command runs.
+//!
+//! As in etcdctl, a signal fails the wait for the lock, and does not affect a command that runs.
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
 use std::process::ExitStatus;
 
 use super::failure::{BAD_ARGS, Failure};
 use super::flags::Flags;
 use super::session::Session;
 use super::turn::Place;
-use super::{Answer, connect, print, signal};
+use super::{Answer, connect, print, raw_word, signal};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The lock's name, and a command to run under it
-    #[arg(value_name = "LOCKNAME [EXEC-COMMAND ARG...]")]
+    #[arg(value_name = "LOCKNAME [EXEC-COMMAND ARG...]", value_parser = raw_word::parser())]
     words: Vec<String>,
     /// The command, after `--`, where it has flags of its own
-    #[arg(last = true, value_name = "EXEC-COMMAND ARG")]
+    #[arg(last = true, value_name = "EXEC-COMMAND ARG", value_parser = raw_word::parser())]
     rest: Vec<String>,
     /// Timeout for session
     #[arg(long, default_value_t = 10)]
@@ -28,32 +32,38 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     let command: Vec<String> = command.iter().chain(&args.rest).cloned().collect();
     let connection = connect::patiently(flags).await?;
     let session = Session::open(flags, connection.clone(), args.ttl).await?;
+    let stop = signal::asked_to_stop();
     let mut place = Place::take(flags, connection, name, session.lease(), "").await?;
     let done = tokio::select! {
-        done = hold(flags, &mut place, &command) => done,
+        done = hold(flags, &mut place, &command, stop) => done,
         () = session.lost() => return Err(Failure::error("session expired")),
-        () = signal::asked_to_stop() => Ok(()),
     };
-    place.leave(flags).await?;
-    session.close(flags).await?;
-    done
+    let released = place.release(flags, session).await;
+    done.and(released)
 }
 
-async fn hold(flags: &Flags, place: &mut Place, command: &[String]) -> Result<(), Failure> {
-    place.turn().await?;
-    let [program, args @ ..] = command else {
-        let response = place.look(flags).await?;
-        if response.kvs.is_empty() {
-            return Err(Failure::error("lock lost on init"));
-        }
-        print(flags, &Answer::Get { response, value_only: false })?;
-        return std::future::pending().await;
+async fn hold(
+    flags: &Flags,
+    place: &mut Place,
+    command: &[String],
+    stop: impl Future<Output = ()>,
+) -> Result<(), Failure> {
+    let mut stop = std::pin::pin!(stop);
+    let response = tokio::select! {
+        biased;
+        () = &mut stop => return Err(signal::canceled()),
+        response = place.acquire(flags) => response?,
     };
-    let ran = tokio::process::Command::new(program)
-        .args(args)
-        .env("ETCD_LOCK_KEY", String::from_utf8_lossy(place.key()).as_ref())
+    let [program, args @ ..] = command else {
+        print(flags, &Answer::Get { response, value_only: false })?;
+        stop.await;
+        return Ok(());
+    };
+    let ran = tokio::process::Command::new(raw_word::os_string(program))
+        .args(args.iter().map(|word| raw_word::os_string(word)))
+        .env("ETCD_LOCK_KEY", OsStr::from_bytes(place.key()))
         .env("ETCD_LOCK_REV", place.revision().to_string())
-        // Whoever loses the lock must not go on as if it had it.
+        // The command must not go on once the session, and with it the lock, is lost.
         .kill_on_drop(true)
         .status()
         .await;

@@ -22,7 +22,7 @@ use super::connect::Connection;
 use super::failure::Failure;
 use super::flags::{Flags, identity};
 use super::progress::Progress;
-use super::{connect, signal, watch};
+use super::{connect, raw_word, signal, watch};
 
 /// Keys per question while the base is copied.
 const PAGE: i64 = 1_000;
@@ -35,7 +35,7 @@ pub struct Args {
     #[arg(value_name = "DESTINATION")]
     words: Vec<String>,
     /// Key-value prefix to mirror
-    #[arg(long, default_value = "", hide_default_value = true)]
+    #[arg(long, default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     prefix: String,
     /// Specify the kv revision to start to mirror
     #[arg(long, default_value_t = 0)]
@@ -44,7 +44,7 @@ pub struct Args {
     #[arg(long, default_value_t = 128)]
     max_txn_ops: usize,
     /// Destination prefix to mirror a prefix to a different prefix in the destination cluster
-    #[arg(long, default_value = "", hide_default_value = true)]
+    #[arg(long, default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     dest_prefix: String,
     /// Mirror key-values to the root of the destination cluster
     #[arg(long)]
@@ -171,7 +171,7 @@ impl Mirror {
     fn range(&self) -> (Bytes, Bytes) {
         match self.from.as_str() {
             "" => (vec![0].into(), vec![0].into()),
-            prefix => (prefix.to_owned().into(), prefix_end(prefix.as_bytes()).into()),
+            prefix => (raw_word::bytes(prefix).into(), prefix_end(&raw_word::bytes(prefix)).into()),
         }
     }
 
@@ -270,8 +270,8 @@ impl Mirror {
     }
 
     fn renamed(&self, key: &[u8]) -> Bytes {
-        let rest = key.strip_prefix(self.from.as_bytes()).unwrap_or(key);
-        [self.to.as_bytes(), rest].concat().into()
+        let rest = key.strip_prefix(&raw_word::bytes(&self.from)[..]).unwrap_or(key);
+        [&raw_word::bytes(&self.to)[..], rest].concat().into()
     }
 
     fn put(&self, key: &[u8], value: Bytes) -> Request {

@@ -6,12 +6,12 @@ use balsa_proto::etcd::etcdserverpb::PutRequest;
 
 use super::failure::{BAD_ARGS, Failure, IO};
 use super::flags::Flags;
-use super::{Answer, connect, print};
+use super::{Answer, connect, print, raw_word};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The key and the value; `--` before a value that begins with a dash
-    #[arg(value_name = "KEY VALUE")]
+    #[arg(value_name = "KEY VALUE", value_parser = raw_word::parser())]
     pub key_value: Vec<String>,
     /// Lease ID (in hexadecimal) to attach to the key
     #[arg(long, default_value = "0")]
@@ -38,14 +38,14 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 pub fn request(args: Args, stdin_is_value: bool) -> Result<PutRequest, Failure> {
     let lease = lease_id(&args.lease)?;
     let usage = || Failure::new(BAD_ARGS, "put command needs 1 argument and input from stdin or 2 arguments");
-    let mut words = args.key_value.into_iter();
+    let mut words = args.key_value.iter().map(|word| raw_word::bytes(word));
     let key = words.next().ok_or_else(usage)?;
     let value = match words.next() {
         Some(_) if args.ignore_value => {
             return Err(Failure::bad_args("put command needs only 1 argument when 'ignore-value' is set"));
         }
         None if args.ignore_value => Vec::new(),
-        Some(value) => value.into_bytes(),
+        Some(value) => value,
         None if stdin_is_value => read_stdin()?.ok_or_else(usage)?,
         None => return Err(usage()),
     };

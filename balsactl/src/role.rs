@@ -10,7 +10,7 @@ use clap::Subcommand;
 use super::display::simple::interval;
 use super::failure::Failure;
 use super::flags::Flags;
-use super::{Answer, connect, print};
+use super::{Answer, connect, print, raw_word};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -37,14 +37,14 @@ pub enum Verb {
     /// Grants a key to a role
     GrantPermission {
         /// The role, `read`, `write` or `readwrite`, and the keys
-        #[arg(value_name = "ROLE TYPE KEY [ENDKEY]")]
+        #[arg(value_name = "ROLE TYPE KEY [ENDKEY]", value_parser = raw_word::parser())]
         words: Vec<String>,
         #[command(flatten)]
         spread: Spread,
     },
     /// Revokes a key from a role
     RevokePermission {
-        #[arg(value_name = "ROLE KEY [ENDKEY]")]
+        #[arg(value_name = "ROLE KEY [ENDKEY]", value_parser = raw_word::parser())]
         words: Vec<String>,
         #[command(flatten)]
         spread: Spread,
@@ -163,15 +163,16 @@ fn range(words: &[String], spread: Spread) -> Result<(Vec<u8>, Vec<u8>), Failure
     if prefix && from_key {
         return Err(Failure::bad_args("--from-key and --prefix flags are mutually exclusive"));
     }
-    match words {
+    let words: Vec<Vec<u8>> = words.iter().map(|word| raw_word::bytes(word)).collect();
+    match &words[..] {
         [_, _, ..] if prefix => Err(Failure::bad_args("unexpected endkey argument with --prefix flag")),
         [_, _, ..] if from_key => Err(Failure::bad_args("unexpected endkey argument with --from-key flag")),
-        [key, end, ..] => Ok((key.clone().into_bytes(), end.clone().into_bytes())),
+        [key, end, ..] => Ok((key.clone(), end.clone())),
         // The empty key is not a key: everything begins at the smallest one.
         [key] if key.is_empty() && (prefix || from_key) => Ok((vec![0], vec![0])),
-        [key] if prefix => Ok((key.clone().into_bytes(), prefix_end(key.as_bytes()))),
-        [key] if from_key => Ok((key.clone().into_bytes(), vec![0])),
-        [key] => Ok((key.clone().into_bytes(), Vec::new())),
+        [key] if prefix => Ok((key.clone(), prefix_end(key))),
+        [key] if from_key => Ok((key.clone(), vec![0])),
+        [key] => Ok((key.clone(), Vec::new())),
         [] => Err(grant_usage()),
     }
 }

@@ -4,33 +4,33 @@ use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
-use tokio::sync::{mpsc, watch};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::connect::{self, Connection};
 use super::failure::Failure;
 use super::flags::Flags;
+use super::renewals::Renewals;
 
 pub struct Session {
-    client: LeaseClient<Connection>,
     lease: i64,
     lost: watch::Receiver<bool>,
 }
 
 impl Session {
     pub async fn open(flags: &Flags, connection: Connection, ttl: i64) -> Result<Self, Failure> {
-        let mut client = LeaseClient::new(connection);
+        let mut client = LeaseClient::new(connection.clone());
         let request = pb::LeaseGrantRequest { ttl, id: 0 };
+        let asked_at = Instant::now();
         let granted = connect::ask(flags, client.lease_grant(request)).await?;
         let (sender, lost) = watch::channel(false);
-        let renewing = client.clone();
+        let renewals = Renewals::new(flags, connection, granted.id);
         tokio::spawn(async move {
-            // It ends when the lease is gone or nobody answers: both mean that the session is lost.
-            let _ = renew(renewing, granted.id, granted.ttl).await;
+            keep(renewals, asked_at, granted.ttl).await;
             // The session may be closed already, and then nobody listens.
             let _ = sender.send(true);
         });
-        Ok(Self { client, lease: granted.id, lost })
+        Ok(Self { lease: granted.id, lost })
     }
 
     pub fn lease(&self) -> i64 {
@@ -44,29 +44,22 @@ impl Session {
         let _ = lost.wait_for(|lost| *lost).await;
     }
 
-    /// Gives the lease back, and with it the keys that hang on it.
-    pub async fn close(mut self, flags: &Flags) -> Result<(), Failure> {
+    /// Gives the lease back, and with it the keys that hang on it. It connects anew, since the first member may be gone.
+    pub async fn close(self, flags: &Flags) -> Result<(), Failure> {
         let request = pb::LeaseRevokeRequest { id: self.lease };
-        connect::ask(flags, self.client.lease_revoke(request)).await.map(drop)
+        let mut client = LeaseClient::new(connect::any(flags).await?);
+        connect::ask(flags, client.lease_revoke(request)).await.map(drop)
     }
 }
 
-/// Three times per time to live, for as long as the server says that the lease lives.
-async fn renew(mut client: LeaseClient<Connection>, id: i64, ttl: i64) -> Result<(), tonic::Status> {
-    let request = pb::LeaseKeepAliveRequest { id };
-    let (requests, stream) = mpsc::channel(1);
-    // The channel is empty and its reader is at hand.
-    let _ = requests.send(request).await;
-    let mut answers = client.lease_keep_alive(ReceiverStream::new(stream)).await?.into_inner();
-    let patience = Duration::from_secs(ttl.max(1) as u64);
-    while let Ok(Some(answer)) =
-        tokio::time::timeout(patience, answers.message()).await.map_err(|_| tonic::Status::cancelled(""))?
-    {
-        if answer.ttl <= 0 {
-            break;
-        }
-        tokio::time::sleep(patience / 3).await;
-        let _ = requests.send(request).await;
+/// Renews three times per time to live. Returns once the lease is gone, or may have expired without an answer.
+async fn keep(mut renewals: Renewals, mut asked_at: Instant, mut ttl_seconds: i64) {
+    while ttl_seconds > 0 {
+        let ttl = Duration::from_secs(ttl_seconds.unsigned_abs());
+        let expiry = asked_at + ttl;
+        tokio::time::sleep_until(asked_at + ttl / 3).await;
+        asked_at = Instant::now();
+        let Ok(Ok(answer)) = tokio::time::timeout_at(expiry, renewals.renew()).await else { return };
+        ttl_seconds = answer.ttl;
     }
-    Ok(())
 }

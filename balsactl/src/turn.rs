@@ -18,6 +18,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::connect::{self, Connection};
 use super::failure::Failure;
 use super::flags::Flags;
+use super::raw_word;
+use super::session::Session;
 
 pub struct Place {
     kv: KvClient<Connection>,
@@ -37,12 +39,12 @@ impl Place {
         lease: i64,
         value: &str,
     ) -> Result<Self, Failure> {
-        let prefix = Bytes::from(format!("{name}/"));
-        let key = Bytes::from(format!("{name}/{lease:x}"));
+        let prefix = Bytes::from(raw_word::bytes(&format!("{name}/")));
+        let key = Bytes::from(raw_word::bytes(&format!("{name}/{lease:x}")));
         let mut kv = connect::kv(flags, connection.clone());
         let put = pb::PutRequest {
             key: key.clone(),
-            value: Bytes::copy_from_slice(value.as_bytes()),
+            value: raw_word::bytes(value).into(),
             lease,
             ..pb::PutRequest::default()
         };
@@ -116,6 +118,19 @@ impl Place {
     pub async fn look(&mut self, flags: &Flags) -> Result<pb::RangeResponse, Failure> {
         let request = pb::RangeRequest { key: self.key.clone(), ..pb::RangeRequest::default() };
         connect::ask(flags, self.kv.range(request)).await
+    }
+
+    /// Waits for the turn, and returns the key. The key is gone if its lease ended meanwhile, and then the turn is not its own.
+    pub(crate) async fn acquire(&mut self, flags: &Flags) -> Result<pb::RangeResponse, Failure> {
+        self.turn().await?;
+        let response = self.look(flags).await?;
+        if response.kvs.is_empty() { Err(Failure::error("session expired")) } else { Ok(response) }
+    }
+
+    /// Leaves the queue and closes the session. Either one deletes the key.
+    pub(crate) async fn release(mut self, flags: &Flags, session: Session) -> Result<(), Failure> {
+        let left = self.leave(flags).await;
+        left.or(session.close(flags).await)
     }
 
     /// Leaves the queue.

@@ -57,6 +57,8 @@ fn read_list<T>(input: &mut dyn BufRead, parse: fn(&str) -> Result<T, Failure>) 
 
 #[cfg(test)]
 mod tests {
+    use balsa_proto::etcd::etcdserverpb::request_op::Request;
+
     use super::*;
 
     #[test]
@@ -65,6 +67,13 @@ mod tests {
         let request = read(&mut text.as_bytes(), false).expect("parses");
         assert_eq!((request.compare.len(), request.success.len(), request.failure.len()), (2, 2, 1));
         assert_eq!(&request.compare[0].key[..], b"a b");
+    }
+
+    #[test]
+    fn an_operation_may_hold_any_bytes() {
+        let request = read(&mut "\nput \"\\x00ff\" \"\\xff\"\n\n\n".as_bytes(), false).expect("parses");
+        let Some(Request::RequestPut(put)) = &request.success[0].request else { panic!("it is a put") };
+        assert_eq!((&put.key[..], &put.value[..]), (&b"\0ff"[..], &b"\xff"[..]));
     }
 
     #[test]

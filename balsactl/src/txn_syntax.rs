@@ -1,12 +1,15 @@
 //! One line of a transaction: a compare (`mod("key") > "0"`), or an operation in the words of the command line.
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+
 use balsa_proto::etcd::etcdserverpb::compare::TargetUnion;
 use balsa_proto::etcd::etcdserverpb::request_op::Request;
 use balsa_proto::etcd::etcdserverpb::{Compare, RequestOp};
 use clap::Parser;
 
 use super::failure::{Failure, INVALID_INPUT};
-use super::{del, get, go_flags, put};
+use super::{del, get, go_flags, put, raw_word};
 
 #[derive(Debug, Parser)]
 #[command(no_binary_name = true)]
@@ -75,11 +78,11 @@ fn parts(text: &str) -> Result<Parts, Parts> {
 
 pub fn operation(line: &str) -> Result<RequestOp, Failure> {
     let bad = || invalid(format!("invalid txn compare request: {line}"));
-    let words = words(line).ok_or_else(bad)?;
+    let words: Vec<_> = words(line).ok_or_else(bad)?.iter().map(|word| raw_word::os_string(word)).collect();
     if words.len() < 2 {
         return Err(bad());
     }
-    let parsed = go_flags::parse::<Operation>(words).map_err(|error| {
+    let parsed = go_flags::parse_raw::<Operation>(words).map_err(|error| {
         // Which flag is wrong is worth a word; of an unknown operation, the line says all.
         if error.kind() != clap::error::ErrorKind::InvalidSubcommand {
             eprintln!("{error}");
@@ -101,7 +104,7 @@ pub fn words(line: &str) -> Option<Vec<String>> {
     while !rest.is_empty() {
         if rest.starts_with('"') {
             let (word, after) = quoted(rest)?;
-            words.push(String::from_utf8(word).ok()?);
+            words.push(raw_word::escape(OsStr::from_bytes(&word)));
             rest = after;
         } else if let Some(inner) = rest.strip_prefix('\'') {
             let (word, after) = inner.split_once('\'')?;

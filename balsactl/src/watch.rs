@@ -11,7 +11,7 @@ use tonic::Code;
 use super::failure::{Failure, INTERRUPTED};
 use super::flags::Flags;
 use super::get::{Spread, keys};
-use super::{Answer, connect, print, say, watch_exec, watch_interactive};
+use super::{Answer, connect, print, raw_word, say, watch_exec, watch_interactive};
 
 /// Before a broken connection is tried again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
@@ -19,10 +19,10 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// The key, and where the range ends; `ETCDCTL_WATCH_KEY` and `ETCDCTL_WATCH_RANGE_END` stand in for them
-    #[arg(value_name = "KEY RANGE_END")]
+    #[arg(value_name = "KEY RANGE_END", value_parser = raw_word::parser())]
     pub keys: Vec<String>,
     /// A command to run for each event
-    #[arg(last = true, value_name = "COMMAND")]
+    #[arg(last = true, value_name = "COMMAND", value_parser = raw_word::parser())]
     pub exec: Vec<String>,
     /// Interactive mode
     #[arg(short, long)]
@@ -45,7 +45,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     if args.interactive {
         return watch_interactive::run(flags).await;
     }
-    if args.exec.is_empty() && std::env::args().any(|word| word == "--") {
+    if args.exec.is_empty() && std::env::args_os().any(|word| word == "--") {
         return Err(Failure::bad_args("bad number of arguments (found separator --, but no commands)"));
     }
     let mut request = request(&args)?;
@@ -64,8 +64,8 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 pub fn request(args: &Args) -> Result<pb::WatchCreateRequest, Failure> {
     let mut words = args.keys.clone();
     if words.is_empty() {
-        words.extend(std::env::var("ETCDCTL_WATCH_KEY").ok());
-        words.extend(std::env::var("ETCDCTL_WATCH_RANGE_END").ok());
+        let given = ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"].into_iter().filter_map(std::env::var_os);
+        words.extend(given.map(|word| raw_word::escape(&word)));
     }
     if args.prefix && words.len() > 1 {
         return Err(Failure::bad_args("`range_end` and `--prefix` are mutually exclusive"));
@@ -105,6 +105,10 @@ async fn follow(flags: &Flags, request: &mut pb::WatchCreateRequest, exec: &[Str
             return Err(Broken::Connection);
         };
         let canceled = response.canceled;
+        // A watch from now that breaks before its first event must not skip the time until it is back.
+        if let Some(header) = response.header.filter(|_| response.created && request.start_revision == 0) {
+            request.start_revision = header.revision + 1;
+        }
         if let Some(last) = response.events.last().and_then(|event| event.kv.as_ref()) {
             request.start_revision = last.mod_revision + 1;
         }

@@ -10,7 +10,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::failure::{Failure, INTERRUPTED, INVALID_INPUT};
 use super::flags::Flags;
-use super::{connect, go_flags, txn_syntax, watch};
+use super::{connect, go_flags, raw_word, txn_syntax, watch};
 
 /// Commands to run for the events of each watch, by its id.
 type Commands = BTreeMap<i64, Vec<String>>;
@@ -85,7 +85,9 @@ fn understand(line: &str, commands: &mut Commands) -> Result<RequestUnion, Strin
             Err(format!("Invalid command {line} (command type or key is not provided)"))
         }
         Some("watch") => {
-            let parsed = go_flags::parse::<Line>(words[1..].to_vec());
+            let parsed = go_flags::parse_raw::<Line>(
+                words[1..].iter().map(|word| raw_word::os_string(word)).collect(),
+            );
             let args = parsed.map_err(|error| format!("Invalid command {line} ({error})"))?.args;
             let request = watch::request(&args);
             let mut request =

@@ -9,6 +9,7 @@
 mod cluster;
 mod ctl;
 mod ctl_more;
+mod ctl_signals;
 mod health;
 mod json;
 mod maintenance;

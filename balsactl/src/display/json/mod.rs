@@ -192,13 +192,13 @@ struct Op {
 
 #[derive(Serialize)]
 enum OpResponse {
-    #[serde(rename = "ResponseRange")]
+    #[serde(rename = "response_range")]
     Range(Get),
-    #[serde(rename = "ResponsePut")]
+    #[serde(rename = "response_put")]
     Put(Put),
-    #[serde(rename = "ResponseDeleteRange")]
+    #[serde(rename = "response_delete_range")]
     DeleteRange(Del),
-    #[serde(rename = "ResponseTxn")]
+    #[serde(rename = "response_txn")]
     Txn(Txn),
 }
 

@@ -47,7 +47,15 @@ pub fn differences_in_formats(ours: &Tool<'_>, stock: &Tool<'_>) -> Vec<String> 
     differences
 }
 
+/// The operations of `txn -w json` have their Go names in etcdctl 3.4, and their protobuf names since 3.5.
+const RENAMED: [(&str, &str); 3] = [
+    ("\"ResponseRange\"", "\"response_range\""),
+    ("\"ResponsePut\"", "\"response_put\""),
+    ("\"ResponseDeleteRange\"", "\"response_delete_range\""),
+];
+
 fn compare(command: &str, expected: &str, actual: &str, differences: &mut Vec<String>) {
+    let expected = RENAMED.iter().fold(expected.to_owned(), |text, (old, new)| text.replace(old, new));
     if actual != expected {
         differences.push(format!("$ {command}\nexpected:\n{expected}\nactual:\n{actual}"));
     }

@@ -45,6 +45,8 @@ const KEYS: &[&str] = &[
     "del",
     "txn << mod(\"a\") > \"1\"\nval(\"a\") = \"2\"\n\nput t \"x y\" --prev-kv\nget a --prefix\ndel nothing\n\nget a\n\n",
     "txn -w json << ver(\"a\") = \"9\"\n\nput t 1\n\nput t 2 --prev-kv\nget t\ndel t --prev-kv\n\n",
+    "--limit 1 --prefix=true get a --limit 2 --prefix",
+    "-w json get a -w simple",
     "txn -w fields << \n\nput t 1\nget t\ndel t\n\n\n",
     "txn -i << create(\"a\") < \"1\"\n\nput t 1\n\nget a\n\n",
     "txn << size(\"a\") = \"1\"\n\n\n\n",
