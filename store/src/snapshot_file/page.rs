@@ -145,6 +145,10 @@ impl<'a> Page<'a> {
         Some(Page { bytes, header: Header::decode(bytes)? })
     }
 
+    pub(super) fn size_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// `None` if the element points outside of the page.
     pub fn leaf(&self, index: usize) -> Option<Leaf<'a>> {
         let element = self.bytes.get(HEADER_BYTES + index * ELEMENT_BYTES..)?;

@@ -1,7 +1,8 @@
 //! Reads a bbolt file: its buckets in order, and each bucket's records in key order, one path of pages in memory.
 //!
 //! Every page is checked on the way: it is within the file, it is the page that it says it is, its elements stay within
-//! it, and keys ascend. A page that is reached twice would break the order of keys, so that a walk always ends.
+//! it, and keys ascend. Work and memory are bounded by the size of the file: a walk reads at most as many pages as the file has,
+//! and the elements of a page do not overlap.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -14,6 +15,8 @@ use super::page::{BRANCH, BUCKET_ELEMENT, BUCKET_HEADER_BYTES, HEADER_BYTES, LEA
 
 /// Levels of a tree: far more than 2^64 pages need.
 const MAX_DEPTH: usize = 32;
+/// etcd has about a dozen. Each is walked by itself, so their number multiplies the work that a damaged file can cause.
+const MAX_BUCKETS: usize = 256;
 /// The largest record with its page, as a bound on what a damaged file can make us allocate.
 const MAX_PAGE_BYTES: u64 = 1 << 30;
 
@@ -74,6 +77,9 @@ impl BoltFile {
                 0 => Root::Inline(inline.to_vec()),
                 page => Root::Page(page),
             };
+            if buckets.len() == MAX_BUCKETS {
+                return Err(FileError::Damaged { page: self.meta.root, what: "it has too many buckets" });
+            }
             buckets.push(Bucket { name: name.to_vec(), root });
             Ok(())
         })?;
@@ -102,7 +108,7 @@ impl BoltFile {
             take(flags, key, value)
         };
         match root {
-            Root::Page(id) => self.walk_page(*id, 0, take),
+            Root::Page(id) => self.walk_page(*id, 0, &mut self.data_bytes(), take),
             Root::Inline(bytes) => {
                 let damaged = FileError::Damaged { page: 0, what: "an inline bucket has no page" };
                 leaves(&Page::of(bytes).ok_or(damaged)?, 0, take)
@@ -110,12 +116,22 @@ impl BoltFile {
         }
     }
 
-    fn walk_page<E: From<FileError>>(&self, id: u64, depth: usize, take: Take<'_, E>) -> Result<(), E> {
+    /// `unread_bytes` is the part of the file that the walk has not read. The order of keys alone would not end a walk that
+    /// reaches the same empty leaves again and again.
+    fn walk_page<E: From<FileError>>(
+        &self,
+        id: u64,
+        depth: usize,
+        unread_bytes: &mut u64,
+        take: Take<'_, E>,
+    ) -> Result<(), E> {
         let damaged = |what| FileError::Damaged { page: id, what };
         if depth == MAX_DEPTH {
             return Err(damaged("the tree is too deep").into());
         }
         let bytes = self.page(id)?;
+        *unread_bytes =
+            unread_bytes.checked_sub(bytes.len() as u64).ok_or_else(|| damaged("it is reached twice"))?;
         let page = Page::of(&bytes).ok_or_else(|| damaged("it has no header"))?;
         if page.header.flags == LEAF {
             return leaves(&page, id, take);
@@ -125,7 +141,7 @@ impl BoltFile {
         }
         for index in 0..usize::from(page.header.count) {
             let (_, child) = page.branch(index).ok_or_else(|| damaged("an element is outside of it"))?;
-            self.walk_page(child, depth + 1, take)?;
+            self.walk_page(child, depth + 1, unread_bytes, take)?;
         }
         Ok(())
     }
@@ -152,9 +168,12 @@ impl BoltFile {
 }
 
 fn leaves<E: From<FileError>>(page: &Page<'_>, id: u64, take: Take<'_, E>) -> Result<(), E> {
+    let damaged = |what| FileError::Damaged { page: id, what };
+    let mut unused_bytes = page.size_bytes();
     for index in 0..usize::from(page.header.count) {
-        let damaged = FileError::Damaged { page: id, what: "an element is outside of it" };
-        let leaf = page.leaf(index).ok_or(damaged)?;
+        let leaf = page.leaf(index).ok_or_else(|| damaged("an element is outside of it"))?;
+        let left = unused_bytes.checked_sub(leaf.key.len() + leaf.value.len());
+        unused_bytes = left.ok_or_else(|| damaged("its elements overlap"))?;
         take(leaf.flags, leaf.key, leaf.value)?;
     }
     Ok(())
@@ -186,3 +205,7 @@ fn find_meta(file: &File) -> Result<Option<Meta>, FileError> {
     }
     Ok(newest)
 }
+
+#[cfg(test)]
+#[path = "reader_test.rs"]
+mod tests;
