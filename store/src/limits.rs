@@ -165,6 +165,12 @@ pub const DEFAULT_BCRYPT_COST: u32 = 10;
 pub const MIN_BCRYPT_COST: u32 = 4;
 pub const MAX_BCRYPT_COST: u32 = 31;
 
+/// Logins of one user that run or wait. At the default cost one processor needs a minute for them, longer than clients wait.
+pub(crate) const MAX_PASSWORD_CHECKS_PER_USER: usize = 1024;
+
+/// With access control on, a larger message is read only from a known user. A login is far smaller.
+pub(crate) const MAX_ANONYMOUS_MESSAGE_BYTES: usize = 64 * 1024;
+
 /// Lease of a lock or candidacy whose client brought none, seconds. etcd's value.
 pub const SESSION_TTL_SECONDS: i64 = 60;
 
@@ -208,6 +214,12 @@ pub const MIN_WATCH_PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A peer that does not take a connection within this is unreachable.
 pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Bytes that wait to be sent at each end of a tunnel between members: one full frame of HTTP/2.
+pub(crate) const TUNNEL_BUFFER_BYTES: usize = 16 * 1024;
+
+/// Between two offers of a tunnel to a member of an older version. Only an upgrade changes its answer.
+pub(crate) const TUNNEL_OLDER_MEMBER_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long a clean stop waits for open requests.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -287,6 +299,17 @@ pub const SHARED_PREVIOUS_BYTES: usize = 4 << 10;
 /// Events that wait in one watch stream before its watchers are moved to catch-up.
 pub const STREAM_INBOX_EVENTS: usize = 4096;
 pub const STREAM_INBOX_BYTES: usize = 4 << 20;
+
+/// Watchers of one stream, and the bytes of their keys together. A key may be as long as a request. etcd has no limit, so these
+/// lie far above any real use: each stands for some hundred MiB of memory.
+pub(crate) const MAX_STREAM_WATCHERS: usize = 1 << 20;
+pub(crate) const MAX_STREAM_KEY_BYTES: usize = 128 << 20;
+
+/// Unsent answers to the requests of one watch stream. No further request is read until the client takes some.
+pub(crate) const MAX_STREAM_ANSWERS: usize = 1024;
+
+/// Answers to progress requests that wait behind the events of one stream. Further requests share one answer.
+pub(crate) const MAX_STREAM_PROGRESS_ANSWERS: usize = 64;
 
 /// Revisions, events and bytes of one catch-up pass. A revision is never split, so the last one may go over.
 pub const CATCH_UP_REVISIONS: i64 = 1000;

@@ -134,9 +134,11 @@ impl Client {
             return Turn::Response(response);
         }
         self.in_a_row = 0;
+        // Requests without an answer, such as cancels of unknown ids, must not keep the thread from other clients.
+        tokio::task::coop::consume_budget().await;
         tokio::select! {
             biased;
-            request = next_request(&mut self.requests) => request,
+            request = next_request(&mut self.requests), if self.watchers.takes_requests() => request,
             () = &mut self.shutdown => Turn::End(Error::Stopped.into()),
             () = &mut self.lost => Turn::End(Error::NoLeader.into()),
             response = self.watchers.next() => Turn::Response(response),

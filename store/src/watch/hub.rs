@@ -42,6 +42,8 @@ struct State {
     /// Watchers in `routes` that want nothing before a revision still to come.
     starts: BTreeMap<Token, i64>,
     history: History,
+    /// Streams that wait for the hub to hand out a revision that they have read from the state already.
+    ahead: BTreeMap<Token, Arc<Inbox>>,
 }
 
 /// The events of one revision.
@@ -70,6 +72,7 @@ impl WatchHub {
             routes: Routes::default(),
             starts: BTreeMap::new(),
             history: History::default(),
+            ahead: BTreeMap::new(),
         };
         let (state, next_token, counts) = (Mutex::new(state), AtomicU64::new(0), WatchCounts::default());
         Self { shared: Arc::new(Shared { mvcc, state, next_token, counts }) }
@@ -124,6 +127,7 @@ impl WatchHub {
         }
         state.history = History::default();
         state.revision = revision;
+        std::mem::take(&mut state.ahead).values().for_each(|inbox| inbox.wake());
     }
 
     /// Makes the watcher one that gets events as they happen, from `next_revision` on, if that is near enough.
@@ -162,6 +166,16 @@ impl WatchHub {
         self.shared.state.lock().remove(range, token);
     }
 
+    /// Whether `revision` is handed out. Readers see a revision a moment earlier, so a catch-up can be ahead of the hub. If
+    /// so, the inbox is woken once the hub has moved on. `stream` tells the callers apart.
+    pub(crate) fn has_reached(&self, revision: i64, stream: Token, inbox: &Arc<Inbox>) -> bool {
+        let mut state = self.shared.state.lock();
+        if state.revision < revision {
+            state.ahead.insert(stream, inbox.clone());
+        }
+        state.revision >= revision
+    }
+
     /// Puts a progress mark behind everything that the inbox holds. `start` is the latest start that a watcher asked for:
     /// before it is reached there is nothing to tell.
     pub(crate) fn progress(&self, inbox: &Inbox, token: Option<Token>, start: i64) -> bool {
@@ -186,6 +200,7 @@ impl State {
             }
         }
         self.history.push(change);
+        filled.extend(std::mem::take(&mut self.ahead).into_values());
     }
 
     fn matches(&self, change: &Revisioned) -> Vec<(Arc<Watcher>, Vec<Arc<Event>>)> {

@@ -44,6 +44,8 @@ struct State {
     bytes: usize,
     /// `Behind` items that the stream has not seen yet.
     behind: usize,
+    /// `Progress` items for the whole stream.
+    stream_progress: usize,
 }
 
 impl Inbox {
@@ -83,10 +85,25 @@ impl Inbox {
         if state.behind > 0 {
             return false;
         }
+        state.stream_progress += usize::from(token.is_none());
         state.items.push_back(Item::Progress { token, revision });
         drop(state);
         self.filled.notify_one();
         true
+    }
+
+    pub(crate) fn stream_progress_count(&self) -> usize {
+        self.state.lock().stream_progress
+    }
+
+    /// Removes the progress marks for the whole stream. Returns whether there were any.
+    pub(crate) fn withdraw_stream_progress(&self) -> bool {
+        let mut state = self.state.lock();
+        let had_any = std::mem::take(&mut state.stream_progress) > 0;
+        if had_any {
+            state.items.retain(|item| !matches!(item, Item::Progress { token: None, .. }));
+        }
+        had_any
     }
 
     /// Counts the events of all waiting items.

@@ -1,9 +1,9 @@
 //! Watch: applied changes as ordered event streams.
 //!
 //! Guaranteed to each watcher: every revision from its start, once, in order, never split (but by `fragment`); a progress
-//! notification at R comes after every event at or before R; if history is gone it is told so (`compact_revision`) and
-//! ends. Ordered: `created` before the first event. *Not* promised: progress notifications during catch-up; that a
-//! watcher hears of a revision at the same moment as another.
+//! notification at R comes after every event at or before R and before every later one; if history is gone it is told so
+//! (`compact_revision`) and ends. Ordered: `created` before the first event.
+//! *Not* promised: progress notifications during catch-up; that a watcher hears of a revision at the same moment as another.
 //!
 //! ```text
 //!            start in the past            caught up

@@ -5,6 +5,7 @@
 
 mod behind;
 mod outgoing;
+mod progress;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -27,7 +28,10 @@ use super::hub::{Joined, WatchHub};
 use super::inbox::Inbox;
 use super::watcher::{Token, Watcher};
 use crate::host;
-use crate::limits::{PROGRESS_NOTIFY_INTERVAL, PROGRESS_NOTIFY_JITTER_PERCENT};
+use crate::limits::{
+    MAX_STREAM_ANSWERS, MAX_STREAM_KEY_BYTES, MAX_STREAM_WATCHERS, PROGRESS_NOTIFY_INTERVAL,
+    PROGRESS_NOTIFY_JITTER_PERCENT,
+};
 use crate::mvcc::KeyRange;
 use crate::mvcc::range::header;
 
@@ -37,6 +41,7 @@ pub const NO_WATCH_ID: i64 = -1;
 const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE: &str = "mvcc: watcher range is empty";
 const NEGATIVE_START: &str = "mvcc: required revision has been compacted";
+const STREAM_FULL: &str = "mvcc: too many watchers on the WatchStream: cancel some, or open another stream";
 
 #[derive(Debug, Clone, Copy)]
 pub struct StreamOptions {
@@ -55,16 +60,28 @@ impl Default for StreamOptions {
 #[derive(Debug)]
 pub struct WatchStream {
     hub: WatchHub,
+    /// Names the stream itself to the hub.
+    token: Token,
     options: StreamOptions,
     inbox: Arc<Inbox>,
     counts: Listed,
     watchers: BTreeMap<Token, Entry>,
+    /// The start revision of each watcher, in order.
+    starts: BTreeSet<(i64, Token)>,
+    /// The length of all watchers' keys and range ends.
+    key_bytes: usize,
     behind: Behind,
+    /// The newest revision that a catch-up has read. No progress notification may be lower.
+    read_revision: i64,
+    /// A progress request waits for its place in the inbox.
+    is_progress_deferred: bool,
     /// The number of watchers with `progress_notify`.
     notified: usize,
     ids: BTreeMap<i64, Token>,
     next_id: i64,
     ready: VecDeque<Ready>,
+    /// The number of responses without events in `ready`.
+    answers: usize,
     outbox: VecDeque<WatchResponse>,
     /// Responses that wait for previous versions from disk.
     rendering: Option<JoinHandle<Vec<WatchResponse>>>,
@@ -78,6 +95,7 @@ struct Entry {
     watcher: Arc<Watcher>,
     /// As the client asked: 0 for "from now on".
     start_revision: i64,
+    key_bytes: usize,
     prev_kv: bool,
     fragment: bool,
     progress_notify: bool,
@@ -93,15 +111,21 @@ impl WatchStream {
         let inbox = Arc::new(Inbox::default());
         Self {
             counts: hub.counts().list(&inbox),
+            token: hub.new_token(),
             hub,
             options,
             inbox,
             watchers: BTreeMap::new(),
+            starts: BTreeSet::new(),
+            key_bytes: 0,
             behind: Behind::default(),
+            read_revision: 0,
+            is_progress_deferred: false,
             notified: 0,
             ids: BTreeMap::new(),
             next_id: 0,
             ready: VecDeque::new(),
+            answers: 0,
             outbox: VecDeque::new(),
             rendering: None,
             next_tick: Instant::now() + tick_interval,
@@ -111,6 +135,11 @@ impl WatchStream {
 
     pub fn watcher_count(&self) -> usize {
         self.watchers.len()
+    }
+
+    /// False while too many answers are unsent. [`Self::next`] then has a response, or will have one soon.
+    pub(crate) fn takes_requests(&self) -> bool {
+        self.answers < MAX_STREAM_ANSWERS
     }
 
     pub fn handle(&mut self, request: WatchRequest) {
@@ -151,9 +180,15 @@ impl WatchStream {
         if let Some(reason) = self.refusal(request.watch_id, &range, request.start_revision) {
             return self.refuse(reason);
         }
+        let key_bytes = request.key.len() + request.range_end.len();
+        if self.watchers.len() >= MAX_STREAM_WATCHERS || self.key_bytes + key_bytes > MAX_STREAM_KEY_BYTES {
+            return self.refuse(STREAM_FULL);
+        }
+        // Waiting progress notifications would follow `created`, and so speak for the new watcher before it has its history.
+        self.is_progress_deferred |= self.inbox.withdraw_stream_progress();
         let id = if request.watch_id == 0 { self.free_id() } else { request.watch_id };
         let created = WatchResponse { created: true, ..response(revision, id) };
-        self.ready.push_back(Ready::Response(created));
+        self.answer(created);
         let token = self.hub.new_token();
         let watcher = Arc::new(Watcher {
             token,
@@ -166,12 +201,15 @@ impl WatchStream {
             id,
             watcher,
             start_revision: request.start_revision,
+            key_bytes,
             prev_kv: request.prev_kv,
             fragment: request.fragment,
             progress_notify: request.progress_notify,
             quiet: true,
         };
         self.notified += usize::from(entry.progress_notify);
+        self.key_bytes += key_bytes;
+        self.starts.insert((entry.start_revision, token));
         self.ids.insert(id, token);
         self.watchers.insert(token, entry);
         self.counts.watchers.fetch_add(1, Ordering::Relaxed);
@@ -183,7 +221,7 @@ impl WatchStream {
         let revision = self.hub.revision();
         let mut refused = WatchResponse { created: true, canceled: true, ..response(revision, NO_WATCH_ID) };
         refused.cancel_reason = reason.into();
-        self.ready.push_back(Ready::Response(refused));
+        self.answer(refused);
     }
 
     fn refusal(&self, id: i64, range: &KeyRange, start_revision: i64) -> Option<&'static str> {
@@ -208,27 +246,7 @@ impl WatchStream {
         let Some(token) = self.ids.get(&id).copied() else { return };
         self.forget(token);
         let canceled = WatchResponse { canceled: true, ..response(self.hub.revision(), id) };
-        self.ready.push_back(Ready::Response(canceled));
-    }
-
-    /// Answered only if every watcher is up to date; else silently not, and the client asks again.
-    fn request_progress(&mut self) {
-        let start = self.watchers.values().map(|entry| entry.start_revision).max();
-        if let Some(start) = start
-            && self.behind.count() == 0
-        {
-            self.hub.progress(&self.inbox, None, start);
-        }
-    }
-
-    fn tick(&mut self) {
-        self.next_tick = Instant::now() + self.tick_interval;
-        for (token, entry) in &mut self.watchers {
-            if entry.progress_notify && entry.quiet && !self.behind.contains(*token) {
-                self.hub.progress(&self.inbox, Some(*token), entry.start_revision);
-            }
-            entry.quiet = true;
-        }
+        self.answer(canceled);
     }
 
     /// Gives the watcher its place in the hub, or leaves it behind to read from disk, or ends it.
@@ -255,7 +273,7 @@ impl WatchStream {
         let Some(entry) = self.forget(token) else { return };
         // Stock etcd leaves the header's revision empty here.
         let gone = WatchResponse { canceled: true, compact_revision, ..response(0, entry.id) };
-        self.ready.push_back(Ready::Response(gone));
+        self.answer(gone);
     }
 
     fn forget(&mut self, token: Token) -> Option<Entry> {
@@ -264,12 +282,15 @@ impl WatchStream {
         let entry = self.watchers.remove(&token)?;
         self.counts.watchers.fetch_sub(1, Ordering::Relaxed);
         self.notified -= usize::from(entry.progress_notify);
+        self.key_bytes -= entry.key_bytes;
+        self.starts.remove(&(entry.start_revision, token));
         self.ids.remove(&entry.id);
         self.hub.leave(&entry.watcher.range, token);
         Some(entry)
     }
 
     fn caught_up(&mut self, Pass { newest, events, released }: Pass) {
+        self.read_revision = self.read_revision.max(newest);
         // Stock says how far the store is, and not how far the events go.
         let ready = |(token, events)| Ready::Events { token, revision: newest, events, bytes: 0 };
         self.ready.extend(events.into_iter().map(ready));
@@ -283,7 +304,7 @@ impl WatchStream {
             let Some(entry) = self.forget(token) else { continue };
             let mut ended = WatchResponse { canceled: true, ..response(self.hub.revision(), entry.id) };
             ended.cancel_reason = crate::error::Error::Corrupt.text().into();
-            self.ready.push_back(Ready::Response(ended));
+            self.answer(ended);
         }
     }
 }

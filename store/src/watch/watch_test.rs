@@ -6,14 +6,21 @@ use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_proto::etcd::mvccpb::KeyValue;
 use balsa_proto::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 
 use super::{StreamOptions, WatchHub, WatchStream};
 use crate::apply::{AppliedPosition, Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
-use crate::limits::{CATCH_UP_RELEASES, HUB_HISTORY_REVISIONS, STREAM_INBOX_EVENTS};
+use crate::limits::{
+    CATCH_UP_RELEASES, HUB_HISTORY_REVISIONS, MAX_STREAM_ANSWERS, MAX_STREAM_KEY_BYTES,
+    MAX_STREAM_PROGRESS_ANSWERS, STREAM_INBOX_EVENTS,
+};
+use crate::mvcc::codec::Kind;
+use crate::mvcc::write::Changed;
 use crate::mvcc::{KeyRange, Mvcc};
+use crate::revision::Revision;
 
 struct Store {
     applier: Applier,
@@ -200,6 +207,74 @@ async fn progress_never_overtakes_events() {
     assert_eq!(next(&mut stream).await, "-1 progress @2");
     assert_eq!(next(&mut stream).await, "0 3:+a @3");
     assert_eq!(next(&mut stream).await, "-1 progress @3");
+}
+
+/// Apply publishes a revision before it notifies the hub. Here the stream has a hub of its own, which is notified by hand.
+#[tokio::test(start_paused = true)]
+async fn progress_waits_for_a_hub_that_is_behind_a_catch_up() {
+    let mut store = Store::new();
+    store.put("a", "1");
+    let hub = WatchHub::new(store.mvcc.clone());
+    store.put("a", "2");
+    let mut stream =
+        hub.stream(StreamOptions { progress_interval: Duration::from_secs(1), ..Default::default() });
+    create(&mut stream, pb::WatchCreateRequest { progress_notify: true, ..everything(2) });
+    assert_eq!(next(&mut stream).await, "0 created @2");
+    assert_eq!(next(&mut stream).await, "0 2:+a 3:+a @3");
+    request_progress(&mut stream);
+    assert!(silent(&mut stream).await, "neither the request nor a tick may report revision 2");
+
+    let mut notified = std::pin::pin!(next(&mut stream));
+    assert_eq!(futures::poll!(&mut notified), std::task::Poll::Pending);
+    let (revision, kv) =
+        (Revision::new(3, 0), KeyValue { key: "a".into(), mod_revision: 3, ..Default::default() });
+    hub.notify(vec![vec![Changed { revision, kind: Kind::Put, kv, replaced: None, replaced_value: None }]]);
+    assert_eq!(notified.await, "-1 progress @3");
+}
+
+#[tokio::test(start_paused = true)]
+async fn progress_does_not_speak_for_a_watcher_that_was_created_after_the_request() {
+    let mut store = Store::new();
+    store.put("a", "1");
+    let mut stream = store.stream();
+    create(&mut stream, everything(0));
+    request_progress(&mut stream);
+    create(&mut stream, everything(2));
+    for expected in ["0 created @2", "1 created @2", "1 2:+a @2", "-1 progress @2"] {
+        assert_eq!(next(&mut stream).await, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_that_is_not_read_keeps_a_bounded_number_of_answers() {
+    let store = Store::new();
+    let mut stream = store.stream();
+    create(&mut stream, everything(0));
+    assert_eq!(next(&mut stream).await, "0 created @1");
+    (0..10_000).for_each(|_| request_progress(&mut stream));
+    assert_eq!(std::iter::from_fn(|| stream.ready()).count(), MAX_STREAM_PROGRESS_ANSWERS + 1);
+
+    (0..MAX_STREAM_ANSWERS).for_each(|_| create(&mut stream, everything(-1)));
+    assert!(!stream.takes_requests());
+    assert!(stream.ready().is_some() && stream.takes_requests());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_keys_of_a_streams_watchers_are_bounded() {
+    const KEY_BYTES: usize = 2 << 20;
+    let store = Store::new();
+    let mut stream = store.stream();
+    let request = pb::WatchCreateRequest { key: vec![b'k'; KEY_BYTES].into(), ..Default::default() };
+    for id in 0..MAX_STREAM_KEY_BYTES / KEY_BYTES {
+        create(&mut stream, request.clone());
+        assert_eq!(next(&mut stream).await, format!("{id} created @1"));
+    }
+    create(&mut stream, request.clone());
+    assert!(next(&mut stream).await.contains("too many watchers"));
+    let cancel = RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id: 0 });
+    stream.handle(pb::WatchRequest { request_union: Some(cancel) });
+    create(&mut stream, request);
+    assert_eq!(stream.watcher_count(), MAX_STREAM_KEY_BYTES / KEY_BYTES);
 }
 
 #[tokio::test(start_paused = true)]

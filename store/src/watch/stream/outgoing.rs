@@ -34,12 +34,25 @@ impl WatchStream {
             }
             if self.ready.is_empty() {
                 self.drain_inbox();
+                if self.is_progress_deferred {
+                    self.request_progress();
+                    self.drain_inbox();
+                }
             }
             match self.ready.pop_front()? {
-                Ready::Response(response) => self.outbox.push_back(response),
+                Ready::Response(response) => {
+                    self.answers -= 1;
+                    self.outbox.push_back(response);
+                }
                 Ready::Events { token, revision, events, .. } => self.render(token, revision, events),
             }
         }
+    }
+
+    /// Queues a response without events.
+    pub(super) fn answer(&mut self, response: WatchResponse) {
+        self.answers += 1;
+        self.ready.push_back(Ready::Response(response));
     }
 
     /// Consecutive revisions of one watcher share a response while it is small.
@@ -88,7 +101,7 @@ impl WatchStream {
                 None => return,
             },
         };
-        self.ready.push_back(Ready::Response(response(revision, id)));
+        self.answer(response(revision, id));
     }
 
     /// Drops the events of a watcher that was cancelled meanwhile. A response that needs the disk is made on a blocking thread,
