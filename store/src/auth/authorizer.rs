@@ -78,6 +78,11 @@ impl Authorizer {
         self.try_admit(credentials, &question).await
     }
 
+    /// Admits any known user. It precedes work that a request causes before its keys can be checked.
+    pub(crate) async fn admit_user(&self, credentials: &Credentials) -> Result<(), Error> {
+        self.admit(credentials, |permit| permit.user()).await.map(drop)
+    }
+
     async fn try_admit(
         &self,
         credentials: &Credentials,

@@ -12,6 +12,7 @@ pub mod authorizer;
 pub mod caller;
 pub mod jwt;
 pub mod password;
+pub(crate) mod password_checks;
 pub mod permit;
 pub mod ranges;
 pub mod record;

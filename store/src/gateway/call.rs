@@ -52,7 +52,7 @@ where
     Ok(answers(response.into_body()))
 }
 
-fn metadata(headers: &HeaderMap) -> HeaderMap {
+pub(super) fn metadata(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
     metadata.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     metadata.insert(header::TE, HeaderValue::from_static("trailers"));

@@ -107,6 +107,16 @@ async fn a_body_is_one_object_after_the_other() {
     assert_eq!(ids, [7, 8]);
 }
 
+/// Parsing the buffer after each piece would read 500 GB.
+#[tokio::test]
+async fn a_body_of_tiny_pieces_is_parsed_once() {
+    let json = Bytes::from(format!(r#"{{"key":"{}"}}"#, "A".repeat(1_000_000)));
+    let pieces = (0..json.len()).map(|at| Ok::<_, Infallible>(Frame::data(json.slice(at..=at))));
+    let body = StreamBody::new(stream::iter(pieces));
+    let message = Messages::new(body, input("etcdserverpb.KV/Range"), 2 << 20).next().await;
+    assert_eq!(pb::RangeRequest::decode(&message.unwrap().unwrap()[..]).unwrap().key.len(), 750_000);
+}
+
 #[tokio::test]
 async fn a_body_that_is_cut_off_or_too_long_is_refused() {
     let input = input("etcdserverpb.KV/Range");

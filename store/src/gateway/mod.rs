@@ -13,6 +13,7 @@ pub mod from_json;
 pub mod schema;
 pub mod serve;
 pub mod to_json;
+mod value_end;
 
 pub use serve::{is_gateway_path, serve};
 

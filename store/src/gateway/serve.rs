@@ -14,7 +14,11 @@ use tonic::body::Body;
 use tower::Service;
 
 use super::call::{self, Answers};
+use super::value_end::ValueEnd;
 use super::{PATHS, failure, from_json, schema, to_json};
+use crate::auth::authorizer::Authorizer;
+use crate::limits::MAX_ANONYMOUS_MESSAGE_BYTES;
+use crate::net::credentials::Credentials;
 
 /// The second is of older clients; stock etcd takes both.
 const PREFIXES: [&str; 2] = ["/v3", "/v3beta"];
@@ -28,7 +32,8 @@ fn below(path: &str) -> Option<&str> {
     PREFIXES.iter().find_map(|prefix| path.strip_prefix(prefix).filter(|rest| rest.starts_with('/')))
 }
 
-/// `max_body_bytes` bounds one message of the request as JSON.
+/// `max_body_bytes` bounds one message of the request as JSON. If the request has an [`Authorizer`] among its extensions, a
+/// large message is read only from a known user.
 pub async fn serve<G, B>(services: G, request: Request<B>, max_body_bytes: usize) -> Response<Body>
 where
     G: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Send,
@@ -44,8 +49,10 @@ where
         return text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     }
     let method = &schema::method(name).expect("a test holds the table to the schema");
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
     let mut messages = Messages::new(body, method.input(), max_body_bytes);
+    let credentials = || Credentials::from_parts(&call::metadata(&head.headers), None);
+    messages.unchecked = head.extensions.remove::<Authorizer>().map(|authorizer| (authorizer, credentials()));
     let first = match messages.next().await {
         Ok(message) => message,
         Err(status) => return refused(&status),
@@ -136,6 +143,9 @@ struct Messages<B> {
     input: MessageDescriptor,
     max_bytes: usize,
     buffer: BytesMut,
+    value_end: ValueEnd,
+    /// The sender, until a large message has made it necessary to identify it.
+    unchecked: Option<(Authorizer, Credentials)>,
     /// The body has ended.
     is_whole: bool,
 }
@@ -147,7 +157,8 @@ where
 {
     fn new(body: B, input: MessageDescriptor, max_bytes: usize) -> Self {
         let is_whole = body.is_end_stream();
-        Messages { body, input, max_bytes, buffer: BytesMut::new(), is_whole }
+        let (buffer, value_end) = (BytesMut::new(), ValueEnd::default());
+        Messages { body, input, max_bytes, buffer, value_end, unchecked: None, is_whole }
     }
 
     /// `None` at the end of the body.
@@ -177,11 +188,20 @@ where
         if self.buffer.len() > self.max_bytes {
             return Err(crate::error::Error::RequestTooLarge.into());
         }
+        if self.buffer.len() > MAX_ANONYMOUS_MESSAGE_BYTES
+            && let Some((authorizer, credentials)) = self.unchecked.take()
+        {
+            authorizer.admit_user(&credentials).await?;
+        }
         Ok(())
     }
 
     /// The first value of the buffer; `None` if it may still go on, or if there is none.
     fn take_value(&mut self) -> Result<Option<Value>, Status> {
+        if !self.value_end.is_in(&self.buffer) && !self.is_whole {
+            return Ok(None);
+        }
+        self.value_end = ValueEnd::default();
         let mut values = serde_json::Deserializer::from_slice(&self.buffer).into_iter::<Value>();
         match values.next() {
             None => Ok(None),
@@ -190,7 +210,6 @@ where
                 drop(self.buffer.split_to(taken));
                 Ok(Some(value))
             }
-            Some(Err(error)) if error.is_eof() && !self.is_whole => Ok(None),
             Some(Err(error)) => Err(Status::invalid_argument(error.to_string())),
         }
     }

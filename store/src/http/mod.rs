@@ -19,6 +19,7 @@ use hyper::body::Incoming;
 use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
+use crate::auth::authorizer::Authorizer;
 use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
 use crate::gateway;
 use crate::metrics::{self, Metrics};
@@ -43,6 +44,7 @@ pub struct PortRouter<G> {
     grpc: G,
     pages: Arc<Pages>,
     gateway: Option<GatewayLimits>,
+    authorizer: Option<Authorizer>,
     speaks_grpc: bool,
 }
 
@@ -73,7 +75,7 @@ pub struct Pages {
 
 impl<G> PortRouter<G> {
     pub fn new(grpc: G, pages: Arc<Pages>) -> Self {
-        PortRouter { grpc, pages, gateway: None, speaks_grpc: true }
+        PortRouter { grpc, pages, gateway: None, authorizer: None, speaks_grpc: true }
     }
 
     /// Pages and JSON alone.
@@ -84,6 +86,11 @@ impl<G> PortRouter<G> {
     /// Answers JSON below `/v3` as well.
     pub fn with_gateway(self, limits: GatewayLimits) -> Self {
         PortRouter { gateway: Some(limits), ..self }
+    }
+
+    /// Lets the gateway identify the sender of a large message before it reads the message.
+    pub(crate) fn with_authorizer(self, authorizer: Authorizer) -> Self {
+        PortRouter { authorizer: Some(authorizer), ..self }
     }
 }
 
@@ -100,9 +107,12 @@ where
         self.grpc.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Incoming>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Incoming>) -> Self::Future {
         let is_json = self.pages.port == Port::Client && gateway::is_gateway_path(request.uri().path());
         if let Some(limits) = self.gateway.filter(|_| is_json) {
+            if let Some(authorizer) = self.authorizer.as_ref().filter(|authorizer| !authorizer.is_open()) {
+                request.extensions_mut().insert(authorizer.clone());
+            }
             let (grpc, pages) = (self.grpc.clone(), self.pages.clone());
             return Box::pin(async move { Ok(json(grpc, &pages, limits, request).await) });
         }

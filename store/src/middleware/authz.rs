@@ -11,6 +11,7 @@ use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
 
+use super::large_messages;
 use crate::auth::Permit;
 use crate::auth::authorizer::Authorizer;
 use crate::error::Error;
@@ -142,11 +143,10 @@ pub struct Authz<S> {
     inner: S,
 }
 
-impl<S, B> Service<Request<B>> for Authz<S>
+impl<S> Service<Request<Body>> for Authz<S>
 where
-    S: Service<Request<B>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
+    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
-    B: Send + 'static,
 {
     type Response = Response<Body>;
     type Error = Infallible;
@@ -156,17 +156,21 @@ where
         self.inner.poll_ready(cx)
     }
 
-    fn call(&mut self, request: Request<B>) -> Self::Future {
-        let need = need_of(request.uri().path());
-        if self.authorizer.is_open() || matches!(need, Need::Nothing | Need::Keys) {
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        if self.authorizer.is_open() {
             return Either::Left(self.inner.call(request));
         }
-        let authorizer = self.authorizer.clone();
+        let need = need_of(request.uri().path());
+        let (authorizer, credentials) = (self.authorizer.clone(), Credentials::of_http(&request));
+        if matches!(need, Need::Nothing | Need::Keys) {
+            let request = request.map(|body| large_messages::guard(body, authorizer, credentials));
+            return Either::Left(self.inner.call(request));
+        }
         // The one that was polled ready serves this request.
         let fresh = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, fresh);
         Either::Right(Box::pin(async move {
-            match pass(&authorizer, need, &Credentials::of_http(&request)).await {
+            match pass(&authorizer, need, &credentials).await {
                 Ok(()) => inner.call(request).await,
                 Err(error) => Ok(Status::from(error).into_http()),
             }

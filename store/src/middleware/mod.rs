@@ -3,6 +3,8 @@
 pub mod authz;
 pub mod client_version;
 pub mod filter;
+mod frames;
+mod large_messages;
 pub mod learner;
 pub mod need_leader;
 pub mod observe;

@@ -19,6 +19,7 @@ use tonic::{Code, Status};
 use tower::{Layer, Service};
 
 use super::client_version;
+use super::frames::Frames;
 use super::rpc_stats::{Bytes, Method, RpcStats};
 use super::wording;
 
@@ -114,39 +115,6 @@ fn trace_id(traceparent: &HeaderValue) -> Option<&str> {
 
 fn code(headers: &HeaderMap) -> Option<Code> {
     Status::from_header_map(headers).map(|status| status.code())
-}
-
-/// Finds the messages in a stream of bytes: a flag, four bytes of length, the message.
-#[derive(Debug, Default)]
-struct Frames {
-    head: [u8; 5],
-    head_bytes: usize,
-    body_bytes_left: usize,
-}
-
-impl Frames {
-    /// How many messages begin in `bytes`.
-    fn count(&mut self, mut bytes: &[u8]) -> u64 {
-        let mut begun = 0;
-        while !bytes.is_empty() {
-            if self.body_bytes_left > 0 {
-                let skipped = self.body_bytes_left.min(bytes.len());
-                self.body_bytes_left -= skipped;
-                bytes = &bytes[skipped..];
-                continue;
-            }
-            self.head[self.head_bytes] = bytes[0];
-            self.head_bytes += 1;
-            bytes = &bytes[1..];
-            if self.head_bytes == self.head.len() {
-                let [_, a, b, c, d] = self.head;
-                self.body_bytes_left = u32::from_be_bytes([a, b, c, d]) as usize;
-                self.head_bytes = 0;
-                begun += 1;
-            }
-        }
-        begun
-    }
 }
 
 struct Incoming {

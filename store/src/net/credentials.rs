@@ -42,7 +42,7 @@ impl Credentials {
         Self::from_parts(request.headers(), request.extensions().get())
     }
 
-    fn from_parts(headers: &HeaderMap, common_name: Option<&CommonName>) -> Self {
+    pub(crate) fn from_parts(headers: &HeaderMap, common_name: Option<&CommonName>) -> Self {
         let shown = TOKEN_KEYS.iter().find_map(|key| headers.get(*key));
         // A header that is no text is no token of ours, but it was shown: it must not pass for nothing.
         let token = shown.map(|value| value.to_str().unwrap_or_default());

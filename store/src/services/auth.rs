@@ -26,6 +26,7 @@ use tonic::{Request, Response, Status};
 use super::Shared;
 use crate::apply::Reply;
 use crate::auth::authorizer::Authorizer;
+use crate::auth::password_checks::PasswordChecks;
 use crate::auth::{AuthState, Caller, Permit, ROOT, Tokens, password, simple_token};
 use crate::context::MemberContext;
 use crate::error::Error;
@@ -39,6 +40,7 @@ pub struct AuthService {
     context: MemberContext,
     authorizer: Authorizer,
     bcrypt_cost: u32,
+    password_checks: PasswordChecks,
 }
 
 impl AuthService {
@@ -47,6 +49,7 @@ impl AuthService {
             context: shared.context.clone(),
             authorizer: shared.authorizer.clone(),
             bcrypt_cost: shared.bcrypt_cost,
+            password_checks: PasswordChecks::default(),
         }
     }
 
@@ -90,7 +93,7 @@ impl AuthService {
         let user = state.user(name).ok_or(Error::AuthFailed)?;
         let Some(hash) = user.password.clone() else { return Err(Status::unknown(NO_PASSWORD_USER)) };
         let password = password.to_owned();
-        let fits = blocking(move || password::verify(&password, &hash)).await?;
+        let fits = self.password_checks.run(name, move || password::verify(&password, &hash)).await?;
         if fits { Ok(state.revision()) } else { Err(Error::AuthFailed.into()) }
     }
 
@@ -111,13 +114,9 @@ impl AuthService {
 
     async fn hash(&self, password: String) -> Result<String, Status> {
         let cost = self.bcrypt_cost;
-        let hashed = blocking(move || password::hash(&password, cost)).await?;
-        hashed.map_err(|error| Status::unknown(error.to_string()))
+        let hashed = host::spawn_blocking(move || password::hash(&password, cost)).await;
+        hashed.map_err(|_| Error::Stopped)?.map_err(|error| Status::unknown(error.to_string()))
     }
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Status> {
-    host::spawn_blocking(work).await.map_err(|_| Error::Stopped.into())
 }
 
 fn auth_changed(reply: Reply) -> AuthChanged {

@@ -57,6 +57,10 @@ impl KvService {
         if ENTRY_HEADER_BYTES + field_bytes > self.max_request_bytes {
             return Err(Error::RequestTooLarge);
         }
+        // The quota may raise an alarm that stops all writes, so a write without permission must not reach it.
+        if !self.authorizer.is_open() {
+            self.authorizer.admit(credentials, |permit| permit.command(&op, &self.authorizer.lessor)).await?;
+        }
         self.quota.admit(&op).await?;
         self.authorizer.propose(credentials, op).await
     }

@@ -203,7 +203,7 @@ impl Lease for LeaseService {
         request: Request<LeaseTimeToLiveRequest>,
     ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
         let credentials = Credentials::of(&request);
-        self.authorizer.admit(&credentials, |permit| permit.user()).await?;
+        self.authorizer.admit_user(&credentials).await?;
         let mut response = self.time_to_live(request.into_inner()).await?;
         // The keys in the answer are those to ask about: the leader may know of more than this member does.
         let readable = |permit: Permit<'_>| {
@@ -221,13 +221,12 @@ impl Lease for LeaseService {
         request: Request<LeaseLeasesRequest>,
     ) -> Result<Response<LeaseLeasesResponse>, Status> {
         self.context.consensus.read_barrier().await?;
+        let credentials = Credentials::of(&request);
+        self.authorizer.admit_user(&credentials).await?;
         let lessor = &self.leases.lessor;
         let ids = lessor.leases();
-        let readable = |permit: Permit<'_>| {
-            permit.user()?;
-            ids.iter().try_for_each(|id| permit.lease_read(*id, lessor))
-        };
-        self.authorizer.admit(&Credentials::of(&request), readable).await?;
+        let readable = |permit: Permit<'_>| ids.iter().try_for_each(|id| permit.lease_read(*id, lessor));
+        self.authorizer.admit(&credentials, readable).await?;
         let leases = ids.into_iter().map(|id| LeaseStatus { id }).collect();
         Ok(Response::new(LeaseLeasesResponse { header: Some(self.context.header()), leases }))
     }

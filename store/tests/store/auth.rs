@@ -12,8 +12,12 @@ use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_proto::store::CommitTimesRequest;
 use balsa_proto::store::history_client::HistoryClient;
 use balsa_store::auth::TokenOptions;
+use futures::StreamExt;
+use http_body_util::{BodyExt, StreamBody};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Request, Status};
+use tower::ServiceExt;
 
 const EMPTY_USER: &str = "etcdserver: user name is empty";
 const DENIED: &str = "etcdserver: permission denied";
@@ -342,4 +346,76 @@ fn text_of(path: &Path) -> &str {
 fn openssl(args: &[&str]) {
     let output = Command::new("openssl").args(args).output().expect("openssl is installed");
     assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// No body here ever ends, so only a refusal before the end of the message can answer.
+#[test]
+fn a_large_message_is_read_only_from_a_user() {
+    let cluster = Cluster::start(1, |_| {});
+    cluster.block_on(async |cluster| {
+        set_up(cluster.auth(0)).await;
+        let channel = Endpoint::from_shared(cluster.endpoint(0)).unwrap().connect().await.unwrap();
+        let methods =
+            ["KV/Range", "KV/Put", "KV/Txn", "Auth/Authenticate", "Watch/Watch", "Lease/LeaseKeepAlive"];
+        for method in methods {
+            let head = Ok::<_, Status>(http_body::Frame::data(bytes::Bytes::from_static(&[0, 0, 16, 0, 0])));
+            let body = StreamBody::new(futures::stream::iter([head]).chain(futures::stream::pending()));
+            let request = http::Request::post(format!("/etcdserverpb.{method}"))
+                .header("content-type", "application/grpc");
+            let refusal = async {
+                let response = channel
+                    .clone()
+                    .oneshot(request.body(tonic::body::Body::new(body)).unwrap())
+                    .await
+                    .unwrap();
+                let (head, body) = response.into_parts();
+                match Status::from_header_map(&head.headers) {
+                    Some(status) => status,
+                    None => {
+                        Status::from_header_map(body.collect().await.unwrap().trailers().unwrap()).unwrap()
+                    }
+                }
+            };
+            assert_eq!(
+                tokio::time::timeout(PATIENCE, refusal).await.expect(method).message(),
+                EMPTY_USER,
+                "{method}"
+            );
+        }
+
+        let token = login(cluster, 0, "alice").await;
+        let large = pb::PutRequest { key: "a".into(), value: vec![0; 1 << 20].into(), ..Default::default() };
+        cluster.kv(0).put(with(&token, large)).await.unwrap();
+
+        // The last byte passes the limit, so the server has read all that was sent when it answers.
+        let json = format!(r#"{{"key":"YQ==","value":"{}"}}"#, "A".repeat(100_000));
+        let rows = [
+            (String::new(), &json[..=64 << 10], "400"),
+            (format!("authorization: {token}\r\n"), &json[..], "200"),
+        ];
+        for (header, sent, code) in rows {
+            let mut socket = tokio::net::TcpStream::connect(cluster.authority(0)).await.unwrap();
+            let head = format!(
+                "POST /v3/kv/put HTTP/1.1\r\nhost: localhost\r\n{header}content-length: {}",
+                json.len()
+            );
+            socket.write_all(format!("{head}\r\n\r\n{sent}").as_bytes()).await.unwrap();
+            let mut status_line = [0; 12];
+            tokio::time::timeout(PATIENCE, socket.read_exact(&mut status_line)).await.unwrap().unwrap();
+            assert_eq!(String::from_utf8_lossy(&status_line), format!("HTTP/1.1 {code}"));
+        }
+    });
+}
+
+#[test]
+fn a_write_without_permission_raises_no_alarm() {
+    let cluster = Cluster::start(1, |config| config.maintenance.quota_backend_bytes = 1 << 20);
+    cluster.block_on(async |cluster| {
+        set_up(cluster.auth(0)).await;
+        let (root, alice) = (login(cluster, 0, "root").await, login(cluster, 0, "alice").await);
+        let large = pb::PutRequest { key: "b".into(), value: vec![0; 1 << 20].into(), ..Default::default() };
+        assert_eq!(text(cluster.kv(0).put(with(&alice, large)).await), Err(DENIED.into()));
+        let alarms = cluster.maintenance(0).alarm(with(&root, pb::AlarmRequest::default())).await.unwrap();
+        assert!(alarms.get_ref().alarms.is_empty(), "{alarms:?}");
+    });
 }
