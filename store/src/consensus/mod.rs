@@ -42,6 +42,7 @@ pub mod state_machine;
 pub mod stored;
 pub mod transfers;
 pub mod transport;
+pub(crate) mod tunnel;
 pub mod types;
 pub mod wal;
 pub mod wire;

@@ -15,6 +15,7 @@ use tonic::body::Body;
 use tower::Service;
 
 use super::peers::FROM_KEY;
+use super::tunnel;
 use crate::metrics::peers::PeerCounts;
 use crate::metrics::{Counter, PeerMetrics};
 
@@ -69,7 +70,9 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let Some(peer) = caller(request.headers()).and_then(|id| self.peers.known(id)) else {
+        // The calls inside a tunnel are counted one by one.
+        let caller = caller(request.headers()).filter(|_| request.uri().path() != tunnel::PATH);
+        let Some(peer) = caller.and_then(|id| self.peers.known(id)) else {
             return Either::Left(self.inner.call(request));
         };
         let failures = Some(peer.receive_failures.clone());

@@ -4,6 +4,7 @@
 //! connection opens on first use, closes when pings go unanswered, and reconnects by itself.
 //!
 //! [`Addresses`] says where a member is called. The stamp makes a wrong address harmless: any other member refuses the call.
+//! Forwarded requests take a tunnel while their own connection is down (`tunnel.rs`).
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -24,6 +25,7 @@ use tonic::{Code, Request, Status};
 use super::addresses::Addresses;
 use super::confirmations::Confirmations;
 use super::peer_traffic::Outbound;
+use super::tunnel::Tunnels;
 use super::{ConsensusHandle, MemberNode};
 use crate::config::parse_urls;
 use crate::error::Error;
@@ -77,6 +79,7 @@ struct Inner {
     channels: Mutex<BTreeMap<(Lane, String), PeerChannel>>,
     metrics: PeerMetrics,
     confirmations: Confirmations,
+    tunnels: Tunnels,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -107,6 +110,7 @@ impl Peers {
             channels,
             metrics,
             confirmations,
+            tunnels: Tunnels::default(),
         };
         Peers { inner: Arc::new(inner), own_url: None }
     }
@@ -122,20 +126,20 @@ impl Peers {
     }
 
     pub fn client(&self, lane: Lane, target: u64, node: &MemberNode) -> Result<Client, BadUrl> {
-        let inner = self.channel(lane, self.inner.addresses.url(target, node))?;
-        let channel = Outbound { inner, peer: self.counts(target) };
-        let Inner { cluster_id, own_id, .. } = *self.inner;
-        let stamp = Stamp {
-            cluster_id: cluster_id.into(),
-            target: target.into(),
-            from: own_id.into(),
-            from_url: self.own_url.clone(),
+        let tunnel = match lane {
+            Lane::Forward => self.inner.tunnels.route(target),
+            Lane::Raft | Lane::Snapshot => None,
         };
+        let inner = match tunnel {
+            Some(tunnel) => PeerChannel::Machine(tunnel),
+            None => self.channel(lane, self.inner.addresses.url(target, node))?,
+        };
+        let channel = Outbound { inner, peer: self.counts(target) };
         let max_answer_bytes = match lane {
             Lane::Forward => MAX_FORWARDED_REPLY_BYTES,
             Lane::Raft | Lane::Snapshot => MAX_PEER_MESSAGE_BYTES,
         };
-        Ok(PeerClient::with_interceptor(channel, stamp)
+        Ok(PeerClient::with_interceptor(channel, self.stamp(target))
             .max_decoding_message_size(max_answer_bytes)
             .max_encoding_message_size(MAX_PEER_MESSAGE_BYTES))
     }
@@ -151,6 +155,42 @@ impl Peers {
 
     pub(super) fn confirmations(&self) -> &Confirmations {
         &self.inner.confirmations
+    }
+
+    pub(super) fn tunnels(&self) -> &Tunnels {
+        &self.inner.tunnels
+    }
+
+    /// This member's own connection for forwarded requests, even while they take a tunnel.
+    pub(super) fn direct(
+        &self,
+        target: u64,
+        node: &MemberNode,
+    ) -> Result<InterceptedService<PeerChannel, Stamp>, BadUrl> {
+        let channel = self.channel(Lane::Forward, self.inner.addresses.url(target, node))?;
+        Ok(InterceptedService::new(channel, self.stamp(target)))
+    }
+
+    /// The settings of a connection through a tunnel. It needs pings of its own, because only the other member pings the
+    /// connection around it. A simulated network breaks dead calls by itself.
+    pub(super) fn tunnel_endpoint(&self) -> Endpoint {
+        let endpoint = Endpoint::from_static("http://tunnel")
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
+        let interval = self.inner.ping_interval;
+        match self.inner.dialer {
+            Dialer::Machine(_) => endpoint.http2_keep_alive_interval(interval).keep_alive_timeout(interval),
+            Dialer::Simulated(_) => endpoint,
+        }
+    }
+
+    fn stamp(&self, target: u64) -> Stamp {
+        Stamp {
+            cluster_id: self.inner.cluster_id.into(),
+            target: target.into(),
+            from: self.inner.own_id.into(),
+            from_url: self.own_url.clone(),
+        }
     }
 
     fn channel(&self, lane: Lane, url: String) -> Result<PeerChannel, BadUrl> {

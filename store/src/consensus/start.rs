@@ -103,6 +103,10 @@ impl Started {
         self.raft.inner.routes.peers.addresses()
     }
 
+    pub(crate) fn routes(&self) -> Routes {
+        self.raft.inner.routes.clone()
+    }
+
     /// Builds the service that the other members call.
     pub fn peer_service(&self, forwarded: impl Forwarded) -> PeerService {
         PeerService {

@@ -16,6 +16,8 @@ use crate::config::Config;
 use crate::consensus::peer_traffic::Inbound;
 use crate::consensus::peers::StampCheck;
 use crate::consensus::raft_thread::RaftThread;
+use crate::consensus::tunnel::accept::TunnelService;
+use crate::consensus::tunnel::offer::TunnelOffers;
 use crate::context::MemberContext;
 use crate::http::{GatewayLimits, NoGrpc, Pages, Port, PortRouter};
 use crate::limits::{GRPC_OVERHEAD_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES};
@@ -51,13 +53,28 @@ impl Member {
             .max_encoding_message_size(MAX_FORWARDED_REPLY_BYTES);
         let addresses = self.started.addresses();
         let check = StampCheck { cluster_id, member_id, table: mvcc.watch_members(), consensus, addresses };
-        let inner = Routes::new(InterceptedService::new(server, check));
+        let tunnels = TunnelService { routes: self.started.routes(), shutdown: self.core.clone() };
+        let inner = Routes::new(InterceptedService::new(server, check.clone()))
+            .add_service(InterceptedService::new(tunnels, check));
         Inbound { inner, peers: self.metrics.peers.clone() }
+    }
+
+    /// Lets the other members forward requests to this one while its peer port is closed to them. Call it on the runtime that
+    /// serves clients, because it opens the connections that carry their forwarded requests.
+    pub fn offer_tunnels(&self) {
+        let offers = TunnelOffers {
+            own_id: self.shared.context.member_id,
+            routes: self.started.routes(),
+            services: self.peer_routes(),
+            election_timeout: self.shared.election_timeout,
+        };
+        self.tracker.spawn(offers.run(self.tracker.clone(), self.core.clone()));
     }
 
     /// Serves the peer and metrics ports before clients are served. The other members need this one, and an operator must be
     /// able to see why a member is stuck.
     pub fn serve_early(&self, ports: &mut Ports, raft_thread: &RaftThread) -> Vec<JoinHandle<()>> {
+        self.offer_tunnels();
         let for_peers = PortRouter::new(self.peer_routes(), self.pages(Port::Peer));
         let for_metrics = PortRouter::new(NoGrpc, self.pages(Port::Metrics));
         let peers = std::mem::take(&mut ports.peers)
@@ -74,7 +91,8 @@ impl Member {
         if !config.serving.gateway {
             return router;
         }
-        router.with_gateway(GatewayLimits { max_body_bytes: json_bytes(config.max_request_bytes) })
+        let limits = GatewayLimits { max_body_bytes: json_bytes(config.max_request_bytes) };
+        router.with_gateway(limits).with_authorizer(self.shared.authorizer.clone())
     }
 
     fn pages(&self, port: Port) -> Arc<Pages> {

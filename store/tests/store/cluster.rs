@@ -1,5 +1,6 @@
 //! Whole members in this process, over loopback ports: what a cluster promises while members come and go.
 
+mod closed_port;
 mod late_answers;
 mod membership;
 mod pages;

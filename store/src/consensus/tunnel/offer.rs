@@ -1,0 +1,133 @@
+//! Keeps one call open to each other member, and serves the peer port's services through it.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use http::{Request, Response, header};
+use hyper::body::Incoming;
+use hyper::server::conn::http2;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::io::{AsyncBufReadExt, DuplexStream};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+use tonic::body::Body;
+use tonic::{Code, Status};
+use tower::{Service, ServiceExt};
+
+use super::{CONTENT_TYPE, PATH, reader, writer};
+use crate::consensus::Routes;
+use crate::consensus::peer_traffic::Inbound;
+use crate::limits::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES, TUNNEL_OLDER_MEMBER_INTERVAL};
+
+/// A member that can be reached again is noticed within this part of an election timeout.
+const RETRIES_PER_ELECTION_TIMEOUT: u32 = 4;
+
+/// Owns one task for each other member.
+#[derive(Clone)]
+pub struct TunnelOffers {
+    pub own_id: u64,
+    pub routes: Routes,
+    pub services: Inbound<tonic::service::Routes>,
+    pub election_timeout: Duration,
+}
+
+impl TunnelOffers {
+    pub async fn run(self, tracker: TaskTracker, shutdown: CancellationToken) {
+        let mut members = self.routes.members.clone();
+        let mut tasks: BTreeMap<u64, DropGuard> = BTreeMap::new();
+        loop {
+            let current = members.borrow_and_update().clone();
+            tasks.retain(|id, _| current.iter().any(|member| member.id == *id));
+            for member in current.iter().filter(|member| member.id != self.own_id) {
+                tasks.entry(member.id).or_insert_with(|| {
+                    let stop = shutdown.child_token();
+                    tracker.spawn(self.clone().offer_until(member.id, stop.clone()));
+                    stop.drop_guard()
+                });
+            }
+            if !matches!(shutdown.run_until_cancelled(members.changed()).await, Some(Ok(()))) {
+                return;
+            }
+        }
+    }
+
+    async fn offer_until(self, member: u64, stop: CancellationToken) {
+        let offers = async {
+            loop {
+                let pause = self.offer(member).await;
+                tokio::time::sleep(pause).await;
+            }
+        };
+        stop.run_until_cancelled(offers).await;
+        self.routes.peers.tunnels().forget(member);
+    }
+
+    /// Lasts as long as one call, and returns the pause before the next one.
+    async fn offer(&self, member: u64) -> Duration {
+        let tunnels = self.routes.peers.tunnels();
+        let closed = CancellationToken::new();
+        let _close = closed.clone().drop_guard();
+        let (writer, outgoing) = writer(&closed);
+        let opened = tokio::time::timeout(self.election_timeout, self.open(member, outgoing)).await;
+        match opened {
+            Ok(Ok(incoming)) => {
+                tunnels.mark_reachable(member);
+                self.serve(incoming, writer).await;
+            }
+            Ok(Err(status)) if status.code() == Code::Unimplemented => {
+                tunnels.mark_reachable(member);
+                return TUNNEL_OLDER_MEMBER_INTERVAL;
+            }
+            Ok(Err(_)) | Err(_) => {}
+        }
+        tunnels.mark_unreachable(member);
+        self.election_timeout / RETRIES_PER_ELECTION_TIMEOUT
+    }
+
+    /// Starts the call, and returns the body of its answer.
+    fn open(&self, member: u64, outgoing: Body) -> BoxFuture<'static, Result<Body, Status>> {
+        let members = self.routes.members.borrow().clone();
+        let node = members.iter().find(|view| view.id == member).map(|view| &view.node);
+        let Some(Ok(channel)) = node.map(|node| self.routes.peers.direct(member, node)) else {
+            return std::future::ready(Err(Status::unavailable("the member has no usable URL"))).boxed();
+        };
+        let request = Request::post(PATH).header(header::CONTENT_TYPE, CONTENT_TYPE).body(outgoing);
+        let answer = channel.oneshot(request.expect("the path and the header are constants"));
+        let body = |answer: Response<Body>| match Status::from_header_map(answer.headers()) {
+            Some(refusal) => Err(refusal),
+            None => Ok(answer.into_body()),
+        };
+        answer.map_err(Status::from_error).map(move |answer| body(answer?.map(Body::new))).boxed()
+    }
+
+    /// Returns when the call has ended.
+    async fn serve(&self, incoming: Body, writer: DuplexStream) {
+        let mut reader = reader(incoming);
+        // Most tunnels are never used, so the server and its buffers wait for the first byte.
+        if !reader.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty()) {
+            return;
+        }
+        let services = self.services.clone();
+        let service = hyper::service::service_fn(move |request| answer(services.clone(), request));
+        let connection = http2::Builder::new(TokioExecutor::new())
+            .max_concurrent_streams(None)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .auto_date_header(false)
+            .serve_connection(TokioIo::new(tokio::io::join(reader, writer)), service);
+        if let Err(error) = connection.await {
+            tracing::debug!(%error, "a tunnel broke");
+        }
+    }
+}
+
+/// The peer port's services are always ready.
+fn answer(
+    mut services: Inbound<tonic::service::Routes>,
+    request: Request<Incoming>,
+) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
+    services.call(request.map(Body::new)).boxed()
+}
