@@ -9,7 +9,7 @@ use balsa_chaos_tests::sim::folder::{self, Session};
 use balsa_chaos_tests::sim::report;
 use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
 use balsa_chaos_tests::sim::sabotage::Sabotage;
-use balsa_chaos_tests::sim::schedule::{self, Fault, Target, Timed};
+use balsa_chaos_tests::sim::schedule::{self, Closed, Fault, Target, Timed};
 use balsa_chaos_tests::sim::sightings;
 use clap::ValueEnum;
 
@@ -112,6 +112,28 @@ fn a_leader_whose_disk_hangs_gives_leadership_away() {
         });
         let written = written.count();
         assert!(written > WRITTEN_MIN, "seed {seed}: {written} writes while the disk hangs");
+    }
+}
+
+/// The leader's own calls go on, so raft sees no reason for an election.
+#[test]
+fn all_members_serve_while_the_leaders_peer_port_is_closed() {
+    let cases = [Closed::Refusing, Closed::Dropping].into_iter().flat_map(|how| [(how, false), (how, true)]);
+    for (seed, (how, to_one)) in (0..).zip(cases) {
+        let fault = Fault::ClosePort { target: Target::Leader, how, to_one };
+        let faults = Faults::Given(vec![Timed { at_ms: 4_000, for_ms: 6_000, fault }]);
+        let history = check(&Options { faults, members: 3, ..options(seed) }).history;
+        // A connection whose packets are dropped is given up within a second.
+        let (from_us, until_us) = (history.faults[0].from_us + 1_500_000, history.faults[0].until_us);
+        let during = history.operations.iter().filter(|op| op.call_us > from_us && op.return_us < until_us);
+        let served: BTreeSet<_> = during
+            .filter(|op| op.reply().is_some())
+            .map(|op| (op.member.as_str(), op.request.writes()))
+            .collect();
+        for member in ["m1", "m2", "m3"] {
+            let serves = [false, true].map(|writes| served.contains(&(member, writes)));
+            assert_eq!(serves, [true; 2], "{how:?}, to one: {to_one}: reads and writes of {member}");
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! Packets are dropped where they arrive, by nftables in the namespace of whoever does not hear: connections hang, as they
 //! do when a cable is cut, and are not reset. They are known by the hardware address of their sender, so that what a machine
 //! forwards for its pods is cut with it. Undone by deleting the one table that was added.
+//! Two shapes close only the target's peer port, as a firewall rule does, and leave the connections that it opens alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Act, Arena, Fault, machine_names};
 use crate::lab::Host;
+use crate::lab::member::PEER_PORT;
 
 const TABLE: &str = "balsa_chaos";
 
@@ -32,6 +34,10 @@ pub enum Shape {
     Ring,
     /// Members in two halves that only the first of the target hears both of
     Bridge,
+    /// The target's peer port resets connections; those that the target opens work
+    PortRefused,
+    /// Packets to the target's peer port are dropped; connections that the target opens work
+    PortDropped,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,7 +53,7 @@ impl Partition {
     pub fn new(shape: Shape, arena: &dyn Arena, aside: Vec<usize>) -> Self {
         let among = match shape {
             Shape::Full | Shape::OneWay | Shape::Deaf => (0..arena.machine_names().len()).collect(),
-            Shape::Ring | Shape::Bridge => {
+            Shape::Ring | Shape::Bridge | Shape::PortRefused | Shape::PortDropped => {
                 arena.parts().iter().filter(|part| part.is_member()).map(|part| part.machine).collect()
             }
         };
@@ -67,6 +73,8 @@ impl Act for Partition {
             Shape::Full => format!("cut {aside} off from the others"),
             Shape::OneWay => format!("{aside} is not heard by the others"),
             Shape::Deaf => format!("{aside} does not hear the others"),
+            Shape::PortRefused => format!("the peer port of {aside} refuses connections"),
+            Shape::PortDropped => format!("packets to the peer port of {aside} are dropped"),
             Shape::Ring => "members hear only their neighbours on a ring".to_owned(),
             Shape::Bridge => {
                 format!("two halves that only {} hears", machine_names(arena, self.aside.first().copied()))
@@ -80,7 +88,9 @@ impl Act for Partition {
 
     fn machines(&self, _: &dyn Arena) -> BTreeSet<usize> {
         match self.shape {
-            Shape::Full | Shape::OneWay | Shape::Deaf => self.aside.iter().copied().collect(),
+            Shape::Full | Shape::OneWay | Shape::Deaf | Shape::PortRefused | Shape::PortDropped => {
+                self.aside.iter().copied().collect()
+            }
             Shape::Ring | Shape::Bridge => {
                 self.cuts().into_iter().flat_map(|(from, to)| [from, to]).collect()
             }
@@ -98,21 +108,31 @@ impl Act for Partition {
 
 /// Makes the rules of every machine say what all partitions together cut.
 fn set_cuts(arena: &dyn Arena) -> Result<()> {
-    let mut deaf_to: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    let mut arrivals: BTreeMap<usize, Vec<String>> = BTreeMap::new();
     for fault in arena.struck().faults() {
         if let Fault::Partition(partition) = fault {
             for (from, to) in partition.cuts() {
-                deaf_to.entry(to).or_default().insert(from);
+                let sender = arena.host(from).hardware_address()?;
+                arrivals
+                    .entry(to)
+                    .or_default()
+                    .push(format!("ether saddr {sender} {}", action(partition.shape)));
             }
         }
     }
     for machine in 0..arena.machine_names().len() {
-        let senders = deaf_to.get(&machine).into_iter().flatten();
-        let senders: Vec<String> =
-            senders.map(|&from| arena.host(from).hardware_address()).collect::<Result<_>>()?;
-        nft(arena.host(machine), &rules(&senders.join(", ")))?;
+        nft(arena.host(machine), &rules(&arrivals.remove(&machine).unwrap_or_default().join("\n")))?;
     }
     Ok(())
+}
+
+/// The end of the nftables rule for a packet on a way that is cut.
+fn action(shape: Shape) -> String {
+    match shape {
+        Shape::Full | Shape::OneWay | Shape::Deaf | Shape::Ring | Shape::Bridge => "drop".to_owned(),
+        Shape::PortRefused => format!("tcp dport {PEER_PORT} reject with tcp reset"),
+        Shape::PortDropped => format!("tcp dport {PEER_PORT} drop"),
+    }
 }
 
 /// Which way is cut among these, of which `aside` are the target.
@@ -125,7 +145,9 @@ fn cuts(shape: Shape, among: &[usize], aside: &[usize]) -> BTreeSet<(usize, usiz
     match shape {
         Shape::Full => all().filter(|(from, to)| is_aside(from) != is_aside(to)).collect(),
         Shape::OneWay => all().filter(|(from, to)| is_aside(from) && !is_aside(to)).collect(),
-        Shape::Deaf => all().filter(|(from, to)| !is_aside(from) && is_aside(to)).collect(),
+        Shape::Deaf | Shape::PortRefused | Shape::PortDropped => {
+            all().filter(|(from, to)| !is_aside(from) && is_aside(to)).collect()
+        }
         Shape::Ring => {
             let place = |number: usize| among.iter().position(|other| *other == number).unwrap_or_default();
             let apart = |(from, to): &(usize, usize)| place(*from).abs_diff(place(*to));
@@ -146,12 +168,12 @@ fn cuts(shape: Shape, among: &[usize], aside: &[usize]) -> BTreeSet<(usize, usiz
 
 /// Naming a table before deleting it makes the deletion good for one that is not there. Before routing, so that packets
 /// which are only passing through are dropped as well.
-fn rules(senders: &str) -> String {
+fn rules(arrivals: &str) -> String {
     let clean = format!("table inet {TABLE}\ndelete table inet {TABLE}\n");
-    if senders.is_empty() {
+    if arrivals.is_empty() {
         return clean;
     }
-    let chain = format!("type filter hook prerouting priority -400\nether saddr {{ {senders} }} drop");
+    let chain = format!("type filter hook prerouting priority -400\n{arrivals}");
     format!("{clean}table inet {TABLE} {{\nchain arrivals {{\n{chain}\n}}\n}}\n")
 }
 

@@ -14,7 +14,7 @@ use super::{Host, Process, Target, binary};
 use crate::disk::{ForgetfulDisk, Metadata};
 
 const CLIENT_PORT: u16 = 2379;
-const PEER_PORT: u16 = 2380;
+pub(crate) const PEER_PORT: u16 = 2380;
 
 /// How a member's process is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -40,6 +40,8 @@ pub enum Sabotage {
     EventSplit,
     /// A watch is told of progress before the events that it speaks of
     ProgressEarly,
+    /// A watch is told of less progress than its events have shown
+    ProgressLate,
     /// The previous value of an event is another one
     PrevKvWrong,
     /// A member's clock runs twice as fast, so that leases end early
@@ -95,7 +97,7 @@ impl Sabotage {
             Sabotage::EventOrder => &["watch_ordered"],
             Sabotage::EventUnfiltered => &["watch_filter"],
             Sabotage::EventSplit => &["watch_atomic"],
-            Sabotage::ProgressEarly => &["watch_bookmarkable"],
+            Sabotage::ProgressEarly | Sabotage::ProgressLate => &["watch_bookmarkable"],
             Sabotage::PrevKvWrong => &["watch_prev_kv"],
             Sabotage::ResumedEarly => &["watch_resumable"],
             Sabotage::LeaseEarly | Sabotage::LeaseForgotten => &["lease_never_early"],
@@ -177,9 +179,12 @@ impl Sabotage {
     }
 
     fn watch(self, mut response: WatchResponse, random: &mut SmallRng) -> Vec<WatchResponse> {
-        if self == Sabotage::ProgressEarly && response.events.is_empty() && !response.created {
+        if matches!(self, Sabotage::ProgressEarly | Sabotage::ProgressLate)
+            && response.events.is_empty()
+            && !response.created
+        {
             if let Some(header) = &mut response.header {
-                header.revision += 3;
+                header.revision += if self == Sabotage::ProgressEarly { 3 } else { -STEPS_BACK };
             }
             return vec![response];
         }

@@ -5,6 +5,7 @@ use std::fmt;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+pub use super::network::Closed;
 use super::trace::{Place, name};
 
 /// Faults strike in this part of a run.
@@ -53,6 +54,12 @@ pub enum Fault {
     Deaf(Target),
     /// Two members do not hear one another; both hear the rest.
     CutLink(Place, Place),
+    /// Its peer port is closed to all other members, or to one of them. Its own calls go on.
+    ClosePort {
+        target: Target,
+        how: Closed,
+        to_one: bool,
+    },
     Loss {
         percent: u32,
     },
@@ -94,6 +101,8 @@ pub fn generate(seed: u64, members: usize) -> Vec<Timed> {
         .collect();
     let overlaps: Vec<_> = schedule.iter().filter_map(|first| overlap(&mut random, first, members)).collect();
     schedule.extend(overlaps);
+    // Drawn last, so that the other faults of older seeds stay what they were.
+    schedule.extend(closed_port(&mut random));
     schedule.sort_by_key(|timed| timed.at_ms);
     schedule
 }
@@ -108,6 +117,18 @@ fn overlap(random: &mut SmallRng, first: &Timed, members: usize) -> Option<Timed
     };
     let at_ms = (first.at_ms + random.random_range(OVERLAP_MS)).min(LAST_MS - 1);
     Some(Timed { at_ms, for_ms: first.for_ms, fault })
+}
+
+/// Strikes one run in four. The target is the leader, since a follower behind a closed port is merely deaf.
+fn closed_port(random: &mut SmallRng) -> Option<Timed> {
+    let how = if random.random_bool(0.5) { Closed::Refusing } else { Closed::Dropping };
+    let fault = Fault::ClosePort { target: Target::Leader, how, to_one: random.random_bool(0.3) };
+    let timed = Timed {
+        at_ms: random.random_range(FIRST_MS..LAST_MS),
+        for_ms: random.random_range(LENGTH_MS),
+        fault,
+    };
+    random.random_bool(0.25).then_some(timed)
 }
 
 fn fault(random: &mut SmallRng, members: usize) -> Fault {
@@ -168,6 +189,17 @@ impl fmt::Display for Fault {
             Fault::Mute(target) => write!(f, "nothing gets out of {target}"),
             Fault::Deaf(target) => write!(f, "nothing gets to {target}"),
             Fault::CutLink(one, two) => write!(f, "cut the link between {} and {}", name(*one), name(*two)),
+            Fault::ClosePort { target, how, to_one } => {
+                let effect = match how {
+                    Closed::Refusing => "refuses",
+                    Closed::Dropping => "drops the packets of",
+                };
+                write!(
+                    f,
+                    "the peer port of {target} {effect} {}",
+                    if *to_one { "one member" } else { "all members" }
+                )
+            }
             Fault::Loss { percent } => write!(f, "{percent} % of calls break"),
             Fault::Delay { up_to_ms } => write!(f, "packets take up to {up_to_ms} ms"),
             Fault::Duplicates { percent } => write!(f, "{percent} % of lone messages arrive twice"),

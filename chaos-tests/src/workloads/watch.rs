@@ -17,6 +17,8 @@ use crate::history::Request;
 const PREFIX: &str = "watch/";
 /// A watch from the past starts up to this many revisions back.
 const PAST_MAX: i64 = 100;
+/// One in five starts this much further back, beyond the store's history in memory, so that it catches up from disk.
+const FAR_PAST: i64 = balsa_store::limits::HUB_HISTORY_REVISIONS as i64;
 /// Keys are replaced by fresh ones after this time, so that the search for an order of operations stays quick.
 const RETIRE_US: u64 = 2_000_000;
 /// Shortest and longest life of one watch, in seconds.
@@ -137,7 +139,8 @@ async fn choose_start(client: &mut Client, random: &mut StdRng) -> Option<i64> {
     }
     let now = Request::Get { key: PREFIX.to_owned(), serializable: false };
     let revision = client.run(now).await?.revision()?;
-    Some((revision + 1 - random.random_range(0..=PAST_MAX)).max(1))
+    let back = random.random_range(0..=PAST_MAX) + if random.random_bool(0.2) { FAR_PAST } else { 0 };
+    Some((revision + 1 - back).max(1))
 }
 
 async fn compact(every: Duration, keep: i64, mut client: Client, context: Context) {

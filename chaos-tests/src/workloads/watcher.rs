@@ -18,6 +18,8 @@ use crate::history::{Record, WatchRecord, WatchSight};
 
 /// Between two requests for a progress notification.
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
+/// Answers with events, at the start of a stream, after which progress is requested at once.
+const EAGER_REQUESTS: u32 = 3;
 /// A stream on which not even the requested progress arrives is broken: its member may be cut off or paused.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Before a member that cannot be reached is tried again.
@@ -84,6 +86,7 @@ impl Watcher {
     ) -> End {
         let mut progress = tokio::time::interval(PROGRESS_EVERY);
         let mut heard = Instant::now();
+        let mut eager_requests = EAGER_REQUESTS;
         loop {
             tokio::select! {
                 () = context.stop.cancelled() => return End::Done,
@@ -101,6 +104,12 @@ impl Watcher {
                     heard = Instant::now();
                     match answer {
                         Ok(Some(answer)) => {
+                            // A notification is most easily wrong at the end of a catch-up, so the first answers are each
+                            // followed by a request.
+                            if !answer.events.is_empty() && eager_requests > 0 {
+                                eager_requests -= 1;
+                                progress.reset_immediately();
+                            }
                             if let Some(end) = self.take(context, member, answer).await {
                                 return end;
                             }

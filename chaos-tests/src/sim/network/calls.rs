@@ -10,12 +10,18 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
 use super::{
-    AnswerHead, Arrival, Call, GIVE_UP_MS, Inner, Packet, Port, RESEND_MS, SEGMENT_ENDS_ONCE_IN, Segment,
-    broken,
+    AnswerHead, Arrival, Call, Closed, GIVE_UP_MS, Inner, Packet, Port, RESEND_MS, SEGMENT_ENDS_ONCE_IN,
+    Segment, broken,
 };
 use crate::sim::call::incoming;
 use crate::sim::sabotage::Tampering;
 use crate::sim::trace::{CLIENTS, Place, name};
+
+impl Call {
+    fn is_closed(&self, closed_ports: &[(Place, Place, Closed)], how: Closed) -> bool {
+        self.port == Port::Peer && closed_ports.contains(&(self.from, self.to, how))
+    }
+}
 
 impl Inner {
     pub(super) fn is_lost(&mut self) -> bool {
@@ -101,8 +107,9 @@ impl Inner {
     ) -> Option<Arrival> {
         let call = self.calls.get_mut(&number)?;
         let (from, to) = if to_server { (call.from, call.to) } else { (call.to, call.from) };
+        let is_dropped = to_server && call.is_closed(&self.closed_ports, Closed::Dropping);
         let way = &mut call.ways[usize::from(!to_server)];
-        if self.cuts.get(&(from, to)).is_some_and(|cuts| *cuts > 0) {
+        if is_dropped || self.cuts.get(&(from, to)).is_some_and(|cuts| *cuts > 0) {
             let since = *way.stuck_since_ms.get_or_insert(self.now_ms);
             if self.now_ms - since >= GIVE_UP_MS {
                 self.trace.event(from, || format!("net: #{number} to {} is given up", name(to)));
@@ -133,6 +140,10 @@ impl Inner {
     ) -> Option<Arrival> {
         let call = self.calls.get_mut(&number)?;
         match packet {
+            Packet::Open(_) if call.is_closed(&self.closed_ports, Closed::Refusing) => {
+                self.send(number, false, Packet::Refused);
+            }
+            Packet::Ping => {}
             Packet::Open(request) => return Some(self.open_arrives(number, *request)),
             Packet::Head(response) => self.head_arrives(number, *response, dropped),
             Packet::Refused => {

@@ -43,6 +43,15 @@ pub enum Port {
     Client,
 }
 
+/// How a peer port is closed to a member. The calls that its owner makes still work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Closed {
+    /// Open connections are reset, and new ones refused.
+    Refusing,
+    /// Packets are dropped, so connections hang.
+    Dropping,
+}
+
 /// What holds for all ways at one time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Weather {
@@ -97,6 +106,8 @@ struct Inner {
     calls: BTreeMap<u64, Call>,
     /// How many faults cut the way from one machine to another.
     cuts: BTreeMap<(Place, Place), u32>,
+    /// Caller, owner of the port and manner, once for each fault.
+    closed_ports: Vec<(Place, Place, Closed)>,
     weather: Weather,
     observer: Observer,
     sabotage: Option<Sabotage>,
@@ -134,6 +145,8 @@ pub enum Packet {
     Open(Box<Request<()>>),
     Head(Box<Response<()>>),
     Refused,
+    /// Carries nothing. An idle connection learns by it that nothing gets through.
+    Ping,
     Frame(Frame<Bytes>),
     End,
     /// The other end has gone, or the connection broke.
@@ -151,6 +164,7 @@ impl Network {
             touched: BTreeSet::new(),
             calls: BTreeMap::new(),
             cuts: BTreeMap::new(),
+            closed_ports: Vec::new(),
             weather: Weather::default(),
             observer,
             sabotage,
@@ -163,6 +177,28 @@ impl Network {
         let mut inner = self.inner.lock();
         let count = inner.cuts.entry((from, to)).or_insert(0);
         *count = if cut { *count + 1 } else { count.saturating_sub(1) };
+    }
+
+    /// Closes the peer port of `to` to the calls of `from`.
+    pub fn close_port(&self, from: Place, to: Place, how: Closed) {
+        let mut inner = self.inner.lock();
+        inner.closed_ports.push((from, to, how));
+        let open =
+            inner.calls.iter().filter(|(_, call)| (call.from, call.to, call.port) == (from, to, Port::Peer));
+        for call in open.map(|(number, _)| *number).collect::<Vec<_>>() {
+            let packet = match how {
+                Closed::Refusing => Packet::Reset("the port was closed"),
+                Closed::Dropping => Packet::Ping,
+            };
+            inner.send(call, true, packet);
+        }
+    }
+
+    pub fn open_port(&self, from: Place, to: Place, how: Closed) {
+        let mut inner = self.inner.lock();
+        if let Some(at) = inner.closed_ports.iter().position(|closed| *closed == (from, to, how)) {
+            inner.closed_ports.remove(at);
+        }
     }
 
     pub fn heal_all(&self) {

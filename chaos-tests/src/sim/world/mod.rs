@@ -22,7 +22,7 @@ use crate::sim::clients::Desk;
 use crate::sim::disk::SimDisk;
 use crate::sim::machine::{Clock, Machine, MakeRuntime};
 use crate::sim::member::{self, Identity, SimMember};
-use crate::sim::network::Network;
+use crate::sim::network::{Closed, Network};
 use crate::sim::observe::Observer;
 use crate::sim::panics;
 use crate::sim::replace::{self, Order, Orders};
@@ -68,6 +68,7 @@ enum Undo {
     Start(Place),
     GoOn(Place),
     Uncut(Vec<(Place, Place)>),
+    OpenPorts(Vec<(Place, Place)>, Closed),
     Weather,
     Disk(Place),
     Clock(Place),

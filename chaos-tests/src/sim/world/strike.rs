@@ -58,6 +58,12 @@ impl World {
                 self.cut(vec![(*one, *two), (*two, *one)], until_ms);
                 vec![*one, *two]
             }
+            Fault::ClosePort { target, how, to_one } => self.on(*target, |world, place| {
+                let mut ways = world.ways_in(place, false);
+                ways.truncate(if *to_one { 1 } else { ways.len() });
+                ways.iter().for_each(|(from, to)| world.network.close_port(*from, *to, *how));
+                world.undo_at(until_ms, Undo::OpenPorts(ways, *how));
+            }),
             Fault::Loss { percent } => {
                 self.weather(Weather { loss_percent: *percent, ..Weather::default() }, until_ms)
             }
@@ -184,6 +190,9 @@ impl World {
             Undo::Start(place) => self.start(place),
             Undo::GoOn(place) => self.members[place].clock.stands_still = false,
             Undo::Uncut(ways) => ways.iter().for_each(|(from, to)| self.network.cut(*from, *to, false)),
+            Undo::OpenPorts(ways, how) => {
+                ways.iter().for_each(|(from, to)| self.network.open_port(*from, *to, how))
+            }
             Undo::Weather => self.network.set_weather(Weather::default()),
             Undo::Disk(place) => self.members[place].disk.trouble(|trouble| {
                 *trouble = Trouble { lying: trouble.lying, ..Trouble::default() };
