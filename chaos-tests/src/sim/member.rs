@@ -163,7 +163,7 @@ async fn run(identity: &Identity, ground: Ground, seat: &Mutex<Seat>) -> String 
         seat.peers = Some(BoxCloneService::new(member.peer_routes()));
         seat.consensus = Some(member.consensus().clone());
     }
-    member.offer_tunnels();
+    member.offer_tunnels(None);
     let ending = async {
         tokio::select! {
             biased;

@@ -13,6 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_proto::store::peer_client::PeerClient;
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -38,6 +40,7 @@ use crate::membership::MemberTable;
 use crate::metrics::PeerMetrics;
 use crate::metrics::peers::PeerCounts;
 use crate::net::connect::Connector;
+use crate::net::listen::Duplex;
 
 pub use super::peer_channel::{Dialer, PeerChannel};
 
@@ -179,9 +182,29 @@ impl Peers {
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
         let interval = self.inner.ping_interval;
         match self.inner.dialer {
-            Dialer::Machine(_) => endpoint.http2_keep_alive_interval(interval).keep_alive_timeout(interval),
+            Dialer::Machine(_) => endpoint
+                .connect_timeout(PEER_CONNECT_TIMEOUT)
+                .http2_keep_alive_interval(interval)
+                .keep_alive_timeout(interval),
             Dialer::Simulated(_) => endpoint,
         }
+    }
+
+    /// Does the handshake in a tunnel that a direct connection to `target` would have.
+    pub(super) fn secure(
+        &self,
+        target: u64,
+        node: &MemberNode,
+        tunnel: Box<dyn Duplex>,
+    ) -> BoxFuture<'static, io::Result<Box<dyn Duplex>>> {
+        let (dialer, url) = (self.inner.dialer.clone(), self.inner.addresses.url(target, node));
+        async move {
+            let Dialer::Machine(connector) = dialer else { return Ok(tunnel) };
+            let url =
+                parse_urls("peer-urls", &url).map_err(|error| io::Error::other(error.to_string()))?.remove(0);
+            connector.secure(&url, tunnel).await
+        }
+        .boxed()
     }
 
     fn stamp(&self, target: u64) -> Stamp {

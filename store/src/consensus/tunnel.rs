@@ -12,6 +12,7 @@
 //!  leader ◄──X── offer: refused ──── follower    so the follower forwards through that tunnel
 //! ```
 //! The route is chosen before a call starts, and a call takes one route only, so a proposal is never sent twice.
+//! The connection inside has the peer port's TLS handshake, so a tunnel admits no certificate that the port refuses.
 //! *Not* promised: raft's own messages use no tunnel, so a follower behind a closed port falls behind and reports no leader.
 //! A member of an older version neither offers nor accepts a tunnel.
 

@@ -31,7 +31,9 @@ use crate::middleware::learner::LearnerFilter;
 use crate::middleware::need_leader::NeedLeader;
 use crate::middleware::observe::{Observe, Observed};
 use crate::middleware::witness::WitnessFilter;
+use crate::net::listen::Listener;
 use crate::net::ports::Ports;
+use crate::net::tls;
 use crate::run::StartError;
 use crate::services;
 
@@ -60,12 +62,13 @@ impl Member {
     }
 
     /// Lets the other members forward requests to this one while its peer port is closed to them. Call it on the runtime that
-    /// serves clients, because it opens the connections that carry their forwarded requests.
-    pub fn offer_tunnels(&self) {
+    /// serves clients, because it opens the connections that carry their forwarded requests. `tls` is that of the peer port.
+    pub fn offer_tunnels(&self, tls: Option<tls::Inbound>) {
         let offers = TunnelOffers {
             own_id: self.shared.context.member_id,
             routes: self.started.routes(),
             services: self.peer_routes(),
+            tls,
             election_timeout: self.shared.election_timeout,
         };
         self.tracker.spawn(offers.run(self.tracker.clone(), self.core.clone()));
@@ -74,7 +77,7 @@ impl Member {
     /// Serves the peer and metrics ports before clients are served. The other members need this one, and an operator must be
     /// able to see why a member is stuck.
     pub fn serve_early(&self, ports: &mut Ports, raft_thread: &RaftThread) -> Vec<JoinHandle<()>> {
-        self.offer_tunnels();
+        self.offer_tunnels(ports.peers.iter().find_map(Listener::tls));
         let for_peers = PortRouter::new(self.peer_routes(), self.pages(Port::Peer));
         let for_metrics = PortRouter::new(NoGrpc, self.pages(Port::Metrics));
         let peers = std::mem::take(&mut ports.peers)

@@ -23,6 +23,11 @@ pub struct Connector {
 impl Connector {
     pub async fn connect(&self, url: &Url) -> io::Result<Box<dyn Duplex>> {
         let stream = tokio::time::timeout(PEER_CONNECT_TIMEOUT, open(&url.address)).await??;
+        self.secure(url, stream).await
+    }
+
+    /// Does the TLS handshake on a stream that leads to `url`, if its scheme asks for one.
+    pub(crate) async fn secure(&self, url: &Url, stream: Box<dyn Duplex>) -> io::Result<Box<dyn Duplex>> {
         if !url.tls {
             return Ok(stream);
         }

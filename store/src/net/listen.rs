@@ -48,6 +48,10 @@ pub struct Listener {
 }
 
 impl Listener {
+    pub(crate) fn tls(&self) -> Option<Inbound> {
+        self.tls.clone()
+    }
+
     pub async fn bind(url: &Url, tls: Option<&Inbound>, serving: &Serving) -> Result<Listener, BindError> {
         let socket = Socket::bind(url, serving.reuse_port).await;
         let socket = socket.map_err(|source| BindError { url: url.to_string(), source })?;
@@ -104,7 +108,7 @@ pub trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
 /// Does the TLS handshake, if the port has TLS.
-async fn prepare(
+pub(crate) async fn prepare(
     stream: Box<dyn Duplex>,
     origin: Option<IpAddr>,
     tls: Option<Inbound>,

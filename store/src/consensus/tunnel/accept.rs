@@ -5,6 +5,8 @@ use std::future::{Ready, ready};
 use std::io;
 use std::task::{Context, Poll};
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use http::{HeaderValue, Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
 use tokio_util::sync::CancellationToken;
@@ -14,8 +16,9 @@ use tonic::server::NamedService;
 use tower::Service;
 
 use super::{CONTENT_TYPE, SERVICE, Tunnel, reader, writer};
-use crate::consensus::{Routes, peer_traffic};
+use crate::consensus::{MemberView, Routes, peer_traffic};
 use crate::error::Error;
+use crate::net::listen::Duplex;
 
 /// Must be served behind the check of the caller's stamp.
 #[derive(Clone)]
@@ -39,8 +42,9 @@ impl Service<Request<Body>> for TunnelService {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let is_member = |id: &u64| self.routes.members.borrow().iter().any(|member| member.id == *id);
-        ready(Ok(match peer_traffic::caller(request.headers()).filter(is_member) {
+        let (caller, members) =
+            (peer_traffic::caller(request.headers()), self.routes.members.borrow().clone());
+        ready(Ok(match members.iter().find(|member| Some(member.id) == caller) {
             Some(member) => self.accept(member, request.into_body()),
             None => Status::from(Error::MemberNotFound).into_http(),
         }))
@@ -49,26 +53,35 @@ impl Service<Request<Body>> for TunnelService {
 
 impl TunnelService {
     /// No byte is sent until the first call takes the tunnel.
-    fn accept(&self, member: u64, incoming: Body) -> Response<Body> {
+    fn accept(&self, member: &MemberView, incoming: Body) -> Response<Body> {
         let closed = self.shutdown.child_token();
         let (writer, outgoing) = writer(&closed);
-        let mut stream = Some(tokio::io::join(reader(incoming), writer));
-        let connect = tower::service_fn(move |_: Uri| {
-            let stream = stream.take().map(TokioIo::new);
-            if stream.is_some() {
-                tracing::warn!(
-                    member = format!("{member:x}"),
-                    "the member's peer port cannot be reached: requests go through its own connection instead"
-                );
-            }
-            // A tunnel carries one connection. This error tells the caller that nothing was sent.
-            ready(stream.ok_or(io::Error::from(io::ErrorKind::ConnectionRefused)))
-        });
-        let peers = &self.routes.peers;
+        let (id, peers) = (member.id, &self.routes.peers);
+        let stream = Box::new(tokio::io::join(reader(incoming), writer));
+        let mut handshake = Some(peers.secure(id, &member.node, stream));
+        let connect = tower::service_fn(move |_: Uri| connect(id, handshake.take()));
         let channel = peers.tunnel_endpoint().connect_with_connector_lazy(connect);
-        peers.tunnels().insert(member, Tunnel { channel, closed });
+        peers.tunnels().insert(id, Tunnel { channel, closed });
         let mut response = Response::new(outgoing);
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(CONTENT_TYPE));
         response
     }
+}
+
+type Handshake = BoxFuture<'static, io::Result<Box<dyn Duplex>>>;
+
+/// A tunnel carries one connection. The error of any later attempt tells the caller that nothing was sent.
+fn connect(
+    member: u64,
+    handshake: Option<Handshake>,
+) -> BoxFuture<'static, io::Result<TokioIo<Box<dyn Duplex>>>> {
+    async move {
+        let stream = handshake.ok_or(io::ErrorKind::ConnectionRefused)?.await?;
+        tracing::warn!(
+            member = format!("{member:x}"),
+            "the member's peer port cannot be reached: requests go through its own connection instead"
+        );
+        Ok(TokioIo::new(stream))
+    }
+    .boxed()
 }

@@ -21,6 +21,7 @@ use super::{CONTENT_TYPE, PATH, reader, writer};
 use crate::consensus::Routes;
 use crate::consensus::peer_traffic::Inbound;
 use crate::limits::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES, TUNNEL_OLDER_MEMBER_INTERVAL};
+use crate::net::{listen, tls};
 
 /// A member that can be reached again is noticed within this part of an election timeout.
 const RETRIES_PER_ELECTION_TIMEOUT: u32 = 4;
@@ -31,6 +32,8 @@ pub struct TunnelOffers {
     pub own_id: u64,
     pub routes: Routes,
     pub services: Inbound<tonic::service::Routes>,
+    /// The TLS settings of the peer port, if it has any.
+    pub tls: Option<tls::Inbound>,
     pub election_timeout: Duration,
 }
 
@@ -110,6 +113,9 @@ impl TunnelOffers {
         if !reader.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty()) {
             return;
         }
+        // There is no address of origin to check: this member dialled the other end, and verified it for its URL.
+        let stream = Box::new(tokio::io::join(reader, writer));
+        let Some((stream, _)) = listen::prepare(stream, None, self.tls.clone()).await else { return };
         let services = self.services.clone();
         let service = hyper::service::service_fn(move |request| answer(services.clone(), request));
         let connection = http2::Builder::new(TokioExecutor::new())
@@ -117,7 +123,7 @@ impl TunnelOffers {
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .auto_date_header(false)
-            .serve_connection(TokioIo::new(tokio::io::join(reader, writer)), service);
+            .serve_connection(TokioIo::new(stream), service);
         if let Err(error) = connection.await {
             tracing::debug!(%error, "a tunnel broke");
         }

@@ -7,7 +7,7 @@ use balsa_proto::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, 
 use crate::harness::{Cluster, PATIENCE, eventually};
 
 /// Long enough that a busy machine causes no election, which would hide the fault.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
+pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[test]
 fn all_members_serve_while_the_leaders_peer_port_is_closed() {
@@ -27,7 +27,7 @@ fn all_members_serve_while_the_leaders_peer_port_is_closed() {
     cluster.block_on(all_serve);
 }
 
-async fn all_serve(cluster: &Cluster) {
+pub async fn all_serve(cluster: &Cluster) {
     for member in 0..3 {
         cluster.put_patiently(member, "awake").await;
         // Larger than the buffers of a tunnel.

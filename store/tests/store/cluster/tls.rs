@@ -15,6 +15,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
+use super::closed_port::{ELECTION_TIMEOUT, all_serve};
 use crate::harness::{Cluster, eventually, local_url};
 
 struct Authority {
@@ -122,6 +123,19 @@ fn members_talk_over_tls_and_a_stranger_is_left_out() {
     cluster.block_on(async |cluster| {
         assert_eq!(cluster.get(left_out, "without", false).await.unwrap().as_deref(), Some("x"));
     });
+}
+
+#[test]
+fn all_members_serve_over_tls_while_the_leaders_peer_port_is_closed() {
+    let dir = tempfile::tempdir().unwrap();
+    let pair =
+        PemFiles { allowed_cns: vec!["peer".into()], ..Authority::new(dir.path(), "ours").issue("peer") };
+    let cluster = Cluster::start_linked(3, |config| {
+        peers_over_tls(config, pair.clone());
+        config.election_timeout = ELECTION_TIMEOUT;
+    });
+    cluster.link(cluster.leader()).cut();
+    cluster.block_on(all_serve);
 }
 
 #[test]
