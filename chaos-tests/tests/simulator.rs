@@ -15,8 +15,9 @@ use clap::ValueEnum;
 
 /// Seeds of every test run; `./dev chaos sim` goes on with others.
 const SEEDS: u64 = 28;
-/// A bug that is made on purpose must show within so many seeds.
-const SABOTAGE_SEEDS: u64 = 24;
+/// A bug that is made on purpose must show within so many seeds. Any change of the store's messages shifts all runs, so this is
+/// generous; the search ends at the first seed that shows the bug.
+const SABOTAGE_SEEDS: u64 = 120;
 
 fn paused() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime")
@@ -68,7 +69,9 @@ fn every_property_notices_the_bug_that_is_made_for_it() {
     for sabotage in Sabotage::value_variants() {
         let mut missing: BTreeSet<_> = sabotage.caught_by().iter().copied().collect();
         for seed in 0..SABOTAGE_SEEDS {
-            let outcome = run(&Options { sabotage: Some(*sabotage), ..options(seed) }).expect("plays");
+            let faults = faults_that_show(*sabotage);
+            let outcome =
+                run(&Options { sabotage: Some(*sabotage), faults, ..options(seed) }).expect("plays");
             outcome.findings.iter().for_each(|finding| {
                 missing.remove(finding.property);
             });
@@ -82,6 +85,17 @@ fn every_property_notices_the_bug_that_is_made_for_it() {
             sabotage.name()
         );
     }
+}
+
+/// A stale read needs a member that lags, and clients leave such a member at their first failed write. Many short faults give
+/// far more chances than the few long ones of a seed.
+fn faults_that_show(sabotage: Sabotage) -> Faults {
+    let deaf = |turn: u64| Timed {
+        at_ms: 2_500 + 450 * turn,
+        for_ms: 250,
+        fault: Fault::Deaf(Target::Member(turn as usize % 3)),
+    };
+    if sabotage == Sabotage::StaleRead { Faults::Given((0..18).map(deaf).collect()) } else { Faults::All }
 }
 
 /// Those of clusters are judged by `tests/cluster.rs`.
