@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::base::Base;
-use super::{Api, Target, Writer, check_nesting, meta, versions};
+use super::{Api, Target, Writer, check_nesting, meta, parameter_rights, versions};
 use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
 use crate::authz::{check_escalation, check_signer};
 use crate::cache::{CachedObject, encode};
@@ -154,6 +154,7 @@ impl Change<'_> {
         }
         let request = self.target.info("update");
         check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
+        parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
         let decides = match self.target.subresource.as_str() {
             "approval" => Plugin::CertificateApproval,
             _ => Plugin::CertificateSigning,

@@ -10,6 +10,7 @@ pub mod body;
 pub mod change;
 pub mod meta;
 pub mod new_object;
+mod parameter_rights;
 pub mod reviews;
 pub mod versions;
 

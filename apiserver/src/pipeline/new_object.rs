@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::change::manager;
 use super::meta::{format_time, metadata_mut};
-use super::{Api, Target, Writer, check_nesting};
+use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
 use crate::error::ApiError;
@@ -98,6 +98,7 @@ pub async fn make(
         return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
     }
     hub.object_warnings(object, None).iter().for_each(|text| writer.warnings.add(text));
+    parameter_rights::check(api, target, &writer.user, object, None).await?;
     admission::validate(&context, object, None).await?;
     api.require_signer_rights(&context, object, None).await?;
     api.judge(&context, Some(object), None).await?;

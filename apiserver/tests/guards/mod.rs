@@ -2,6 +2,7 @@
 
 mod claims;
 mod mutations;
+mod parameters;
 mod pods;
 mod signing_requests;
 mod versions;
