@@ -126,14 +126,19 @@ async fn step(
     let key = api.store.key(target.kind.prefix().unwrap_or_default(), &target.namespace, &target.name);
     let guard = Guard { key: &key, revision: base.revision };
     if nothing_left_to_wait_for(&marked) {
-        let object = if writer.dry_run {
-            base.clone()
+        let revision = if writer.dry_run {
+            base.revision
         } else {
-            let revision =
-                api.store.delete(&guard, &api.allocator.release(target.kind.stored(), &old)).await?;
-            Arc::new(base.deleted_at(revision))
+            api.store.delete(&guard, &api.allocator.release(target.kind.stored(), &old)).await?
         };
-        return Ok(Deleted { object, gone: true });
+        // kube-apiserver marks a pod even if it removes it at once, and its answer shows that.
+        let object = if target.kind.is("", "pods") {
+            CachedObject::with_value(target.kind.stored(), &marked, encode::stored(&marked), revision)
+                .map_err(|error| StoreError::Other(error.to_string()))?
+        } else {
+            base.deleted_at(revision)
+        };
+        return Ok(Deleted { object: Arc::new(object), gone: true });
     }
     let bytes = encode::stored(&marked);
     if bytes == base.bytes {

@@ -98,7 +98,7 @@ pub fn apply_to(kind: &Kind, patch: &Patch<'_>, served: &Value) -> Result<Value,
     }
 }
 
-fn refuse_another_type(patched: &Value, served: &Value) -> Result<(), ApiError> {
+pub(super) fn refuse_another_type(patched: &Value, served: &Value) -> Result<(), ApiError> {
     for member in ["apiVersion", "kind"] {
         if let Some(sent) =
             patched[member].as_str().filter(|sent| !sent.is_empty() && served[member] != *sent)

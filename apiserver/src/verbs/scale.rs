@@ -6,7 +6,7 @@ use balsa_proto::meta::selector::Selector;
 use serde_json::{Value, json};
 
 use super::apply::Apply;
-use super::patch::{Patch, PatchType};
+use super::patch::{Patch, PatchType, refuse_another_type};
 use crate::cache::CachedObject;
 use crate::custom::columns::Scale;
 use crate::error::{ApiError, FieldError, GroupKind};
@@ -43,6 +43,7 @@ pub async fn patch(
             // Scale has no lists, so a strategic merge is a plain merge.
             PatchType::Merge | PatchType::Strategic => patches::merge(SCALE, present, patch.body)?,
         };
+        refuse_another_type(&patched, present)?;
         let decoded = decode::patched(SCALE, patched, patch.validation)?;
         decoded.warnings.iter().for_each(|text| writer.warnings.add(text));
         Ok(decoded.object)
