@@ -77,6 +77,7 @@ fn tenant_token(cluster: &Cluster) -> Result<String> {
 }
 
 fn flood(cluster: &Cluster, address: SocketAddr, tenant: &str) -> Result<()> {
+    eprintln!("flooding {address}");
     let connect = |_| TcpStream::connect_timeout(&address, PATIENCE).context("open a silent connection");
     let silent = (0..SILENT_CONNECTIONS).map(connect).collect::<Result<Vec<_>>>()?;
     // A port that only queued the others would make this one wait for its deadline, which is 10 s or more.

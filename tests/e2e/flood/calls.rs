@@ -23,6 +23,7 @@ use tokio_util::either::Either;
 use super::PATIENCE;
 
 const WATCH: &str = "/balsa.resources.v1.Resources/Watch";
+const DNS_PORT: u16 = 53;
 const STALLED_PER_METHOD: usize = 16;
 const STALLED_LENGTH: u32 = 3 << 20;
 const FLOOD_BYTES: usize = 2 << 20;
@@ -32,6 +33,10 @@ type Body = BoxBody<Bytes, Infallible>;
 /// The stalled and flooding calls go on until the result is dropped. Fails if a call without credentials succeeds.
 pub async fn walk(address: SocketAddr, token: Option<&str>) -> Result<JoinSet<()>> {
     let mut open = JoinSet::new();
+    // DNS would take the first bytes for the length of a query, and wait for the rest until its deadline.
+    if address.port() == DNS_PORT {
+        return Ok(open);
+    }
     let request = |method: &str, body: Body| {
         let request = http::Request::post(format!("https://{address}{method}"));
         let request = request.header("content-type", "application/grpc").header("te", "trailers");
