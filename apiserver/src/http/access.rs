@@ -17,6 +17,8 @@ use crate::error::{ApiError, StatusDetails};
 use crate::pipeline::Api;
 use crate::request::{RequestInfo, User};
 
+pub(super) const STARTING: &str = "the API server has not loaded its state from the store yet; try again";
+
 /// What the decision needs besides the request.
 #[derive(Clone, Default)]
 pub(crate) struct Access {
@@ -94,8 +96,7 @@ async fn impersonate(
 /// Replaces a refusal, a 404 or a partial list that only means that the server has not read the store yet.
 pub(crate) fn starting() -> ApiError {
     let details = StatusDetails { retry_after_seconds: Some(1), ..StatusDetails::default() };
-    let why = "the API server has not loaded its state from the store yet; try again";
-    ApiError::new(503, "ServiceUnavailable", why, Some(details))
+    ApiError::new(503, "ServiceUnavailable", STARTING, Some(details))
 }
 
 #[cfg(test)]

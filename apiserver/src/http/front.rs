@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
 
-use super::access::{Access, starting};
+use super::access::{Access, STARTING, starting};
 use super::audited::{self, Begun};
 use super::body::{self, Answer};
 use super::extension::{self, Call, Extension};
@@ -384,6 +384,8 @@ fn log_failure(routed: &Result<Answer, ApiError>) {
 pub(crate) fn log_error(code: u16, cause: &str) {
     match code {
         500 => tracing::error!(code, cause, "a request failed"),
+        // Every start has such answers, and clients retry them.
+        503 if cause == STARTING => {}
         501.. => tracing::warn!(code, cause, "a request failed"),
         _ => {}
     }
