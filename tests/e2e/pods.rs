@@ -35,7 +35,10 @@ pub fn rules_restart_all_containers(cluster: &mut Cluster) -> Result<()> {
         manifest.replace("RestartAllContainers", "Again").replace("volumeName: work", "volumeName: other"),
     )?;
     let refusal = cluster.kubectl_fails(&["create", "-f", &path])?;
-    ensure!(refusal.contains("action: Unsupported value") && refusal.contains("emptyDir"), "{refusal}");
+    ensure!(
+        refusal.contains("action: Unsupported value") && refusal.contains("volumeName: Not found"),
+        "{refusal}"
+    );
     std::fs::write(&path, manifest)?;
     cluster.kubectl_ok(&["create", "-f", &path])?;
     said(cluster, "rounds")?;
