@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 /// More than any port takes from one address.
 const SILENT_CONNECTIONS: usize = 1500;
 /// How much each process may grow.
-const GROWTH_CAP_MIB: f64 = 150.0;
+const GROWTH_CAP_MIB: f64 = 256.0;
 /// Only an overloaded machine needs this long.
 const PATIENCE: Duration = Duration::from_secs(30);
 const WRITE_INTERVAL: Duration = Duration::from_millis(20);

@@ -19,6 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
+use tokio_util::sync::CancellationToken;
 
 use super::PATIENCE;
 
@@ -45,11 +46,11 @@ pub async fn walk(address: SocketAddr, token: Option<&str>) -> Result<JoinSet<()
     };
     for method in methods()? {
         // A port without HTTP/2, or one that demands a certificate, ends the connection.
-        let Ok(mut sender) = timeout(PATIENCE, connect(address)).await.context("a new client waits")? else {
-            continue;
-        };
-        let status =
-            timeout(PATIENCE, status(sender.clone(), request(&method, body(framed(&[]), false))?)).await;
+        let connected = timeout(PATIENCE, connect(address)).await.context("a new client waits")?;
+        let Ok((mut sender, ended)) = connected else { continue };
+        let answer = timeout(PATIENCE, status(sender.clone(), request(&method, body(framed(&[]), false))?));
+        // hyper may never fail a request that was queued while its connection ended.
+        let Some(status) = ended.run_until_cancelled(answer).await else { continue };
         let status = status.with_context(|| format!("{method} is not answered"))?;
         ensure!(
             token.is_some() || method == WATCH || status.as_deref() != Some("0"),
@@ -114,19 +115,21 @@ fn body(bytes: Vec<u8>, stays_open: bool) -> Body {
     BodyExt::boxed(StreamBody::new(stream::iter([Ok(Frame::data(Bytes::from(bytes)))]).chain(end)))
 }
 
-/// With TLS, or in plain text if the handshake fails.
-async fn connect(address: SocketAddr) -> Result<SendRequest<Body>> {
+/// With TLS, or in plain text if the handshake fails. The token is cancelled when the connection ends.
+async fn connect(address: SocketAddr) -> Result<(SendRequest<Body>, CancellationToken)> {
     let mut config =
         balsa_proto::unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-    config.alpn_protocols = vec![b"h2".to_vec()];
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let handshake = TlsConnector::from(Arc::new(config)).connect(address.ip().into(), dial(address).await?);
     let stream = match handshake.await {
         Ok(stream) => Either::Left(stream),
         Err(_) => Either::Right(dial(address).await?),
     };
     let (sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
-    tokio::spawn(connection);
-    Ok(sender)
+    let ended = CancellationToken::new();
+    let guard = ended.clone().drop_guard();
+    tokio::spawn(async move { (connection.await, guard).0 });
+    Ok((sender, ended))
 }
 
 async fn dial(address: SocketAddr) -> Result<TcpStream> {
