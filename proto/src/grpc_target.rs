@@ -5,6 +5,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use http::Uri;
@@ -22,8 +23,11 @@ use tower::Service;
 use crate::certified_key::client_identity;
 
 const HTTPS_PORT: u16 = 443;
+/// For TCP and TLS together, unless the endpoint sets its own.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 type Stream = TokioIo<TlsStream<Either<TcpStream, UnixStream>>>;
+type Dialling = BoxFuture<'static, io::Result<Stream>>;
 
 /// How to verify a server, and which certificate to show to it. Cheap to clone.
 #[derive(Clone)]
@@ -69,16 +73,18 @@ impl Tls {
         self.connector.connect(name, stream).await.map(TokioIo::new)
     }
 
-    fn service(
+    /// tonic reports its own connect timeout as a plain transport error. Callers repeat a write only after a `ConnectError`,
+    /// which says that nothing was sent. So the timeout runs inside the connector, and tonic's is moved out of the way.
+    fn dialer(
         &self,
-    ) -> impl Service<
-        Uri,
-        Response = Stream,
-        Error = io::Error,
-        Future = BoxFuture<'static, io::Result<Stream>>,
-    > + use<> {
-        let tls = self.clone();
-        tower::service_fn(move |uri| -> BoxFuture<'static, _> { Box::pin(tls.clone().connect(uri)) })
+        endpoint: &Endpoint,
+    ) -> (Endpoint, impl Service<Uri, Response = Stream, Error = io::Error, Future = Dialling> + use<>) {
+        let (tls, limit) = (self.clone(), endpoint.get_connect_timeout().unwrap_or(CONNECT_TIMEOUT));
+        let dial = move |uri| -> Dialling {
+            let connect = tls.clone().connect(uri);
+            Box::pin(async move { tokio::time::timeout(limit, connect).await? })
+        };
+        (endpoint.clone().connect_timeout(limit.saturating_mul(2)), tower::service_fn(dial))
     }
 }
 
@@ -110,17 +116,41 @@ impl Target {
     }
 
     pub async fn connect(&self) -> Result<Channel, Error> {
-        match &self.tls {
-            Some(tls) => self.endpoint.connect_with_connector(tls.service()).await,
+        match self.tls.as_ref().map(|tls| tls.dialer(&self.endpoint)) {
+            Some((endpoint, dialer)) => endpoint.connect_with_connector(dialer).await,
             None => self.endpoint.connect().await,
         }
     }
 
     /// Connects at the first call.
     pub fn connect_lazy(&self) -> Channel {
-        match &self.tls {
-            Some(tls) => self.endpoint.connect_with_connector_lazy(tls.service()),
+        match self.tls.as_ref().map(|tls| tls.dialer(&self.endpoint)) {
+            Some((endpoint, dialer)) => endpoint.connect_with_connector_lazy(dialer),
             None => self.endpoint.connect_lazy(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::error::Error;
+
+    use rustls::RootCertStore;
+    use tonic::ConnectError;
+
+    use super::{Duration, Target, Tls};
+    use crate::health::HealthCheckRequest;
+    use crate::health::health_client::HealthClient;
+    use crate::server_cert::verifier;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_that_times_out_says_that_nothing_was_sent() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let tls = Tls::new(verifier(RootCertStore::empty()), None).unwrap();
+        let target = Target::new(&format!("https://{}", silent.local_addr().unwrap()), Some(tls)).unwrap();
+        let channel = target.tune(|endpoint| endpoint.connect_timeout(Duration::from_secs(2))).connect_lazy();
+        let status = HealthClient::new(channel).check(HealthCheckRequest::default()).await.unwrap_err();
+        let mut causes = std::iter::successors(status.source(), |&error| error.source());
+        assert!(causes.any(|error| error.is::<ConnectError>()), "{status:?}");
     }
 }
