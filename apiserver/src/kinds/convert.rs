@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::Conversion;
-use super::walk::{child, items, remove, set, text};
+use super::walk::{child, items, remove, set, set_absent, text};
 
 /// events.k8s.io/v1 ↔ core/v1, which is the stored form.
 pub(super) const EVENTS: Conversion = Conversion {
@@ -106,6 +106,9 @@ fn scaler_to_v2(scaler: &mut Value) {
     }
     if let Some(status) = scaler.get_mut("status") {
         remove(status, "currentCPUUtilizationPercentage");
+        if status["currentReplicas"] == 0 {
+            remove(status, "currentReplicas");
+        }
     }
 }
 
@@ -136,6 +139,8 @@ fn scaler_status(scaler: &mut Value) {
     let share = current.and_then(|metric| metric.pointer("/resource/current/averageUtilization")).cloned();
     let Some(status) = scaler.get_mut("status") else { return };
     remove(status, "currentMetrics");
+    // v1 requires the count, and v2 leaves out a zero.
+    set_absent(status, "currentReplicas", 0);
     if let Some(share) = share {
         set(status, "currentCPUUtilizationPercentage", share);
     }
