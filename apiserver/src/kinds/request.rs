@@ -10,7 +10,7 @@ use super::{Kind, address, event, ingress, job, pod, storage};
 
 impl Kind {
     /// Derives fields from what mutating admission has left. Unlike `prepare_create`, it runs exactly once.
-    pub(crate) fn finish_create(&self, object: &mut Value) {
+    pub fn finish_create(&self, object: &mut Value) {
         match (&*self.group, &*self.plural) {
             ("", "pods") => pod::finish_create(object),
             ("batch", "jobs") => job::generate_selector(object),

@@ -54,6 +54,8 @@ impl Api<'_> {
             (json!(format!("uid-{number}")), json!(format_time(now())));
         self.kind.default(&mut object);
         self.kind.prepare_create(&mut object);
+        self.kind.finish_create(&mut object);
+        self.kind.default(&mut object);
         self.accept(&object, self.kind.validate(&object))?;
         canonicalize(self.kind, &mut object);
         self.commit(&object).map_err(|_| ApiError::already_exists(&self.resource(), name(&object)))
