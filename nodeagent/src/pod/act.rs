@@ -20,7 +20,7 @@ use super::observed::{Observed, Sandbox};
 use super::plan::{ENDING, Hold, KillReason, RuntimeOp, SANDBOX, VOLUMES};
 use super::sandbox_config::{self, SandboxInput};
 use super::worker::{Shared, Worker};
-use super::{container_files, env_file, facts, log_links, resources, restart, storage};
+use super::{clock, container_files, env_file, facts, log_links, resources, restart, storage};
 use crate::event::Level;
 use crate::volume;
 
@@ -107,7 +107,7 @@ impl Worker {
 
     /// Holds a step with a doubling pause.
     pub(super) fn back_off(&mut self, step: &str, reason: &str, message: String) {
-        let now = Timestamp::now();
+        let now = clock::now();
         self.retries.next(step, now);
         let until = self.retries.due(step, now).unwrap_or(now);
         self.hold(step, reason, message, until);
@@ -328,7 +328,7 @@ impl Worker {
                 if let Some(ended) = previous_end {
                     self.memory.crash_loop.next(name, ended);
                 }
-                let until = failure.until.unwrap_or_else(|| Timestamp::now() + START_RETRY);
+                let until = failure.until.unwrap_or_else(|| clock::now() + START_RETRY);
                 self.hold(name, failure.reason, failure.message, until);
                 // Other containers of the pod get their turn all the same.
                 true
@@ -413,7 +413,7 @@ impl Worker {
         if let Err(error) = runtime.stop_container(id, grace).await {
             warn!(id, %error, "container with a failed postStart hook not stopped");
         }
-        Err(NotStarted { reason: "PostStartHookError", message, until: Some(Timestamp::now()) })
+        Err(NotStarted { reason: "PostStartHookError", message, until: Some(clock::now()) })
     }
 
     async fn container_config(

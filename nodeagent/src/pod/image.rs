@@ -16,7 +16,7 @@ use super::backoff::BackoffTable;
 use super::credential_provider::Plugin;
 use super::credential_provider::config::Provider;
 use super::image_access::{Access, Credential, Grant, Verdict};
-use super::{facts, registry_auth};
+use super::{clock, facts, registry_auth};
 use crate::api_link::ApiLink;
 use crate::event::{Level, Recorder};
 use crate::image_gc::Record;
@@ -146,7 +146,7 @@ impl Images {
     ) -> Result<api::Image, Refused> {
         let named = container.image.as_deref().unwrap_or_default();
         let key = format!("{}_{image}", facts::uid(pod));
-        if let Some(until) = self.failures.lock().due(&key, Timestamp::now()) {
+        if let Some(until) = self.failures.lock().due(&key, clock::now()) {
             let message = format!("Back-off pulling image \"{named}\"");
             self.events.container(pod, &container.name, Level::Normal, "BackOff", message.clone());
             return Err(Refused { reason: "ImagePullBackOff", message, until: Some(until) });
@@ -178,7 +178,7 @@ impl Images {
                 Ok(found)
             }
             Err(error) => {
-                let until = self.failures.lock().count(&key, Timestamp::now());
+                let until = self.failures.lock().count(&key, clock::now());
                 let message = format!("Failed to pull image \"{named}\": {error}");
                 self.warn(pod, container, "Failed", &message);
                 self.warn(pod, container, "Failed", "Error: ErrImagePull");

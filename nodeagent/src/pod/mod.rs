@@ -18,6 +18,7 @@ pub mod status;
 
 pub mod act;
 mod calls;
+mod clock;
 pub mod dispatch;
 pub mod kill;
 pub mod orphan;

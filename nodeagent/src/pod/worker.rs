@@ -30,7 +30,7 @@ use super::plan::{self, Memory, Plan, VOLUMES, Verdicts, World};
 use super::resources::NodeResources;
 use super::status::{self, NodeSide};
 use super::status_writer::{StatusWriter, Target};
-use super::{downward, facts, resize, sysctls};
+use super::{clock, downward, facts, resize, sysctls};
 use crate::admission::{Ledger, REJECTED, Refusal, Ticket};
 use crate::api_link::ApiLink;
 use crate::cgroup::{Driver, Hierarchy};
@@ -142,7 +142,7 @@ impl Worker {
         let asked = desired.pod.clone();
         let pod = resize::as_told(&asked);
         let status = pod.status.clone().unwrap_or_default();
-        let now = Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default();
+        let now = Timestamp::from_second(clock::now().as_second()).unwrap_or_default();
         let started_at = status.start_time.as_ref().map_or(now, |time| time.0);
         let (sender, desired) = watch::channel(desired);
         // Once, as stock: a pod that was started under other rules goes on.
@@ -292,7 +292,7 @@ impl Worker {
     async fn reason_to_look(&mut self, wake_at: Option<Timestamp>) {
         let until = [wake_at, self.mounted.renew_at].into_iter().flatten().min();
         let pause = until.map_or(limits::RESYNC, |until| {
-            let left = until.duration_since(Timestamp::now());
+            let left = until.duration_since(clock::now());
             let left = std::time::Duration::try_from(left).unwrap_or_default();
             left.clamp(limits::LEAST_PAUSE, limits::RESYNC)
         });
@@ -379,7 +379,7 @@ impl Worker {
     }
 
     pub(super) fn world<'a>(&'a self, observed: &'a Observed) -> World<'a> {
-        World { pod: &self.pod, observed, memory: &self.memory, now: Timestamp::now() }
+        World { pod: &self.pod, observed, memory: &self.memory, now: clock::now() }
     }
 
     /// After a restart of the agent: what the API server was told of running containers still holds.
@@ -402,7 +402,7 @@ impl Worker {
 
     /// Tokens near their end, changed ConfigMaps, Secrets and labels.
     async fn renew_volumes(&mut self, observed: &Observed) {
-        let is_due = self.mounted.renew_at.is_some_and(|at| at <= Timestamp::now());
+        let is_due = self.mounted.renew_at.is_some_and(|at| at <= clock::now());
         if !self.memory.volumes_mounted || !is_due || plan::is_ending(&self.world(observed)) {
             self.mounted.renew_at = self.mounted.renew_at.filter(|_| !is_due);
             return;
@@ -412,7 +412,7 @@ impl Worker {
             Ok(renew_at) => self.mounted.renew_at = renew_at,
             Err(error) => {
                 self.event(Level::Warning, "FailedMount", error.to_string());
-                self.mounted.renew_at = Timestamp::now().checked_add(limits::VOLUME_BACKOFF.longest).ok();
+                self.mounted.renew_at = clock::now().checked_add(limits::VOLUME_BACKOFF.longest).ok();
             }
         }
     }
@@ -511,7 +511,7 @@ impl Worker {
             container: spec.clone(),
             container_id: container.id.clone(),
             pod_ip: self.pod_ip(observed),
-            age: std::time::Duration::try_from(Timestamp::now().duration_since(since)).unwrap_or_default(),
+            age: std::time::Duration::try_from(clock::now().duration_since(since)).unwrap_or_default(),
             runtime: self.shared.runtime.clone(),
             events: self.shared.events.clone(),
             verdicts: self.signals.clone(),
