@@ -16,6 +16,7 @@ use balsa_proto::client::{
     Client, DeleteOptions, Error, Event as Seen, ListOptions, ObjectKey, ObjectRef, Patch, Reflector,
     Resource, Scope, Store, SubresourceRef,
 };
+use balsa_proto::meta::field_selector;
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
@@ -309,7 +310,7 @@ impl<K: Resource> Following<K> {
     fn follow(&self, key: &ObjectKey) -> Followed<K> {
         let scope = Scope {
             namespace: key.namespace.clone(),
-            field_selector: format!("metadata.name={}", key.name),
+            field_selector: format!("metadata.name={}", field_selector::escape(&key.name)),
             ..Default::default()
         };
         let mut reflector = Reflector::<K>::new(self.client.clone(), scope);

@@ -80,7 +80,7 @@ fn selector(selector: &Value, show: fn(&Value) -> Option<String>) -> String {
 
 fn field_requirement(requirement: &Value) -> Option<String> {
     let Some([value]) = requirement["values"].as_array().map(Vec::as_slice) else { return None };
-    let value = value.as_str()?.replace('\\', "\\\\").replace(',', "\\,").replace('=', "\\=");
+    let value = balsa_proto::meta::field_selector::escape(value.as_str()?);
     let operator = match requirement["operator"].as_str()? {
         "In" => "=",
         "NotIn" => "!=",

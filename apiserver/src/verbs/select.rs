@@ -21,8 +21,7 @@ pub struct Selection {
 impl Selection {
     /// Of the target's namespace, and of its name if it has one: the request was authorized for no more than that.
     pub fn parse(target: &Target, labels: &str, fields: &str) -> Result<Selection, ApiError> {
-        let labels = Selector::parse(labels)
-            .map_err(|error| ApiError::bad_request(format!("unable to parse requirement: {error}")))?;
+        let labels = Selector::parse(labels).map_err(|error| ApiError::bad_request(error.to_string()))?;
         let mut parsed =
             FieldSelector::parse(fields).map_err(|error| ApiError::bad_request(error.to_string()))?;
         check_fields(&target.kind, &parsed)?;

@@ -28,15 +28,13 @@ impl FieldSelector {
         let mut terms = Vec::new();
         for part in split_unescaped(text).iter().filter(|part| !part.is_empty()) {
             let refuse = || ParseError(text.to_owned(), part.clone());
-            let (field, value, negated) = if let Some((field, value)) = part.split_once("!=") {
-                (field, value, true)
-            } else if let Some((field, value)) = part.split_once("==") {
-                (field, value, false)
-            } else {
-                let (field, value) = part.split_once('=').ok_or_else(refuse)?;
-                (field, value, false)
+            // The first operator counts.
+            let (field, value) = part.split_once('=').ok_or_else(refuse)?;
+            let (field, value, negated) = match field.strip_suffix('!') {
+                Some(field) => (field, value, true),
+                None => (field, value.strip_prefix('=').unwrap_or(value), false),
             };
-            terms.push(Term { field: field.to_owned(), value: unescape(value), negated });
+            terms.push(Term { field: field.to_owned(), value: unescape(value).ok_or_else(refuse)?, negated });
         }
         Ok(Self { terms })
     }
@@ -75,6 +73,11 @@ impl FieldSelector {
     }
 }
 
+/// A value as it is written in a selector.
+pub fn escape(value: &str) -> String {
+    value.replace('\\', r"\\").replace(',', r"\,").replace('=', r"\=")
+}
+
 fn split_unescaped(text: &str) -> Vec<String> {
     let mut parts = vec![String::new()];
     let mut characters = text.chars();
@@ -92,13 +95,18 @@ fn split_unescaped(text: &str) -> Vec<String> {
     parts
 }
 
-fn unescape(value: &str) -> String {
+/// `None` for an `=` that is not escaped, and for an escape of another character.
+fn unescape(value: &str) -> Option<String> {
     let mut plain = String::with_capacity(value.len());
     let mut characters = value.chars();
     while let Some(character) = characters.next() {
-        plain.push(if character == '\\' { characters.next().unwrap_or('\\') } else { character });
+        plain.push(match character {
+            '\\' => characters.next().filter(|escaped| matches!(escaped, '\\' | ',' | '='))?,
+            '=' => return None,
+            other => other,
+        });
     }
-    plain
+    Some(plain)
 }
 
 #[cfg(test)]
@@ -120,7 +128,9 @@ mod tests {
     }
 
     #[test]
-    fn refuses_a_term_without_an_operator() {
-        assert!(FieldSelector::parse("metadata.name").is_err());
+    fn refuses_a_term_without_exactly_one_operator_or_with_an_unknown_escape() {
+        for text in ["metadata.name", "a=b!=c", "a=b=c", "a!==b", r"a=\b", r"a=b\"] {
+            assert!(FieldSelector::parse(text).is_err(), "{text}");
+        }
     }
 }

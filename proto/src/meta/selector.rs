@@ -8,6 +8,8 @@ use std::fmt;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
+use super::names;
+
 /// A conjunction of requirements on labels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selector {
@@ -136,11 +138,13 @@ impl Requirement {
     }
 
     fn parse_set(part: &str, open: usize) -> Result<Self, ParseError> {
-        let Some(close) = part.rfind(')').filter(|close| *close > open) else {
+        let Some((list, rest)) = part[open + 1..].split_once(')') else {
             return Err(ParseError(format!("found '{part}', expected: ',' or ')'")));
         };
-        let values: Vec<String> =
-            part[open + 1..close].split(',').map(|value| value.trim().to_owned()).collect();
+        if !rest.is_empty() {
+            return Err(ParseError(format!("found '{}', expected: ',' or 'end of string'", rest.trim())));
+        }
+        let values: Vec<String> = list.split(',').map(|value| value.trim().to_owned()).collect();
         for value in &values {
             check_value(value)?;
         }
@@ -154,13 +158,7 @@ impl Requirement {
 
     fn new(key: &str, operator: Operator) -> Result<Self, ParseError> {
         let key = key.trim();
-        let (prefix, name) = key.rsplit_once('/').unwrap_or(("", key));
-        let valid = is_qualified_segment(name) && prefix.len() <= 253 && !name.is_empty();
-        if !valid {
-            return Err(ParseError(format!(
-                "<nil>: Invalid value: \"{key}\": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')"
-            )));
-        }
+        refuse_if_wrong(key, &names::qualified(key))?;
         Ok(Self { key: key.to_owned(), operator })
     }
 
@@ -201,23 +199,15 @@ fn parse_bound(value: &str) -> Result<i64, ParseError> {
     })
 }
 
-/// Label values: at most 63 characters of the qualified-name alphabet, or empty.
 fn check_value(value: &str) -> Result<(), ParseError> {
-    if value.is_empty() || is_qualified_segment(value) {
-        return Ok(());
-    }
-    Err(ParseError(format!(
-        "<nil>: Invalid value: \"{value}\": a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')"
-    )))
+    refuse_if_wrong(value, &names::label_value(value))
 }
 
-fn is_qualified_segment(text: &str) -> bool {
-    let edge = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
-    let bytes = text.as_bytes();
-    bytes.len() <= 63
-        && edge(bytes.first())
-        && edge(bytes.last())
-        && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.'))
+fn refuse_if_wrong(text: &str, complaints: &[String]) -> Result<(), ParseError> {
+    if complaints.is_empty() {
+        return Ok(());
+    }
+    Err(ParseError(format!("<nil>: Invalid value: {text:?}: {}", complaints.join("; "))))
 }
 
 fn split_outside_parentheses(text: &str) -> impl Iterator<Item = &str> {
@@ -288,9 +278,18 @@ mod tests {
         check("app.kubernetes.io/name=web", "app.kubernetes.io/name=web", true);
     }
 
+    /// Ignoring the rest would select more objects than the user meant.
+    #[test]
+    fn refuses_text_after_a_set() {
+        for text in ["a in (b) c=d", "a notin (b)c", "a in (b))"] {
+            assert!(Selector::parse(text).is_err(), "{text}");
+        }
+    }
+
     #[test]
     fn refuses_what_is_not_a_selector() {
-        for text in ["a=b,,c", "a in (b", "a of (b)", "a b", "=b", "a=-b", "a>x"] {
+        let keys = ["/a", "a b/c", "A/b", "a/b/c", "a!/b"];
+        for text in ["a=b,,c", "a in (b", "a of (b)", "a b", "=b", "a=-b", "a>x"].into_iter().chain(keys) {
             assert!(Selector::parse(text).is_err(), "{text}");
         }
     }
