@@ -1,5 +1,7 @@
 //! `balsa down`: ends what `balsa up` leaves running on this machine, and, if asked, removes its data.
 
+#![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
+
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -3,6 +3,11 @@
 //! The old one is renamed to `<name>-<time><extension>` beside it, and compressed if that is asked for; too many of those,
 //! or too old ones, are removed. Only files of such names are ever touched.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a log line is written by the thread that logs it, as to standard error"
+)]
+
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;

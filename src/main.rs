@@ -1,5 +1,7 @@
 //! The one binary of Balsa: each verb reads its flags and calls `run(config)` of a crate.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 mod backup;
 mod certs;
 mod down;

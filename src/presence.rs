@@ -1,16 +1,24 @@
-//! Whether a file is there. Only NotFound means that it is absent: `Path::exists` says the same of a failing disk.
+//! Looks for and reads the machine's small files, also from a task. Only NotFound means that a file is absent:
+//! `Path::exists` says the same of a failing disk.
+
+#![expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use balsa_proto::blocking::in_place;
 
 pub fn exists(path: &Path) -> Result<bool> {
-    path.try_exists().with_context(|| format!("look for {}", path.display()))
+    in_place(|| path.try_exists()).with_context(|| format!("look for {}", path.display()))
+}
+
+pub fn read(path: &Path) -> Result<Vec<u8>> {
+    in_place(|| std::fs::read(path)).with_context(|| format!("read {}", path.display()))
 }
 
 pub fn read_if_there(path: &Path) -> Result<Option<String>> {
-    if_found(std::fs::read_to_string(path)).with_context(|| format!("read {}", path.display()))
+    if_found(in_place(|| std::fs::read_to_string(path))).with_context(|| format!("read {}", path.display()))
 }
 
 /// Turns a missing file into `None`.

@@ -50,8 +50,6 @@ mod property_test;
 
 use std::collections::HashSet;
 
-use tokio::runtime::{Handle, RuntimeFlavor};
-
 pub use cost::Cost;
 pub use environment::{Environment, Variable};
 pub use error::EvalError;
@@ -65,10 +63,7 @@ pub use variables::Variables;
 
 /// Runs evaluations of a request, which may take a second, so that other tasks of the thread need not wait for them.
 pub fn aside<R>(evaluate: impl FnOnce() -> R) -> R {
-    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(evaluate),
-        _ => evaluate(),
-    }
+    balsa_proto::blocking::in_place(evaluate)
 }
 
 /// Whether an expression reads `variable.field`, be it as `has(variable.field)` or `variable.?field`.

@@ -20,9 +20,13 @@
 //! | [`named_certs`] | several certificates on one port | |
 //! | [`tls_choice`] | versions, cipher suites and key exchanges that a server offers | Go `crypto/tls` |
 //! | [`unverified`] | a TLS client that takes any certificate | |
+//! | [`blocking`] | blocking work where nothing can await | |
 //! | [`flags`] | command lines: flags that are refused, feature gates, Go's spellings | Go `flag`, `pflag` |
 //! | [`client`] | the one client of the resources door: watch, reflector, work queue, lease lock | |
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
+pub mod blocking;
 pub mod certified_key;
 pub mod client;
 pub mod client_cert;

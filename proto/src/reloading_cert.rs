@@ -18,6 +18,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
+use crate::blocking::in_place;
 use crate::certified_key::certified_key_of;
 
 #[derive(Debug, thiserror::Error)]
@@ -76,6 +77,7 @@ impl ReloadingCert {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "each handshake asks, so the kernel has the inode cached")]
 pub fn stamp(path: &Path) -> Option<Stamp> {
     let file = fs::metadata(path).ok()?;
     Some((file.ino(), file.len(), file.mtime(), file.mtime_nsec()))
@@ -87,9 +89,11 @@ pub fn not_after(cert: &CertificateDer<'_>) -> Option<SystemTime> {
     Some(cert.validity().not_after.to_datetime().into())
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 fn load(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, CertError> {
-    let read =
-        |path: &Path| fs::read(path).map_err(|source| CertError::Read { path: path.to_owned(), source });
+    let read = |path: &Path| {
+        in_place(|| fs::read(path)).map_err(|source| CertError::Read { path: path.to_owned(), source })
+    };
     let unusable = |path: &Path, source| CertError::Pem { path: path.to_owned(), source };
     let chain = CertificateDer::pem_slice_iter(&read(cert)?).collect::<Result<_, _>>();
     let chain = chain.map_err(|source| unusable(cert, source))?;

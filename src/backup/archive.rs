@@ -3,6 +3,8 @@
 //! `snapshot.db` is a plain etcd snapshot. Reading checks gzip's CRC, the snapshot's SHA-256 and all of its records.
 //! It never creates a file under a name from the archive. All functions block.
 
+#![expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;

@@ -22,6 +22,7 @@ pub async fn list(dir: &Path) -> io::Result<Vec<Entry>> {
     Ok(files)
 }
 
+#[expect(clippy::disallowed_methods, reason = "the copy runs on a blocking thread")]
 pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir).await?;
     let unfinished = dir.join(format!("{name}{UNFINISHED}"));

@@ -180,7 +180,7 @@ fn credentials(variable: impl Fn(&str) -> Option<String>) -> Result<Credentials>
 }
 
 fn client(ca_file: Option<String>) -> Result<HttpsClient> {
-    let roots = roots(ca_file.map(std::fs::read).transpose()?.as_deref())?;
+    let roots = roots(ca_file.map(|path| crate::presence::read(path.as_ref())).transpose()?.as_deref())?;
     let tls = rustls::ClientConfig::builder()
         .dangerous()
         .with_custom_certificate_verifier(balsa_proto::server_cert::verifier(roots))

@@ -17,6 +17,7 @@ use super::spool::Spool;
 use super::{KEY_FILES, LastBackup};
 use crate::machine::State;
 use crate::machine::store_client::plain;
+use crate::presence;
 use crate::up::layout::Layout;
 use crate::up::lock::FilesLock;
 
@@ -37,10 +38,7 @@ pub async fn take(layout: &Layout, member: Channel, destination: &Destination) -
 }
 
 pub fn read_keys(layout: &Layout) -> Result<Files> {
-    let read = |name: &str| {
-        let path = layout.data_dir.join(name);
-        Ok((name.to_owned(), std::fs::read(&path).with_context(|| format!("read {}", path.display()))?))
-    };
+    let read = |name: &str| Ok((name.to_owned(), presence::read(&layout.data_dir.join(name))?));
     KEY_FILES.into_iter().map(read).collect()
 }
 

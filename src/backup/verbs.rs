@@ -13,6 +13,7 @@ use super::limits::STORE_STATUS;
 use super::policy::Location;
 use super::take::take;
 use crate::machine::{Admin, State, StoreClient};
+use crate::presence;
 use crate::up::layout::Layout;
 
 #[derive(Debug, clap::Args)]
@@ -68,7 +69,7 @@ pub async fn run(args: Args) -> Result<()> {
 async fn take_now(layout: &Layout, destination: &Destination) -> Result<()> {
     let store = Admin::open(&layout.data_dir)?.store;
     ensure!(
-        layout.machine_file().exists(),
+        presence::exists(&layout.machine_file())?,
         "this cluster has no id yet: start balsa up of this release once"
     );
     let member = match store.connect().await {

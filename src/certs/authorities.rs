@@ -18,6 +18,7 @@ use anyhow::{Context, Result};
 use balsa_apiserver::error::ApiError;
 use balsa_apiserver::pki::{Authority, CertInfo, CertKey, write_private, write_public};
 use balsa_apiserver::request::User;
+use balsa_proto::blocking::in_place;
 use balsa_proto::client::{Client, ClientConfig};
 use serde::{Deserialize, Serialize};
 
@@ -89,8 +90,9 @@ impl Authorities {
         Ok(())
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn forget(layout: &Layout) -> Result<()> {
-        match std::fs::remove_file(next_file(layout)) {
+        match in_place(|| std::fs::remove_file(next_file(layout))) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error).context("remove next-cas.json"),
             Ok(()) | Err(_) => Ok(()),
         }

@@ -4,11 +4,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::CertInfo;
+use balsa_proto::blocking::in_place;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::machine::leaves::{Ca, INGRESS, Leaf};
 use crate::machine::{Role, State, certificates};
+use crate::presence;
 use crate::up::layout::Layout;
 
 /// Hex digits of a CA's key hash that name it.
@@ -51,11 +53,13 @@ pub struct CaEntry {
 impl Inventory {
     pub fn read(layout: &Layout, state: &State) -> Result<Self> {
         let mut leaves = certificates::leaves_of(state);
-        leaves.retain(|leaf| leaf.stem != INGRESS || layout.certificate(INGRESS).exists());
+        let has_ingress = presence::exists(&layout.certificate(INGRESS))?;
+        leaves.retain(|leaf| leaf.stem != INGRESS || has_ingress);
+        let cluster_cas = bundle(layout, Ca::Cluster)?;
         Ok(Self {
             leaves: leaves.iter().map(|leaf| entry(layout, leaf)).collect::<Result<_>>()?,
             authorities: authorities(layout, state.identity.role)?,
-            stale_pods: stale_pods(layout, &bundle(layout, Ca::Cluster)?),
+            stale_pods: in_place(|| stale_pods(layout, &cluster_cas)),
             ..Self::default()
         })
     }
@@ -102,6 +106,7 @@ fn entry(layout: &Layout, leaf: &Leaf) -> Result<LeafEntry> {
 }
 
 /// Looks at the service account volumes that admission adds, and only while the cluster has several CAs.
+#[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 fn stale_pods(layout: &Layout, bundle: &[CertInfo]) -> Vec<String> {
     if bundle.len() < 2 {
         return Vec::new();
@@ -117,6 +122,7 @@ fn stale_pods(layout: &Layout, bundle: &[CertInfo]) -> Vec<String> {
 }
 
 /// A folder that is gone has no children: pods end at any time.
+#[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 fn children(folder: &Path) -> Vec<PathBuf> {
     std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }

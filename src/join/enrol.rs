@@ -5,6 +5,8 @@
 //! 3. `join` spends the token and returns the certificates.
 //! 4. `machine.json` is written last. With it the machine is enrolled.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the components start")]
+
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::write_private;
 use jiff::Timestamp;

@@ -12,6 +12,7 @@ use balsa_proto::client::Client;
 use super::leaves::{self, ADMIN, Ca, Leaf};
 use super::service::{self, renew};
 use super::{Role, State};
+use crate::presence;
 use crate::up::layout::Layout;
 use crate::up::lock::FilesLock;
 
@@ -37,15 +38,13 @@ pub fn sign_own(layout: &Layout) -> Result<()> {
     let state = State::load(layout)?;
     for path in shared_files(state.identity.role).iter().map(|name| layout.pki_file(name)) {
         ensure!(
-            state.is_sole() || path.exists(),
+            state.is_sole() || presence::exists(&path)?,
             "{} is missing, and a new one would not be the cluster's: copy it from another control plane",
             path.display()
         );
     }
     let options = leaves::apiserver_options(&state.identity.name, &state.place, &state.cluster);
     Pki::ensure_with_lifetime(&layout.pki_dir(), &options, state.cluster.certificate_lifetime)?;
-    std::fs::create_dir_all(layout.pki_file("etcd"))
-        .context("create the folder of the store's certificates")?;
     Authority::ensure(&layout.certificate(Ca::Store.stem()), &layout.key(Ca::Store.stem()), "etcd-ca")?;
     for leaf in leaves_of(&state) {
         leaf.ca.open(layout, &state.cluster)?.ensure_leaf(&layout.pki_dir(), leaf.stem, &leaf.usage)?;
@@ -126,5 +125,5 @@ pub fn leaves_of(state: &State) -> Vec<Leaf> {
 }
 
 pub fn read(path: &Path) -> Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
+    String::from_utf8(presence::read(path)?).with_context(|| format!("{} is not text", path.display()))
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use balsa_proto::blocking::in_place;
 use futures::{FutureExt, StreamExt};
 use inotify::{EventStream, Inotify, WatchMask};
 use tokio::time::{sleep, timeout};
@@ -36,10 +37,12 @@ impl FolderWatch {
         self.arm();
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     fn arm(&mut self) {
         let mask = WatchMask::CREATE | WatchMask::CLOSE_WRITE | WatchMask::MOVE | WatchMask::DELETE;
         let mut present = self.folders.iter().filter_map(|folder| folder.ancestors().find(|it| it.exists()));
-        self.events.take_if(|events| present.any(|folder| events.watches().add(folder, mask).is_err()));
+        self.events
+            .take_if(|events| in_place(|| present.any(|folder| events.watches().add(folder, mask).is_err())));
     }
 }
 

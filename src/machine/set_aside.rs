@@ -1,5 +1,7 @@
 //! Moves data that a machine must no longer use into `set-aside-TIME/`. It may be the last copy, so nothing deletes it.
 
+#![expect(clippy::disallowed_methods, reason = "runs while no store serves on this machine")]
+
 use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};

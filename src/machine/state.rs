@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use balsa_apiserver::pki::write_private;
+use balsa_proto::blocking::in_place;
 use futures::StreamExt;
 use inotify::{Inotify, WatchMask};
 use serde::{Deserialize, Serialize};
@@ -72,9 +73,10 @@ impl State {
     }
 
     /// Returns `None` for an unused directory. A directory of a release without this file is that of a first machine.
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn find(layout: &Layout) -> Result<Option<Self>> {
         let path = layout.machine_file();
-        match std::fs::read(&path) {
+        match in_place(|| std::fs::read(&path)) {
             Ok(text) => serde_json::from_slice(&text)
                 .with_context(|| format!("{} is damaged: bring back a copy of it", path.display())),
             Err(error) if error.kind() == ErrorKind::NotFound => Self::of_earlier_release(layout),
@@ -100,7 +102,8 @@ impl State {
 
     /// The caller holds the [`FilesLock`], or the whole directory.
     pub fn save(&self, layout: &Layout) -> Result<()> {
-        Ok(write_private(&layout.machine_file(), &serde_json::to_string_pretty(self)?)?)
+        let text = serde_json::to_string_pretty(self)?;
+        Ok(in_place(|| write_private(&layout.machine_file(), &text))?)
     }
 
     pub fn change(layout: &Layout, change: impl FnOnce(&mut Self)) -> Result<Self> {

@@ -11,6 +11,7 @@ use tonic::transport::Channel;
 
 use super::State;
 use super::state::EtcdFiles;
+use crate::presence;
 use crate::up::layout::Layout;
 
 /// A member that is silent for this long counts as down.
@@ -38,11 +39,7 @@ impl StoreClient {
     }
 
     pub fn tls(&self) -> Result<EtcdTls> {
-        let read = |path: &Option<PathBuf>| {
-            let read =
-                |path: &PathBuf| std::fs::read(path).with_context(|| format!("read {}", path.display()));
-            path.as_ref().map(read).transpose()
-        };
+        let read = |path: &Option<PathBuf>| path.as_deref().map(presence::read).transpose();
         let identity_pem = read(&self.files.certificate)?.zip(read(&self.files.key)?);
         Ok(EtcdTls { ca_pem: read(&self.files.ca)?, identity_pem })
     }

@@ -1,5 +1,7 @@
 //! Writes a restored data directory. The node's files and containers are not touched.
 
+#![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
+
 use std::fs::{self, File};
 use std::path::PathBuf;
 

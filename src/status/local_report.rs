@@ -8,7 +8,7 @@ use crate::up::layout::Layout;
 
 /// Returns the last report. The process that wrote it may have ended.
 pub fn read(layout: &Layout) -> Report {
-    let text = std::fs::read(layout.report_file()).unwrap_or_default();
+    let text = crate::presence::read(&layout.report_file()).unwrap_or_default();
     serde_json::from_slice(&text).unwrap_or_default()
 }
 

@@ -13,6 +13,7 @@ use super::facts::{Apiserver, Backup, Certificate, Facts, Machine, Node, Store};
 use super::{local_report, members};
 use crate::machine::leaves::{ADMIN, Ca, MACHINE};
 use crate::machine::{Record, Records, State, StoreClient, certificates};
+use crate::presence;
 use crate::up::layout::Layout;
 use crate::upgrade::process::Process;
 
@@ -24,7 +25,7 @@ const STAGGER: Duration = Duration::from_millis(300);
 pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
     let state = &State::load(layout)?;
     ensure!(
-        layout.machine_file().exists(),
+        presence::exists(&layout.machine_file())?,
         "this machine has only run an earlier release: run balsa upgrade first"
     );
     if state.is_removed {

@@ -15,6 +15,7 @@ use crate::machine::leaves::Ca;
 use crate::machine::service::join::choose_role;
 use crate::machine::service::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
 use crate::machine::{Admin, Role, State};
+use crate::presence;
 use crate::retry::until_done;
 use crate::up::lock;
 
@@ -61,7 +62,7 @@ async fn prepare(admin: &Admin, role: Role) -> Result<()> {
     let Admin { layout, state, .. } = admin;
     ensure!(lock::is_held(layout), "this machine is not running: start it with balsa up");
     ensure!(
-        layout.machine_file().exists(),
+        presence::exists(&layout.machine_file())?,
         "this machine runs an earlier release: restart balsa up with this program; containers go on running"
     );
     ensure!(

@@ -2,6 +2,8 @@
 //!
 //! Two machines with a CA each would refuse each other's clients, nodes and tokens.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the components start")]
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};

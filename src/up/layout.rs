@@ -37,6 +37,7 @@ impl Layout {
     }
 
     /// Whether `balsa up` has really started here; a refused start leaves no more than a lock.
+    #[expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
     pub fn is_ours(&self) -> bool {
         self.pid_file().exists() || self.joining_file().exists()
     }

@@ -2,11 +2,14 @@
 //!
 //! A process that runs all parts holds `lock` alone. Processes with `--only` share it, and hold one file a part.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the components start, or in `in_place`")]
+
 use std::fs::File;
 use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow};
+use balsa_proto::blocking::in_place;
 use nix::fcntl::{Flock, FlockArg};
 
 use super::layout::Layout;
@@ -46,8 +49,10 @@ pub struct FilesLock {
 impl FilesLock {
     pub fn acquire(layout: &Layout) -> Result<Self> {
         let failed = || format!("lock {}", layout.data_dir.display());
-        let folder = File::open(&layout.data_dir).with_context(failed)?;
-        let lock = Flock::lock(folder, FlockArg::LockExclusive).map_err(|(_, error)| error);
+        let lock = in_place(|| {
+            let folder = File::open(&layout.data_dir)?;
+            Flock::lock(folder, FlockArg::LockExclusive).map_err(|(_, error)| std::io::Error::from(error))
+        });
         Ok(Self { _lock: lock.with_context(failed)? })
     }
 }
@@ -66,7 +71,8 @@ pub fn is_held(layout: &Layout) -> bool {
 }
 
 pub fn is_locked(path: &Path) -> bool {
-    File::open(path).is_ok_and(|file| Flock::lock(file, FlockArg::LockExclusiveNonblock).is_err())
+    in_place(|| File::open(path))
+        .is_ok_and(|file| Flock::lock(file, FlockArg::LockExclusiveNonblock).is_err())
 }
 
 fn open(path: &Path) -> Result<File> {

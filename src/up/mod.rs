@@ -3,6 +3,11 @@
 //! The parts have the flags that they would have alone ([`flags`]), and speak to each other over the same authenticated
 //! gRPC and HTTPS. This module prepares the data directory; [`start`] has the order of starting.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "runs before the components start, or after they have stopped"
+)]
+
 pub mod address;
 mod args;
 mod cluster_dns;
@@ -35,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 pub use args::Args;
 
 use crate::machine::{certificates, service};
+use crate::presence;
 use lock::{DataDirLock, FilesLock};
 use part::Part;
 use settings::Settings;
@@ -90,7 +96,7 @@ async fn check_and_lock(settings: &Settings) -> Result<DataDirLock> {
 fn print_flags(settings: &Settings, part: Part) -> Result<()> {
     ensure!(part != Part::Keeper, "the keeper has no flags: run it with balsa up --only keeper");
     ensure!(
-        settings.layout.machine_file().exists(),
+        presence::exists(&settings.layout.machine_file())?,
         "the files that the flags name do not exist yet: make them with balsa up --no-start"
     );
     println!("{}", flags::words(settings, part).join("\n"));

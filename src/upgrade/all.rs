@@ -87,7 +87,7 @@ impl Rollout<'_> {
         let _files = programs.lock()?;
         let program = programs.keep(OWN_PROGRAM.as_ref()).await?;
         Ok(Offer {
-            size_bytes: programs.path(&program).metadata()?.len(),
+            size_bytes: tokio::fs::metadata(programs.path(&program)).await?.len(),
             program,
             source: state.place.apiserver_url(),
         })

@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 pub struct Digest(String);
 
 impl Digest {
+    #[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
     pub async fn of(path: &Path) -> Result<Self> {
         let owned = path.to_owned();
         let hashed = tokio::task::spawn_blocking(move || {

@@ -104,8 +104,8 @@ impl Duty {
                 Ok(())
             }
             Action::Switch(to) => {
-                let is_prepared =
-                    self.prepared.take().as_ref() == Some(&to) && self.programs.path(&to).exists();
+                let is_prepared = self.prepared.take().as_ref() == Some(&to)
+                    && crate::presence::exists(&self.programs.path(&to))?;
                 let from = self.progress.program.clone().filter(|_| is_prepared);
                 let from = from.context(
                     "the machine has restarted or changed since it fetched the program: try again",

@@ -3,6 +3,8 @@
 //! It neither restarts itself nor reads the selection. So this program takes the place of its file, stops its process, and
 //! starts a successor with the same command line. It has no `machine.json`, so its health is asked through its kubeconfig.
 
+#![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
+
 use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};

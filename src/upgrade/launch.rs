@@ -32,6 +32,7 @@ pub fn selected_program(args: &crate::up::Args) -> Result<()> {
     Ok(())
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs before the components start")]
 fn execute(programs: &Programs, args: &crate::up::Args) -> Result<()> {
     let Selection { current: Some(current), earlier, .. } = programs.selection()? else { return Ok(()) };
     let path = programs.path(&current);

@@ -1,5 +1,7 @@
 //! The running `balsa up` of a data directory, as `/proc` shows it.
 
+#![expect(clippy::disallowed_methods, reason = "reads /proc and pid files, for an upgrade alone")]
+
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki::write_private;
+use balsa_proto::blocking::in_place;
 use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +59,10 @@ impl Programs {
         self.dir.join("selection.json")
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn selection(&self) -> Result<Selection> {
         let path = self.selection_file();
-        match std::fs::read(&path) {
+        match in_place(|| std::fs::read(&path)) {
             Ok(text) => {
                 serde_json::from_slice(&text).with_context(|| format!("{} is damaged", path.display()))
             }
@@ -72,10 +74,10 @@ impl Programs {
     }
 
     /// Creates the folder. A caller of the functions below holds this lock.
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn lock(&self) -> Result<Flock<File>> {
-        let made = DirBuilder::new().recursive(true).mode(0o700).create(&self.dir);
-        let folder = made
-            .and_then(|()| File::open(&self.dir))
+        let create = || DirBuilder::new().recursive(true).mode(0o700).create(&self.dir);
+        let folder = in_place(|| create().and_then(|()| File::open(&self.dir)))
             .with_context(|| format!("open {}, which needs root", self.dir.display()))?;
         Flock::lock(folder, FlockArg::LockExclusiveNonblock)
             .map_err(|_| anyhow!("another balsa upgrade is changing this machine: wait for its end"))
@@ -111,11 +113,14 @@ impl Programs {
         let adopted = async {
             written?;
             ensure!(Digest::of(&incoming).await? == *program, "the copy has another digest");
-            std::fs::create_dir_all(self.dir.join(program.to_string()))?;
+            tokio::fs::create_dir_all(self.dir.join(program.to_string())).await?;
             install(&incoming, &path).await
         };
-        // A partial file must not fill the store's disk.
-        let adopted = adopted.await.inspect_err(|_| drop(std::fs::remove_file(&incoming)));
+        let adopted = adopted.await;
+        if adopted.is_err() {
+            // A partial file must not fill the store's disk.
+            drop(tokio::fs::remove_file(&incoming).await);
+        }
         adopted.with_context(|| format!("keep the program {program:.8} in {}", self.dir.display()))
     }
 
@@ -125,6 +130,7 @@ impl Programs {
     }
 
     /// Deletes the files of upgrades, and the folder if it holds nothing else.
+    #[expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
     pub fn wipe(&self) -> Result<()> {
         if self.dir.is_dir() {
             let files = [self.selection_file(), self.incoming(), self.log_file()];
@@ -136,13 +142,14 @@ impl Programs {
     }
 
     /// Deletes all programs but `kept`.
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn prune(&self, kept: Option<&Digest>) -> Result<()> {
-        for entry in std::fs::read_dir(&self.dir)? {
+        for entry in in_place(|| std::fs::read_dir(&self.dir))? {
             let entry = entry?;
             if Digest::try_from(entry.file_name().display().to_string())
                 .is_ok_and(|program| Some(&program) != kept)
             {
-                std::fs::remove_dir_all(entry.path())
+                in_place(|| std::fs::remove_dir_all(entry.path()))
                     .with_context(|| format!("remove {}", entry.path().display()))?;
             }
         }
@@ -152,9 +159,9 @@ impl Programs {
 
 /// Makes a file executable and renames it, durably.
 pub async fn install(file: &Path, path: &Path) -> Result<()> {
-    std::fs::set_permissions(file, Permissions::from_mode(0o755))?;
+    tokio::fs::set_permissions(file, Permissions::from_mode(0o755)).await?;
     tokio::fs::File::open(file).await?.sync_all().await?;
-    std::fs::rename(file, path)?;
+    tokio::fs::rename(file, path).await?;
     // The program's folder and `programs/` may both be new.
     for folder in path.ancestors().skip(1).take(3) {
         tokio::fs::File::open(folder).await?.sync_all().await?;

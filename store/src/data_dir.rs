@@ -4,6 +4,8 @@
 //! short, or a log whose member lost the file. Anything else belongs to another program: a stock etcd keeps its data in folders
 //! of the very names `member/wal` and `member/snap`.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the member serves")]
+
 use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};

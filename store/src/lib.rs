@@ -9,6 +9,8 @@
 //! 6. [`apply`] changes [`mvcc`] and [`lease`] in one write batch with the applied position in it.
 //! 7. [`watch`] tells the watchers; the reply goes back the way the command came.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod apply;
 pub mod args;
 pub mod auth;

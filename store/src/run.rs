@@ -136,6 +136,7 @@ pub(crate) fn connector(config: &Config) -> Result<Connector, StartError> {
 
 /// Cluster id and member id: from the data directory, or worked out and written there on the first start. Before the ports
 /// are bound, so that members which start together do not wait for one another's pages.
+#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 async fn identify(config: &Config, connector: &Connector) -> Result<(u64, u64), StartError> {
     let dir = config.data_dir.join("member");
     let unusable = |source| StartError::DataDir { path: dir.clone(), source };
@@ -164,6 +165,7 @@ fn mark_started(config: &Config, ids: (u64, u64)) -> Result<(), StartError> {
 }
 
 /// Readable by its owner alone: it holds every secret of a Kubernetes cluster.
+#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 fn make_private_dir(dir: &Path) -> io::Result<()> {
     use std::os::unix::fs::DirBuilderExt;
     let missing: Vec<&Path> = dir.ancestors().take_while(|dir| !dir.exists()).collect();

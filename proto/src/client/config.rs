@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
+use crate::blocking::in_place;
 use crate::reloading_cert::{Stamp, stamp};
 
 /// The extension of a kubeconfig's cluster whose `servers` lists all apiservers. Other programs ignore it.
@@ -47,9 +48,10 @@ impl Stamps {
         self.0.iter().any(|(path, seen)| stamp(path) != *seen)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     fn read(&mut self, path: PathBuf) -> Result<Vec<u8>, ConfigError> {
         self.0.push((path.clone(), stamp(&path)));
-        std::fs::read(&path).map_err(|source| ConfigError::Read { path, source })
+        in_place(|| std::fs::read(&path)).map_err(|source| ConfigError::Read { path, source })
     }
 }
 

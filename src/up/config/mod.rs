@@ -3,6 +3,8 @@
 //! The keys are the flags that clap knows, so a new flag needs no code here. Verbs that run a machine get all settings; other
 //! verbs get only `data-dir`. The command line wins over the plain keys, those over kubeadm's documents, and those over the kubelet's.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the runtime starts")]
+
 mod kubeadm;
 mod node;
 mod words;

@@ -78,6 +78,7 @@ impl Supervision {
 }
 
 /// Ties this process's life to its parent's, and moves the socket away from standard input, which children would inherit.
+#[expect(clippy::disallowed_methods, reason = "/dev/null does not wait for a disk")]
 fn attach() -> Result<UnixDatagram> {
     prctl::set_pdeathsig(Signal::SIGKILL)?;
     // The name that `top` shows would be "exe".

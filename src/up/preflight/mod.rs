@@ -2,6 +2,8 @@
 //!
 //! An error means that the start cannot work. Anything less certain is a warning, so that a machine comes back by itself.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the components start")]
+
 mod clock;
 mod disk;
 mod families;

@@ -101,6 +101,7 @@ impl JwtTokens {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 fn read(path: &Path) -> Result<Vec<u8>, JwtError> {
     std::fs::read(path).map_err(|source| JwtError::Read { path: path.to_owned(), source })
 }

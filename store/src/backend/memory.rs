@@ -1,6 +1,8 @@
 //! The state in memory, for unit tests and simulation: one persistent ordered map per column, so that a view is a clone
 //! of a pointer. A checkpoint is one file of length-prefixed records.
 
+#![expect(clippy::disallowed_methods, reason = "checkpoints are made and installed on the apply thread")]
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

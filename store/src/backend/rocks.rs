@@ -7,11 +7,14 @@
 //! The options aim at many small values and an idle process that is small: one block cache for all column families,
 //! small write buffers, lz4, whole-key bloom filters where reads are point reads.
 
+#![expect(clippy::disallowed_methods, reason = "runs at the start, on the apply thread, or in `in_place`")]
+
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use balsa_proto::blocking::in_place;
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
@@ -56,7 +59,7 @@ impl Files {
 impl Drop for Files {
     fn drop(&mut self) {
         if self.is_superseded.load(Ordering::Relaxed)
-            && let Err(error) = std::fs::remove_dir_all(&self.dir)
+            && let Err(error) = in_place(|| std::fs::remove_dir_all(&self.dir))
         {
             tracing::warn!(dir = %self.dir.display(), %error, "a former state stays on disk until the next start");
         }

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use balsa_proto::blocking::in_place;
+
 /// The files that accompany a snapshot's metadata through raft. `None` refers to this member's own state.
 #[derive(Debug, Clone)]
 pub struct SnapshotFiles(pub Option<Arc<SnapshotDir>>);
@@ -27,9 +29,10 @@ impl SnapshotDir {
 }
 
 impl Drop for SnapshotDir {
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     fn drop(&mut self) {
         // Already gone when a receiving member has taken the files over.
-        if let Err(error) = std::fs::remove_dir_all(&self.path)
+        if let Err(error) = in_place(|| std::fs::remove_dir_all(&self.path))
             && error.kind() != io::ErrorKind::NotFound
         {
             tracing::warn!(path = %self.path.display(), %error, "a snapshot directory stays behind");
@@ -58,6 +61,7 @@ pub fn is_own(name: &str) -> bool {
 
 impl SnapshotRoot {
     /// Removes the snapshots of earlier runs, and nothing else.
+    #[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
     pub fn open(root: PathBuf) -> io::Result<Self> {
         std::fs::create_dir_all(&root)?;
         for entry in std::fs::read_dir(&root)? {
@@ -80,6 +84,7 @@ impl SnapshotRoot {
     }
 
     /// Opens an unlinked file for reading and writing. It cannot outlive the process.
+    #[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
     pub fn temporary_file(&self) -> io::Result<File> {
         let path = self.name(FILE);
         let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(&path)?;
@@ -88,9 +93,10 @@ impl SnapshotRoot {
     }
 
     /// A new, empty directory.
+    #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn incoming(&self) -> io::Result<SnapshotDir> {
         let path = self.name(INCOMING);
-        std::fs::create_dir(&path)?;
+        in_place(|| std::fs::create_dir(&path))?;
         Ok(SnapshotDir { path })
     }
 

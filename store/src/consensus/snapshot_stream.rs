@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use balsa_proto::blocking::in_place;
 use balsa_proto::store::snapshot_part::Part;
 use balsa_proto::store::{SnapshotChunk, SnapshotHeader, SnapshotPart, SnapshotTrailer};
 use futures::Stream;
@@ -71,6 +72,7 @@ pub fn send(
     ReceiverStream::new(receiver)
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
 async fn send_all(header: SnapshotHeader, dir: &Path, parts: &mpsc::Sender<SnapshotPart>) -> io::Result<()> {
     put(parts, Part::Header(header)).await?;
     let mut totals = SnapshotTrailer::default();
@@ -88,6 +90,7 @@ async fn put(parts: &mpsc::Sender<SnapshotPart>, part: Part) -> io::Result<()> {
     parts.send(part).await.map_err(|_| io::Error::other("the receiver is gone"))
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
 async fn send_file(path: &Path, name: &str, parts: &mpsc::Sender<SnapshotPart>) -> io::Result<u64> {
     let mut file = File::open(path)?;
     let mut total = 0;
@@ -115,6 +118,7 @@ pub async fn receive_header(parts: &mut Streaming<SnapshotPart>) -> Result<Snaps
 }
 
 /// Writes and syncs all parts after the header into `dir`. Returns the time spent in syncs.
+#[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 pub async fn receive_files(
     parts: &mut Streaming<SnapshotPart>,
     dir: &Path,
@@ -128,14 +132,14 @@ pub async fn receive_files(
                 check(&chunk)?;
                 have.1 += chunk.data.len() as u64;
                 let same = current.as_ref().is_some_and(|(name, _)| *name == chunk.file);
-                // Writing a chunk to the page cache does not block for long; the syncs do.
                 if !same {
                     syncing += finish(current.take()).await?;
-                    current = Some((chunk.file.clone(), File::create_new(dir.join(&chunk.file))?));
+                    current =
+                        Some((chunk.file.clone(), in_place(|| File::create_new(dir.join(&chunk.file)))?));
                     have.0 += 1;
                 }
                 let (_, file) = current.as_mut().expect("set above");
-                file.write_all(&chunk.data)?;
+                in_place(|| file.write_all(&chunk.data))?;
                 unsynced += chunk.data.len();
                 if unsynced >= SNAPSHOT_SYNC_BYTES {
                     syncing += sync(file.try_clone()?).await?;
@@ -176,6 +180,7 @@ async fn finish(file: Option<(String, File)>) -> io::Result<Duration> {
 }
 
 /// Returns how long the sync took.
+#[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
 async fn sync(file: File) -> io::Result<Duration> {
     let began = Instant::now();
     host::spawn_blocking(move || file.sync_all()).await.map_err(io::Error::other)??;

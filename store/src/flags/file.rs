@@ -42,6 +42,7 @@ const DURATIONS: [&str; 13] = [
     "watch-progress-notify-interval",
 ];
 
+#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 pub fn read(path: &Path) -> Result<Args, FileError> {
     let text =
         std::fs::read_to_string(path).map_err(|source| FileError::Read { path: path.to_owned(), source })?;

@@ -54,6 +54,7 @@ pub struct Ground {
 
 impl Ground {
     /// This machine, with the data directory that `config` names.
+    #[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
     pub fn machine(config: &Config) -> Result<Ground, StartError> {
         let dir = member_dir(config);
         if dir.join("state").exists() && !dir.join("wal").exists() {

@@ -4,6 +4,8 @@
 //! once there is a raft log. From then on a directory without one has lost it: the member has cast votes and made promises that
 //! it would not remember.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the member serves")]
+
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! The kernel's figures for this process, under Prometheus' usual names. They are read from `/proc` when the page is requested.
 
+#![expect(clippy::disallowed_methods, reason = "/proc does not wait for a disk")]
+
 use std::fs;
 
 use super::page::Page;

@@ -1,6 +1,11 @@
 //! Listeners: one port for gRPC and plain HTTP, over TCP or a socket in the file system, in the clear or with TLS, as the
 //! URL's scheme says.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "socket files are touched before the member serves, and after it has stopped"
+)]
+
 use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, SocketAddr};

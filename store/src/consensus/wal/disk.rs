@@ -3,6 +3,8 @@
 //! Promised: written data survives a power cut once [`LogFile::sync_data`] and [`Disk::syncing`] have completed, and file names
 //! once [`Disk::sync_dir`] has. *Not* promised: anything about unsynced data.
 
+#![expect(clippy::disallowed_methods, reason = "runs at the start, or on the log's own threads")]
+
 use std::fmt::Debug;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read};

@@ -3,6 +3,8 @@
 //! Nothing is created, repaired or locked. Reading a segment stops at the first frame that is torn, damaged or still being
 //! written. Only [`super::open`] tells these cases apart.
 
+#![expect(clippy::disallowed_methods, reason = "only offline tools call it")]
+
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::RangeInclusive;

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use balsa_proto::blocking::in_place;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
@@ -31,6 +32,7 @@ pub fn revocations(path: &Path) -> Result<Vec<CertificateRevocationListDer<'stat
     Ok(if lists.is_empty() { vec![CertificateRevocationListDer::from(bytes)] } else { lists })
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    std::fs::read(path).map_err(|source| TlsError::Read { path: path.to_owned(), source })
+    in_place(|| std::fs::read(path)).map_err(|source| TlsError::Read { path: path.to_owned(), source })
 }

@@ -1,5 +1,7 @@
 //! `--auto-tls` and `--peer-auto-tls`: certificates of the member's own making, below `<data-dir>/fixtures`.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the member serves")]
+
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
