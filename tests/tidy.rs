@@ -21,6 +21,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ingress", &["balsa-proto"]),
     ("nodeagent", &["balsa-proto"]),
     ("suites", &["balsa-proto"]),
+    ("suites/fuzz", &["balsa-proto", "balsa-store"]),
 ];
 
 /// The layers of `store/src`, lowest first. A module may import its own layer and those below; the longest name that fits counts.
