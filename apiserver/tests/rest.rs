@@ -210,6 +210,18 @@ async fn lists_are_paged_and_selected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_continue_token_of_an_unchanged_resource_expires_too() {
+    let cluster = Cluster::start_with(async |_, _| vec!["--etcd-compaction-interval=1s".to_owned()]).await;
+    let (admin, secrets) = (cluster.admin(), "/api/v1/namespaces/default/secrets");
+    for name in ["a", "b"] {
+        admin.post(secrets, &json!({"metadata": {"name": name}})).await.ok();
+    }
+    let first = admin.get(&format!("{secrets}?limit=1")).await.ok();
+    let next = format!("{secrets}?continue={}", first["metadata"]["continue"].as_str().expect("a token"));
+    harness::until("the token expires", async || (admin.get(&next).await.code == 410).then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn watches_resume_select_and_expire() {
     let mut cluster = Cluster::start().await;
     let admin = cluster.admin();

@@ -3,11 +3,13 @@
 //! All apiservers race for the key `compact_rev_key`; its version says which round it is. The winner of a round
 //! writes the revision of now and compacts at the revision of one interval ago; losers learn the round.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use balsa_proto::etcd::etcdserverpb::{request_op::Request, response_op::Response};
+use balsa_proto::etcd::mvccpb::KeyValue;
 use tokio_util::sync::CancellationToken;
 
 use super::{Store, StoreError, kv};
@@ -45,7 +47,9 @@ impl Compactor {
         let response = self.store.txn_call(self.claim_round()).await?;
         let now = response.header.as_ref().map_or(0, |header| header.revision);
         if !response.succeeded {
-            self.round = seen_version(response);
+            let seen = seen_key(response).unwrap_or_default();
+            self.note_compaction(String::from_utf8_lossy(&seen.value).parse().unwrap_or(0));
+            self.round = seen.version;
             self.revision = now;
             return Ok(());
         }
@@ -58,9 +62,14 @@ impl Compactor {
         let call = |channel| async move { kv(channel).compact(request).await };
         // Again elsewhere does no harm: what is compacted stays so.
         match self.store.members.repeatable(call).await {
-            Ok(_) | Err(StoreError::Compacted) => Ok(()),
-            Err(error) => Err(error),
+            Ok(_) | Err(StoreError::Compacted) => self.note_compaction(target.cast_unsigned()),
+            Err(error) => return Err(error),
         }
+        Ok(())
+    }
+
+    fn note_compaction(&self, revision: u64) {
+        self.store.compacted.store(revision, Ordering::Relaxed);
     }
 
     fn claim_round(&self) -> pb::TxnRequest {
@@ -82,10 +91,10 @@ impl Compactor {
     }
 }
 
-fn seen_version(response: pb::TxnResponse) -> i64 {
+fn seen_key(response: pb::TxnResponse) -> Option<KeyValue> {
     let first = response.responses.into_iter().next().and_then(|op| op.response);
     match first {
-        Some(Response::ResponseRange(range)) => range.kvs.first().map_or(0, |kv| kv.version),
-        _ => 0,
+        Some(Response::ResponseRange(range)) => range.kvs.into_iter().next(),
+        _ => None,
     }
 }

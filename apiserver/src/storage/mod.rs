@@ -25,6 +25,7 @@ mod members_test;
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use balsa_proto::etcd::etcdserverpb as pb;
@@ -55,6 +56,8 @@ pub struct Store {
     members: Arc<Members>,
     leases: Arc<lease::Leases>,
     gets: Arc<parking_lot::Mutex<gets::Gets>>,
+    /// The newest compaction that the [`Compactor`] knows of.
+    compacted: Arc<AtomicU64>,
     pub metrics: StoreMetrics,
     /// `/registry/`
     prefix: Arc<str>,
@@ -91,6 +94,7 @@ impl Store {
         Store {
             leases: Arc::new(lease::Leases::new(members.clone(), limits::EVENT_TTL, limits::LEASE_REUSE)),
             gets: Arc::default(),
+            compacted: Arc::default(),
             metrics: StoreMetrics::default(),
             members,
             prefix,
@@ -111,6 +115,11 @@ impl Store {
     /// Follows which members answer, until `shutdown`. Without it a silent member is noticed late.
     pub async fn watch_over(self, shutdown: CancellationToken) {
         self.members.watch_over(shutdown).await;
+    }
+
+    /// May still be false for one interval after another API server has compacted the revision.
+    pub(crate) fn is_compacted(&self, revision: u64) -> bool {
+        revision < self.compacted.load(Ordering::Relaxed)
     }
 
     /// `/registry/`

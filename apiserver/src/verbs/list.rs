@@ -162,7 +162,8 @@ async fn at_revision(
 ) -> Result<Listed, ApiError> {
     let revision = token.revision as u64;
     let after = (!token.start.is_empty()).then_some(token.start.as_str());
-    if api.cache.revision() >= revision {
+    // A compacted revision expires for unchanged resources too, as clients and the conformance suite expect.
+    if api.cache.revision() >= revision && !api.store.is_compacted(revision) {
         let snapshot = resource.snapshot();
         if snapshot.last_change <= revision {
             return page(&snapshot, revision, selection, options.limit, after);
