@@ -184,7 +184,7 @@ impl Front {
         if !info.is_resource_request {
             let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             return match self.api.flow.enter_class(class, &asked).await {
-                Ok(_place) => Box::pin(self.plain(&registry, request, info, &query)).await,
+                Ok(_place) => Box::pin(self.plain(&registry, request, info, &query, &user)).await,
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
@@ -270,6 +270,7 @@ impl Front {
         request: Request<Incoming>,
         info: &RequestInfo,
         query: &Query,
+        user: &User,
     ) -> Result<Answer, ApiError> {
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
             return Err(ApiError::method_not_allowed());
@@ -301,7 +302,9 @@ impl Front {
                 Ok(body::json(StatusCode::OK, configuration.to_string()))
             }
             path if path.starts_with("/openapi/") => {
-                openapi::respond(&registry.openapi, path, query, headers)
+                // A document has megabytes, and is built anew for the first request after a definition has changed.
+                let answer = async { openapi::respond(&registry.openapi, path, query, headers) };
+                self.api.flow.capacity().large_work.run_if(true, user, answer).await
             }
             path if path.starts_with("/api") => discovered(&self.api.registry.load(), path, headers),
             _ => Ok(not_found()),

@@ -13,6 +13,7 @@ use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use balsa_proto::blocking::in_place;
 use futures::StreamExt;
 use futures::stream;
 use jiff::Timestamp;
@@ -152,12 +153,12 @@ impl Keeper {
         };
         let mut due: Vec<Arc<CachedObject>> = objects.values().filter(is_due).cloned().collect();
         due.sort_by_key(|object| object.revision);
-        let loading: Vec<Loading> = due.iter().filter_map(|object| self.judge(object)).collect();
+        let loading: Vec<Loading> = in_place(|| due.iter().filter_map(|object| self.judge(object)).collect());
         let is_changed =
             !gone.is_empty() || !loading.is_empty() || self.aggregated.has_changed().unwrap_or(false);
         let is_loaded = self.load(loading).await;
         if is_changed {
-            self.publish();
+            in_place(|| self.publish());
         }
         for kind in gone {
             self.forget(&kind).await;
