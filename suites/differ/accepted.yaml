@@ -12,3 +12,13 @@
   matches: '^any: metadata\.managedFields is missing \| create[^|]* \| \{"differ Update auth(entication|orization)\.k8s\.io/v1"'
 - divergence: an inlined struct in protobuf
   matches: '^(mutating\w+|validating\w+|pods): protobuf field [\d.\[\]]+ has another value \| get-protobuf \| \{[^|]* \| \[\{'
+- divergence: '`status` sent in a TokenReview'
+  matches: '^tokenreviews: status\.(audiences|user\.\w+) is missing \| create[^|]* \| '
+- divergence: a role binding whose `roleRef.kind`
+  matches: '^any: 422 instead of 500 .* \| 500 : unsupported role reference kind.* \| 422 .*roleRef\.kind: Unsupported'
+- divergence: an update of a role or binding that is stale
+  matches: '^any: 409 instead of 40[34] .* \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting).* \| 409 Conflict: Operation cannot be fulfilled on \w*role'
+- divergence: a role or binding that is replaced by itself
+  matches: '^any: 200 instead of 40[34] [^|]* \| replace[^|]* as=update \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting)'
+- divergence: an API service for a version that the server answers itself
+  matches: '^apiservices: spec\.service Forbidden is reported in excess .* this server answers the version itself$'

@@ -34,26 +34,26 @@ pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &mut Value, old: Option<
 }
 
 /// Admin access reaches devices that others use, so only a namespace with the label may get it.
-pub(super) async fn validate(
+pub(crate) async fn admin_access_errors(
     ctx: &AdmissionContext<'_>,
     new: &Value,
     old: Option<&Value>,
-) -> Result<(), ApiError> {
+) -> Result<Vec<FieldError>, ApiError> {
     if ctx.kind.group != GROUP {
-        return Ok(());
+        return Ok(Vec::new());
     }
-    let Some(path) = new_admin_access(new, old) else { return Ok(()) };
+    let Some(path) = new_admin_access(new, old) else { return Ok(Vec::new()) };
     for _ in 0..PATIENCE.attempts {
         let namespace = ctx.get("", "namespaces", "", ctx.namespace)?;
         if namespace.is_some_and(|namespace| namespace.value()["metadata"]["labels"][ADMIN_LABEL] == "true") {
-            return Ok(());
+            return Ok(Vec::new());
         }
         tokio::time::sleep(PATIENCE.interval).await;
     }
     let detail = format!(
         "admin access to devices requires the `{ADMIN_LABEL}: true` label on the containing namespace"
     );
-    Err(ctx.invalid(vec![FieldError::forbidden(path, detail)]))
+    Ok(vec![FieldError::forbidden(path, detail)])
 }
 
 /// Returns the path at which a new claim or template asks for admin access, or an allocation first grants it.

@@ -42,6 +42,7 @@ mod webhook;
 
 pub(crate) use claim_status::missing_rights as missing_claim_rights;
 pub use config::AdmissionConfig;
+pub(crate) use devices::admin_access_errors;
 pub use node_restriction::admit_token;
 pub use options::Options;
 pub use passes::Passes;
@@ -217,7 +218,6 @@ pub async fn validate(
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
     let runs = |plugin| ctx.config.runs(plugin);
-    devices::validate(ctx, object, old).await?;
     if ctx.config.refuses_privileged {
         privileged::validate(ctx, object, old)?;
     }

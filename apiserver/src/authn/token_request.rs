@@ -14,7 +14,10 @@ use super::token::{Claims, KubernetesClaims, Reference};
 use crate::authz::service_account_user;
 use crate::cache::{Reader, core_object};
 use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
+use crate::kinds::names;
+use crate::pipeline::meta::metadata_mut;
 
+const GROUP: &str = "authentication.k8s.io";
 const DEFAULT_EXPIRATION_SECONDS: i64 = 3600;
 const MIN_EXPIRATION_SECONDS: i64 = 600;
 const MAX_EXPIRATION_SECONDS: i64 = 1 << 32;
@@ -36,7 +39,7 @@ impl Authenticator {
     ) -> Result<Value, ApiError> {
         let tokens = &self.inner.tokens;
         let reader = tokens.reader.as_ref();
-        let account_uid = uid_of(reader, "serviceaccounts", namespace, name)?;
+        let account_uid = account_uid(reader, namespace, name, &request["metadata"])?;
         let spec = &request["spec"];
         let expiration_seconds = match &spec["expirationSeconds"] {
             Value::Null => DEFAULT_EXPIRATION_SECONDS,
@@ -68,7 +71,7 @@ impl Authenticator {
                 node: bound.node,
                 pod: bound.pod,
                 secret: bound.secret,
-                serviceaccount: Reference { name: name.to_owned(), uid: account_uid },
+                serviceaccount: Reference { name: name.to_owned(), uid: account_uid.clone() },
             },
             nbf: now.as_second(),
             sub: service_account_user(namespace, name),
@@ -80,8 +83,14 @@ impl Authenticator {
         header.kid = Some(signing.key_id.clone());
         let token =
             encode(&header, &claims, &signing.key).map_err(|error| ApiError::internal(error.to_string()))?;
-        request["metadata"] =
-            json!({"name": name, "namespace": namespace, "creationTimestamp": rfc3339(now.as_second())});
+        let metadata = metadata_mut(&mut request);
+        metadata.remove("managedFields");
+        let created = rfc3339(now.as_second());
+        for (member, value) in
+            [("name", name), ("namespace", namespace), ("uid", &account_uid), ("creationTimestamp", &created)]
+        {
+            metadata.insert(member.to_owned(), value.into());
+        }
         request["spec"]["audiences"] = audiences.into();
         request["spec"]["expirationSeconds"] = expiration_seconds.into();
         request["status"] = json!({"expirationTimestamp": rfc3339(claims.exp), "token": token});
@@ -96,6 +105,31 @@ pub fn id_of(token: &str) -> Option<String> {
     claims["jti"].as_str().map(str::to_owned)
 }
 
+/// A name or a UID in the metadata of the request must be the account's.
+fn account_uid(
+    reader: &dyn Reader,
+    namespace: &str,
+    name: &str,
+    metadata: &Value,
+) -> Result<String, ApiError> {
+    let other = |member: &str, own: &str| {
+        metadata[member].as_str().filter(|given| !given.is_empty() && *given != own)
+    };
+    if let Some(given) = other("name", name) {
+        let error =
+            FieldError::invalid("metadata.name", given, "must match the service account name if specified");
+        return Err(ApiError::invalid(&GroupKind::new(GROUP, "TokenRequest"), name, vec![error]));
+    }
+    let uid = uid_of(reader, "serviceaccounts", namespace, name)?;
+    if let Some(given) = other("uid", &uid) {
+        let why = format!(
+            "the UID in the token request ({given}) does not match the UID of the service account ({uid})"
+        );
+        return Err(ApiError::conflict(&GroupResource::new(GROUP, "TokenRequest"), name, &why));
+    }
+    Ok(uid)
+}
+
 fn check_expiration(seconds: i64) -> Result<(), ApiError> {
     let complaint = if seconds < MIN_EXPIRATION_SECONDS {
         "may not specify a duration less than 10 minutes"
@@ -105,7 +139,7 @@ fn check_expiration(seconds: i64) -> Result<(), ApiError> {
         return Ok(());
     };
     let error = FieldError::invalid("spec.expirationSeconds", seconds, complaint);
-    Err(ApiError::invalid(&GroupKind::new("authentication.k8s.io", "TokenRequest"), "", vec![error]))
+    Err(ApiError::invalid(&GroupKind::new(GROUP, "TokenRequest"), "", vec![error]))
 }
 
 fn bind(reader: &dyn Reader, namespace: &str, account: &str, wanted: &Value) -> Result<Bound, ApiError> {
@@ -115,28 +149,34 @@ fn bind(reader: &dyn Reader, namespace: &str, account: &str, wanted: &Value) -> 
     }
     let text = |field: &str| wanted[field].as_str().unwrap_or_default();
     let name = text("name");
-    match (text("apiVersion"), text("kind")) {
-        ("v1", "Pod") => {
-            let uid = bound_uid(reader, "pods", namespace, name, text("uid"))?;
+    // Only the group counts, and a malformed apiVersion has none.
+    let (group, version) = match text("apiVersion").split_once('/') {
+        None => ("", text("apiVersion")),
+        Some((_, version)) if version.contains('/') => ("", ""),
+        Some(parts) => parts,
+    };
+    match (group, text("kind")) {
+        ("", "Pod") => {
+            require_name(name)?;
             let pod = core_object(reader, "pods", namespace, name)?.value();
             if pod["spec"]["serviceAccountName"].as_str().unwrap_or_default() != account {
                 return Err(ApiError::bad_request(format!(
                     "cannot bind token for serviceaccount {account:?} to pod running with different serviceaccount name."
                 )));
             }
+            let uid = bound_uid(reader, "pods", namespace, name, text("uid"))?;
             bound.pod = Some(Reference { name: name.to_owned(), uid });
             bound.node = node_of(reader, &pod)?;
         }
-        ("v1", "Secret") => {
+        ("", "Secret") => {
             let uid = bound_uid(reader, "secrets", namespace, name, text("uid"))?;
             bound.secret = Some(Reference { name: name.to_owned(), uid });
         }
-        ("v1", "Node") => {
+        ("", "Node") => {
             let uid = bound_uid(reader, "nodes", "", name, text("uid"))?;
             bound.node = Some(Reference { name: name.to_owned(), uid });
         }
-        (version, kind) => {
-            let (group, version) = version.split_once('/').unwrap_or(("", version));
+        (_, kind) => {
             return Err(ApiError::bad_request(format!(
                 "cannot bind token to object of type {group}/{version}, Kind={kind}"
             )));
@@ -164,6 +204,7 @@ fn bound_uid(
     name: &str,
     expected: &str,
 ) -> Result<String, ApiError> {
+    require_name(name)?;
     let uid = uid_of(reader, plural, namespace, name)?;
     if !expected.is_empty() && expected != uid {
         let message = format!(
@@ -172,6 +213,14 @@ fn bound_uid(
         return Err(ApiError::conflict(&GroupResource::new("", plural), name, &message));
     }
     Ok(uid)
+}
+
+fn require_name(name: &str) -> Result<(), ApiError> {
+    match names::path_segment(name).join(";") {
+        _ if name.is_empty() => Err(ApiError::bad_request("Name parameter required.")),
+        why if why.is_empty() => Ok(()),
+        why => Err(ApiError::bad_request(format!("Name parameter invalid: {name:?}: {why}"))),
+    }
 }
 
 fn uid_of(reader: &dyn Reader, plural: &str, namespace: &str, name: &str) -> Result<String, ApiError> {

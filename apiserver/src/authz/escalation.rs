@@ -16,10 +16,11 @@ use smol_str::SmolStr;
 use super::coverage::{TooLarge, missing};
 use super::rule::quoted_list;
 use super::{Authorizer, Rule};
-use crate::error::{ApiError, GroupResource};
+use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
+const ROLE_KINDS: &[&str] = &["Role", "ClusterRole"];
 
 /// For creates and updates of the four RBAC kinds; every other request passes. `old` is the stored object.
 pub async fn check_escalation(
@@ -86,7 +87,13 @@ async fn check_binding(
     request: &RequestInfo,
     new: &Value,
 ) -> Result<(), ApiError> {
-    let is_cluster = new["roleRef"]["kind"] == "ClusterRole";
+    let kind = new["roleRef"]["kind"].as_str().unwrap_or_default();
+    if !ROLE_KINDS.contains(&kind) {
+        let binding = GroupKind::new(GROUP, new["kind"].as_str().unwrap_or_default());
+        let error = FieldError::not_supported("roleRef.kind", kind, ROLE_KINDS);
+        return Err(ApiError::invalid(&binding, name_of(request, new), vec![error]));
+    }
+    let is_cluster = kind == "ClusterRole";
     let role = new["roleRef"]["name"].as_str().unwrap_or_default();
     let resource = if is_cluster { "clusterroles" } else { "roles" };
     if may(authorizer, user, request, "bind", resource, role).await {

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::attributes::{ignored_selectors, of_path, of_resource, text};
 use super::chain::Step;
-use super::review_errors::{attribute_errors, invalid_unless_empty, subject_errors};
+use super::review_errors::{attribute_errors, invalid_unless_empty, metadata_error, subject_errors};
 use super::{Authorizer, Rule, node};
 use crate::error::{ApiError, FieldError};
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
@@ -19,6 +19,7 @@ impl Authorizer {
         let spec = &review["spec"];
         let mut errors = attribute_errors(spec);
         errors.extend(subject_errors(spec));
+        errors.extend(metadata_error(&review, false));
         invalid_unless_empty("SubjectAccessReview", errors)?;
         let decision = self.authorize(&user_of(spec), &question(spec)).await;
         review["status"] = status_of(decision, &review["spec"]);
@@ -42,13 +43,14 @@ impl Authorizer {
             ));
         }
         let asked = &spec["resourceAttributes"]["namespace"];
-        if asked.as_str().unwrap_or_default() != namespace {
+        if spec["resourceAttributes"].is_object() && asked.as_str().unwrap_or_default() != namespace {
             errors.push(FieldError::invalid(
                 "spec.resourceAttributes.namespace",
                 asked.clone(),
                 "must match metadata.namespace",
             ));
         }
+        errors.extend(metadata_error(&review, true));
         invalid_unless_empty("LocalSubjectAccessReview", errors)?;
         let decision = self.authorize(&user_of(spec), &question(spec)).await;
         review["status"] = status_of(decision, &review["spec"]);
@@ -62,7 +64,9 @@ impl Authorizer {
         mut review: Value,
     ) -> Result<Value, ApiError> {
         let spec = &review["spec"];
-        invalid_unless_empty("SelfSubjectAccessReview", attribute_errors(spec))?;
+        let mut errors = attribute_errors(spec);
+        errors.extend(metadata_error(&review, false));
+        invalid_unless_empty("SelfSubjectAccessReview", errors)?;
         let decision = self.authorize(user, &question(spec)).await;
         review["status"] = status_of(decision, &review["spec"]);
         Ok(review)
@@ -74,42 +78,44 @@ impl Authorizer {
         if namespace.is_empty() {
             return Err(ApiError::bad_request("no namespace on request"));
         }
-        let (rules, errors) = self.resolved_rules(user, &namespace);
+        let (rules, errors, is_incomplete) = self.resolved_rules(user, &namespace);
         let (paths, resources): (Vec<&Rule>, Vec<&Rule>) =
             rules.iter().partition(|rule| !rule.non_resource_urls.is_empty());
         let mut status = json!({
-            "incomplete": !errors.is_empty(),
+            "incomplete": is_incomplete,
             "nonResourceRules": paths.into_iter().map(Rule::to_value).collect::<Vec<_>>(),
             "resourceRules": resources.into_iter().map(Rule::to_value).collect::<Vec<_>>(),
         });
         if !errors.is_empty() {
             status["evaluationError"] = errors.join(", ").into();
         }
-        review["status"] = status;
+        (review["metadata"], review["spec"], review["status"]) = (json!({}), json!({}), status);
         Ok(review)
     }
 
-    /// What all authorizers can tell about the rights of a user.
-    fn resolved_rules(&self, user: &User, namespace: &str) -> (Vec<Rule>, Vec<String>) {
-        let (mut rules, mut errors) = (Vec::new(), Vec::new());
+    /// What all authorizers can tell about the rights of a user, their errors, and whether one cannot list its rules.
+    fn resolved_rules(&self, user: &User, namespace: &str) -> (Vec<Rule>, Vec<String>, bool) {
+        let (mut rules, mut errors, mut is_incomplete) = (Vec::new(), Vec::new(), false);
         for step in self.chain.load().iter() {
             match step {
                 Step::Rbac => {
-                    let (held, unresolved) = self.held_rules(user, namespace);
-                    rules.extend(held);
-                    errors.extend(unresolved);
+                    let held = self.index.rbac(self.reader.as_ref(), |rbac| rbac.rules_of(user, namespace));
+                    rules.extend(held.rules);
+                    errors.extend(held.errors);
                 }
                 Step::AlwaysAllow => rules.extend(Rule::everything()),
                 Step::Node if node::name_of(user).is_some() => {
                     errors.push("node authorizer does not support user rule resolution".to_owned());
+                    is_incomplete = true;
                 }
                 Step::Webhook(_) => {
                     errors.push("webhook authorizer does not support user rule resolution".to_owned());
+                    is_incomplete = true;
                 }
                 Step::Node | Step::AlwaysDeny => {}
             }
         }
-        (rules, errors)
+        (rules, errors, is_incomplete)
     }
 
     /// Every rule of roles that the user holds in `namespace` (empty: cluster-wide), and what could not be resolved.
@@ -140,7 +146,7 @@ fn user_of(spec: &Value) -> User {
 
 fn extra_of(spec: &Value) -> BTreeMap<String, Vec<String>> {
     let pairs = spec["extra"].as_object().into_iter().flatten();
-    pairs.map(|(key, values)| (key.to_lowercase(), strings(values))).collect()
+    pairs.map(|(key, values)| (key.clone(), strings(values))).collect()
 }
 
 fn strings(value: &Value) -> Vec<String> {

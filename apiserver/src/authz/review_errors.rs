@@ -6,7 +6,9 @@ use serde_json::Value;
 
 use super::attributes::text;
 use crate::error::{ApiError, FieldError, GroupKind};
+use crate::kinds::check::value_named;
 use crate::kinds::names;
+use crate::kinds::walk::{entries, items};
 
 const GROUP: &str = "authorization.k8s.io";
 
@@ -16,7 +18,7 @@ pub fn invalid_unless_empty(kind: &str, errors: Vec<FieldError>) -> Result<(), A
 
 pub fn attribute_errors(spec: &Value) -> Vec<FieldError> {
     let given = |field: &str| spec.get(field).is_some_and(Value::is_object);
-    match (given("resourceAttributes"), given("nonResourceAttributes")) {
+    let mut errors = match (given("resourceAttributes"), given("nonResourceAttributes")) {
         (true, true) => vec![FieldError::invalid(
             "spec.nonResourceAttributes",
             spec["nonResourceAttributes"].clone(),
@@ -27,9 +29,20 @@ pub fn attribute_errors(spec: &Value) -> Vec<FieldError> {
             Value::Null,
             "exactly one of nonResourceAttributes or resourceAttributes must be specified",
         )],
-        (true, false) => selector_errors(&spec["resourceAttributes"]),
-        (false, true) => Vec::new(),
-    }
+        (true, false) | (false, true) => Vec::new(),
+    };
+    errors.extend(selector_errors(&spec["resourceAttributes"]));
+    errors
+}
+
+/// A review is not stored, so it has no metadata. Only a local one has a namespace.
+pub fn metadata_error(review: &Value, is_local: bool) -> Option<FieldError> {
+    let is_allowed = |member: &str| member == "managedFields" || (is_local && member == "namespace");
+    let detail = if is_local { "must be empty except for namespace" } else { "must be empty" };
+    let mut members = entries(review, "/metadata");
+    members
+        .any(|(member, value)| !value.is_null() && !is_allowed(member))
+        .then(|| FieldError::invalid("metadata", review["metadata"].clone(), detail))
 }
 
 pub fn subject_errors(spec: &Value) -> Vec<FieldError> {
@@ -63,6 +76,10 @@ fn selector_errors(attributes: &Value) -> Vec<FieldError> {
             let place = format!("{place}.requirements[{at}]");
             errors.extend(value_error(requirement, &place));
             errors.extend(key_errors(name, &text(requirement, "key"), format!("{place}.key")));
+            let values = items(requirement, "/values").iter().filter_map(Value::as_str).enumerate();
+            for (at, value) in values.filter(|_| name == "labelSelector") {
+                value_named(value, &format!("{place}.values[{at}]"), names::label_value, &mut errors);
+            }
         }
     }
     errors

@@ -19,7 +19,7 @@ mod definition_test;
 
 use std::collections::HashSet;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 pub use conditions::{TakenNames, is_established, status};
 pub use conversion::REVIEWS;
@@ -27,7 +27,7 @@ pub use conversion::REVIEWS;
 use super::schema::{self, unrecognized_formats};
 use crate::cel::aside;
 use crate::error::FieldError;
-use crate::kinds::walk::{child, flag, items, join, set, set_absent, text};
+use crate::kinds::walk::{child, flag, items, join, remove, set, set_absent, text};
 use versions::Leniency;
 
 type Errors = Vec<FieldError>;
@@ -37,11 +37,15 @@ pub fn default(definition: &mut Value) {
     let kind = text(definition, "/spec/names/kind").to_owned();
     let storage = storage_version(definition).map(str::to_owned);
     if let Some(spec) = definition.get_mut("spec").filter(|spec| spec.is_object()) {
+        schema::drop_zero_fractions(spec);
         set_absent(spec, "conversion", json!({"strategy": "None"}));
         if let Some(service) = spec.pointer_mut("/conversion/webhook/clientConfig/service")
             && service.is_object()
         {
             set_absent(service, "port", 443);
+        }
+        if spec["conversion"]["webhook"].as_object().is_some_and(says_nothing) {
+            remove(&mut spec["conversion"], "webhook");
         }
         if !kind.is_empty() {
             let names = child(spec, "names");
@@ -54,6 +58,10 @@ pub fn default(definition: &mut Value) {
     {
         set(child(definition, "status"), "storedVersions", json!([storage]));
     }
+}
+
+fn says_nothing(webhook: &Map<String, Value>) -> bool {
+    webhook.values().all(|member| member.is_null() || member.as_array().is_some_and(Vec::is_empty))
 }
 
 /// The name of the version in which objects are stored.
@@ -75,9 +83,9 @@ pub fn validate_update(new: &Value, old: &Value) -> Errors {
 fn validate_with(definition: &Value, old: Option<&Value>) -> Errors {
     let mut errors = Vec::new();
     let spec = &definition["spec"];
-    let name = text(definition, "/metadata/name");
-    if old.is_none() && name != format!("{}.{}", text(spec, "/names/plural"), text(spec, "/group")) {
-        errors.push(FieldError::invalid("metadata.name", name, "must be spec.names.plural+\".\"+spec.group"));
+    if old.is_none() {
+        let name = format!("{}.{}", text(spec, "/names/plural"), text(spec, "/group"));
+        require_name(definition, &name, "must be spec.names.plural+\".\"+spec.group", &mut errors);
     }
     let leniency = Leniency::of(definition, old);
     names::group(spec, &mut errors);
@@ -97,6 +105,15 @@ fn validate_with(definition: &Value, old: Option<&Value>) -> Errors {
         errors.push(FieldError::invalid("spec.preserveUnknownFields", true, detail));
     }
     errors
+}
+
+/// For kinds whose name follows from their spec. Upstream applies the rule to `generateName` too.
+pub(crate) fn require_name(object: &Value, wanted: &str, detail: &str, errors: &mut Errors) {
+    for member in ["generateName", "name"] {
+        if let Some(name) = object["metadata"][member].as_str().filter(|name| ![wanted, ""].contains(name)) {
+            errors.push(FieldError::invalid(join("metadata", member), name, detail));
+        }
+    }
 }
 
 /// `(new, old)`: complaints about a write of the status alone.
@@ -126,13 +143,16 @@ fn stored_versions(definition: &Value, errors: &mut Errors) {
     if stored.is_empty() {
         return errors.push(FieldError::invalid(PATH, json!([]), "must have at least one stored version"));
     }
-    let known: Vec<&str> =
-        items(definition, "/spec/versions").iter().map(|version| text(version, "/name")).collect();
-    if let Some(storage) = storage_version(definition).filter(|storage| !stored.contains(storage)) {
+    let versions = items(definition, "/spec/versions");
+    let known: HashSet<&str> = versions.iter().map(|version| text(version, "/name")).collect();
+    let mut storage =
+        versions.iter().filter(|version| flag(version, "/storage")).map(|one| text(one, "/name"));
+    let listed: HashSet<&str> = stored.iter().copied().collect();
+    if let Some(storage) = storage.find(|storage| !listed.contains(storage)) {
         let detail = format!("must have the storage version {storage}");
         errors.push(FieldError::invalid(PATH, json!(stored), detail));
     }
-    for (at, version) in stored.iter().enumerate().filter(|(_, version)| !known.contains(version)) {
+    for (at, version) in stored.iter().enumerate().filter(|(_, version)| !known.contains(*version)) {
         let detail = format!(
             "missing from spec.versions; {version} was previously a storage version, and must remain in spec.versions \
              until a storage migration ensures no data remains persisted in {version} and removes {version} from \

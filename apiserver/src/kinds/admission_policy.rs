@@ -1,5 +1,7 @@
 //! Policies for admission and their bindings.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::admission_rules::match_resources;
@@ -10,6 +12,7 @@ use super::names::{c_identifier, dns_label_1035, dns_subdomain, path_segment, qu
 use super::walk::{items, text};
 use super::{Hooks, conditions, lifecycle, selector};
 use crate::admission::policy_complaints;
+use crate::custom::columns::JsonPath;
 use crate::error::FieldError;
 
 pub(super) const POLICY: Hooks = Hooks {
@@ -26,10 +29,8 @@ pub(super) const MUTATING_POLICY: Hooks =
 pub(super) const MUTATING_BINDING: Hooks =
     Hooks { default: default_binding, validate: validate_mutating_binding, ..Hooks::NONE };
 
-/// Upstream's bounds.
-const MATCH_CONDITIONS: usize = 64;
+/// Upstream's bound.
 const AUDIT_ANNOTATIONS: usize = 20;
-const AUDIT_EXPRESSION_BYTES: usize = 5 * 1024;
 const CEL_RESERVED: &str = "true false null in as break const continue else for function if import let loop package namespace \
      return var void while";
 const NOTHING_TO_DO: &str = "validations or auditAnnotations must contain at least one item";
@@ -120,9 +121,6 @@ fn constraints(policy: &Value, errors: &mut Errors) {
     );
     errors.extend(judge(policy, |policy| {
         policy.at("spec.paramKind").if_set(parameter_kind);
-        let conditions = policy.at("spec.matchConditions");
-        conditions.list(MATCH_CONDITIONS, |condition| condition.at("name").required_name(qualified));
-        conditions.unique("name");
         policy.at("spec.variables").items().for_each(|variable| variable_name(variable.at("name")));
         audit_annotations(policy.at("spec.auditAnnotations"), policy.at("metadata.name").text());
     }));
@@ -141,15 +139,10 @@ fn variable_name(name: Cursor) {
 /// The key of an audit annotation has the name of the policy as its prefix.
 fn audit_annotations(annotations: Cursor, policy: &str) {
     if annotations.len() > AUDIT_ANNOTATIONS {
-        return annotations.invalid(format!("must not have more than {AUDIT_ANNOTATIONS} auditAnnotations"));
+        annotations.invalid(format!("must not have more than {AUDIT_ANNOTATIONS} auditAnnotations"));
     }
     for annotation in annotations.items() {
         annotation.at("key").name_as(&format!("{policy}/{}", annotation.text_of("key")), qualified);
-        if annotation.text_of("valueExpression").trim().len() > AUDIT_EXPRESSION_BYTES {
-            annotation
-                .at("valueExpression")
-                .missing(&format!("must not exceed {AUDIT_EXPRESSION_BYTES} bytes in length"));
-        }
     }
     annotations.unique("key");
 }
@@ -176,8 +169,11 @@ fn parameter_kind(parameters: Cursor) {
 fn status(status: Cursor) {
     for warning in status.at("typeChecking.expressionWarnings").items() {
         warning.at("warning").required();
-        if warning.text_of("fieldRef").trim().is_empty() {
+        let field = warning.text_of("fieldRef").trim();
+        if field.is_empty() {
             warning.at("fieldRef").missing("");
+        } else if let Err(why) = JsonPath::parse(field) {
+            warning.at("fieldRef").invalid_as(field, format!("invalid JSONPath: {why}"));
         }
     }
     conditions::validate(status.at("conditions"));
@@ -266,12 +262,13 @@ fn actions(actions: &Value, errors: &mut Errors) {
     const TWICE: &str = "must not contain both Deny and Warn (repeating the same validation failure information in the \
                          API response and headers serves no purpose)";
     let named: Vec<&str> = actions.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    let mut seen = BTreeSet::new();
     for (at, action) in named.iter().enumerate() {
         let path = format!("{PATH}[{at}]");
         if !["Audit", "Deny", "Warn"].contains(action) {
             errors.push(FieldError::not_supported(path.as_str(), *action, &["Audit", "Deny", "Warn"]));
         }
-        if named[..at].contains(action) {
+        if !seen.insert(action) {
             errors.push(FieldError::duplicate(path, *action));
         }
     }

@@ -24,18 +24,19 @@ pub(crate) fn validate(client: &Value, path: &str, errors: &mut Errors) {
 fn url_of(url: &str, path: &str, errors: &mut Errors) {
     const FORM: &str = "; desired format: https://host[/path]";
     let path = format!("{path}.url");
-    if !url.is_empty() && !is_uri(url) && url.contains("://") {
+    let (rest, fragment) = url.split_once('#').unwrap_or((url, ""));
+    if !is_reference(rest) || !is_uri(&format!("/{fragment}")) {
         let detail = format!("url must be a valid URL: parse {url:?}: invalid URI{FORM}");
         return errors.push(FieldError::required(path, detail));
     }
-    let (scheme, rest) = url.split_once("://").unwrap_or(("", ""));
-    let (rest, fragment) = rest.split_once('#').unwrap_or((rest, ""));
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let authority = rest.split('/').next().unwrap_or_default();
+    let (scheme, rest) =
+        rest.split_once(':').filter(|(scheme, _)| !scheme.contains('/')).unwrap_or(("", rest));
+    let authority = rest.strip_prefix("//").and_then(|rest| rest.split('/').next()).unwrap_or_default();
     let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
     let mut refuse = |value: &str, detail: String| errors.push(FieldError::invalid(&path, value, detail));
-    if scheme != "https" {
-        refuse(scheme, format!("'https' is the only allowed URL scheme{FORM}"));
+    if !scheme.eq_ignore_ascii_case("https") {
+        refuse(&scheme.to_lowercase(), format!("'https' is the only allowed URL scheme{FORM}"));
     }
     if host.is_empty() {
         refuse(host, format!("host must be specified{FORM}"));
@@ -49,6 +50,12 @@ fn url_of(url: &str, path: &str, errors: &mut Errors) {
     if !query.is_empty() {
         refuse(query, "query parameters are not permitted in the URL".to_owned());
     }
+}
+
+/// Whether this is a URL or a relative path. A colon in the first segment always ends a scheme.
+fn is_reference(text: &str) -> bool {
+    let has_scheme = text.split(['/', '?']).next().is_some_and(|first| first.contains(':'));
+    if has_scheme { is_uri(text) } else { is_uri(&format!("/{text}")) }
 }
 
 fn service_of(service: &Value, path: &str, errors: &mut Errors) {

@@ -75,11 +75,8 @@ fn validate_service(service: &Value) -> Errors {
     let mut errors = Vec::new();
     let spec = &service["spec"];
     let (group, version) = (text(spec, "/group"), text(spec, "/version"));
-    let name = text(service, "/metadata/name");
-    if name != format!("{version}.{group}") {
-        let detail = format!("must be `spec.version+\".\"+spec.group`: \"{version}.{group}\"");
-        errors.push(FieldError::invalid("metadata.name", name, detail));
-    }
+    let detail = format!("must be `spec.version+\".\"+spec.group`: \"{version}.{group}\"");
+    definition::require_name(service, &format!("{version}.{group}"), &detail, &mut errors);
     if group.is_empty() && version != "v1" {
         let detail = "only v1 may have an empty group and it better be legacy kube";
         errors.push(FieldError::required("spec.group", detail));

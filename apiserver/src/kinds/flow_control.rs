@@ -4,13 +4,12 @@
 
 use serde_json::{Value, json};
 
-use super::Hooks;
 use super::check::{self, Errors};
 use super::cursor::judge_change;
 use super::default_rules::{Constant::*, Rule, fill, fill_zeros};
-use super::lifecycle;
 use super::names;
 use super::walk::{each_mut, flag, items, join, set_absent, text};
+use super::{Custom, Hooks};
 use crate::error::FieldError;
 use crate::flowcontrol::hand;
 use crate::flowcontrol::objects::{self, EXEMPT};
@@ -18,14 +17,14 @@ use crate::flowcontrol::objects::{self, EXEMPT};
 pub(super) const FLOW_SCHEMA: Hooks = Hooks {
     default: |schema| fill_zeros(schema, &[Rule("spec", "matchingPrecedence", Number(1000))]),
     validate: validate_schema,
-    prepare_status: lifecycle::keep_metadata,
+    prepare_status: Custom::prepare_status,
     validate_status,
     ..Hooks::NONE
 };
 pub(super) const PRIORITY_LEVEL: Hooks = Hooks {
     default: default_level,
     validate: validate_level,
-    prepare_status: lifecycle::keep_metadata,
+    prepare_status: Custom::prepare_status,
     validate_status,
     ..Hooks::NONE
 };
@@ -96,26 +95,17 @@ fn validate_subject(subject: &Value, at: &str, errors: &mut Errors) {
         errors.push(FieldError::not_supported(join(at, "kind"), kind, &kinds));
         return;
     };
-    let Some(named) = subject.get(*own).filter(|named| !named.is_null()) else {
-        let detail = format!("{own} is required when subject kind is '{kind}'");
-        errors.push(FieldError::required(join(at, own), detail));
-        return;
-    };
     let place = join(at, own);
-    let name = text(named, "/name");
-    if name.is_empty() {
-        errors.push(FieldError::required(join(&place, "name"), ""));
-    }
-    if kind == "ServiceAccount" {
-        if name != "*" && !name.is_empty() {
-            check::value_named(name, &join(&place, "name"), names::dns_subdomain, errors);
+    match &subject[*own] {
+        Value::Null => {
+            errors.push(FieldError::required(
+                place,
+                format!("{own} is required when subject kind is '{kind}'"),
+            ));
         }
-        match text(named, "/namespace") {
-            "" => {
-                let detail = "must specify namespace for service account";
-                errors.push(FieldError::required(join(&place, "namespace"), detail));
-            }
-            namespace => check::value_named(namespace, &join(&place, "namespace"), names::dns_label, errors),
+        named if kind == "ServiceAccount" => validate_account(named, &place, errors),
+        named => {
+            check::required(named, &place, "name", errors);
         }
     }
     for (other_kind, other) in SUBJECTS.iter().filter(|(other, _)| *other != kind) {
@@ -123,6 +113,19 @@ fn validate_subject(subject: &Value, at: &str, errors: &mut Errors) {
             let detail = format!("{other} is forbidden when subject kind is not '{other_kind}'");
             errors.push(FieldError::forbidden(join(at, other), detail));
         }
+    }
+}
+
+fn validate_account(account: &Value, at: &str, errors: &mut Errors) {
+    if check::required(account, at, "name", errors) && account["name"] != "*" {
+        check::named(account, at, "name", names::dns_subdomain, errors);
+    }
+    match text(account, "/namespace") {
+        "" => {
+            let detail = "must specify namespace for service account";
+            errors.push(FieldError::required(join(at, "namespace"), detail));
+        }
+        namespace => check::value_named(namespace, &join(at, "namespace"), names::dns_label, errors),
     }
 }
 
@@ -254,8 +257,9 @@ fn validate_level(level: &Value) -> Errors {
         "" => errors.push(FieldError::required("spec.type", "")),
         _ => errors.push(FieldError::not_supported("spec.type", kind, &["Exempt", "Limited"])),
     }
-    for place in ["limited", "exempt"] {
-        validate_shares(&spec[place], &join("spec", place), &mut errors);
+    if let "Exempt" | "Limited" = kind {
+        let place = kind.to_lowercase();
+        validate_shares(&spec[&place], &join("spec", &place), &mut errors);
     }
     require_fixed_spec(level, objects::LEVELS, &mut errors);
     if level["metadata"]["annotations"].get(ZERO_SHARES).is_some() {

@@ -72,6 +72,9 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
         }
         "resourceslices" => {
             visit("spec.devices[]", "nodeAllocatableResourceMappings", "DRANodeAllocatableResources");
+            for list in ["bools", "ints", "strings", "versions"] {
+                visit("spec.devices[].attributes{}", list, "DRAListTypeAttributes");
+            }
             if !features.has(taints) {
                 visit("spec.devices[]", "taints", taints.name());
             }

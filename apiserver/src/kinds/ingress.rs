@@ -95,7 +95,8 @@ fn url_path(entry: Cursor) {
 
     kind.one_of(&["Exact", "ImplementationSpecific", "Prefix"]);
     let is_literal = matches!(kind.text(), "Exact" | "Prefix");
-    if (is_literal || !path.is_empty()) && !path.text().starts_with('/') {
+    let is_checked = is_literal || (kind.text() == "ImplementationSpecific" && !path.is_empty());
+    if is_checked && !path.text().starts_with('/') {
         path.invalid_as(path.text(), "must be an absolute path");
     }
     if !is_literal {

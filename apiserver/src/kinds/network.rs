@@ -47,7 +47,7 @@ fn service_ranges(ranges: Cursor) {
     }
     ranges.items().for_each(|range| range.name(address::canonical_cidr));
     let parsed = ranges.items().filter_map(|range| address::parse_range(range.text()));
-    if !address::are_distinct_families(parsed.map(|range| range.addr())) {
+    if !address::are_distinct_families(parsed.map(|range| range.addr().to_canonical())) {
         ranges.invalid(
             "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64",
         );
@@ -56,8 +56,10 @@ fn service_ranges(ranges: Cursor) {
 
 /// A range of the other family may be added.
 fn kept_ranges(ranges: Cursor, before: &[Value]) {
-    if ranges.len() < before.len() {
-        return ranges.invalid(check::IMMUTABLE);
+    match (before.len(), ranges.len()) {
+        (1, 2) => service_ranges(ranges),
+        (was, is) if was != is => return ranges.invalid(check::IMMUTABLE),
+        _ => {}
     }
     ranges.items().zip(before).for_each(|(range, before)| range.unchanged(before));
 }

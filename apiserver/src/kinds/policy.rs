@@ -80,7 +80,9 @@ fn validate_priority(class: &Value) -> Errors {
         let detail = format!("maximum allowed value of a user defined priority is {USER_PRIORITY}");
         errors.push(FieldError::forbidden("value", detail));
     }
-    check::one_of(class, "", "preemptionPolicy", &["Never", "PreemptLowerPriority"], &mut errors);
+    if check::required(class, "", "preemptionPolicy", &mut errors) {
+        check::one_of(class, "", "preemptionPolicy", &["Never", "PreemptLowerPriority"], &mut errors);
+    }
     errors
 }
 

@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 use super::certificate::{check_issued, signer_name};
 use super::check::{Errors, ratchet};
 use super::cursor::{Cursor, judge};
-use super::default_rules::{Constant::Texts, Rule, fill};
 use super::fields::mirror;
 use super::walk::{each_mut, items, keep, set, set_absent, text};
 use super::{Hooks, Part};
@@ -56,9 +55,6 @@ const USAGES: &[&str] = &[
 pub(super) const HOOKS: Hooks = Hooks {
     // A kubelet names its first request with a base64 hash.
     name: super::names::path_segment,
-    default: |request| {
-        fill(request, &[Rule("spec", "usages", Texts(&["key encipherment", "digital signature"]))]);
-    },
     prepare_update: |new, old| keep(new, old, "spec"),
     prepare_status: keep_verdicts,
     validate: |request| judge(request, |request| spec(request.at("spec"))),
@@ -104,27 +100,33 @@ fn spec(spec: Cursor) {
 /// A signer cannot reword the verdict of the approver.
 fn keep_verdicts(new: &mut Value, old: &Value) {
     for verdict in VERDICTS {
-        let before = items(old, "/status/conditions").iter().find(|condition| condition["type"] == *verdict);
-        let list = new.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
-        let now = list.into_iter().flatten().find(|condition| condition["type"] == *verdict);
-        if let (Some(now), Some(before)) = (now, before) {
-            now.clone_from(before);
+        if of_type(new, verdict).count() != of_type(old, verdict).count() {
+            continue;
         }
+        let list = new.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
+        let now = list.into_iter().flatten().filter(|condition| condition["type"] == *verdict);
+        now.zip(of_type(old, verdict)).for_each(|(now, before)| now.clone_from(before));
     }
 }
 
+fn of_type<'v>(request: &'v Value, kind: &'v str) -> impl Iterator<Item = &'v Value> {
+    items(request, "/status/conditions").iter().filter(move |condition| condition["type"] == kind)
+}
+
 /// A certificate is set once, and must parse.
-fn certificate(new: &Value, old: &Value) -> Option<FieldError> {
+fn certificate(new: &Value, old: &Value) -> Errors {
     const PATH: &str = "status.certificate";
     let (now, before) = (text(new, "/status/certificate"), text(old, "/status/certificate"));
-    if now == before {
-        return None;
+    let mut errors = Vec::new();
+    if now != before && !now.is_empty() {
+        let pem = STANDARD.decode(now.replace(['\r', '\n'], "")).unwrap_or_default();
+        errors
+            .extend(check_issued(&pem).err().map(|why| FieldError::invalid(PATH, "<certificate data>", why)));
     }
-    if !before.is_empty() {
-        return Some(FieldError::forbidden(PATH, "updates may not modify existing certificate content"));
+    if now != before && !before.is_empty() {
+        errors.push(FieldError::forbidden(PATH, "updates may not modify existing certificate content"));
     }
-    let pem = STANDARD.decode(now.replace(['\r', '\n'], "")).unwrap_or_default();
-    check_issued(&pem).err().map(|why| FieldError::invalid(PATH, "<certificate data>", why))
+    errors
 }
 
 /// The old object with the new conditions; times that the approver left out are `now`.
@@ -167,7 +169,8 @@ fn condition_errors(request: &Value) -> Errors {
         let (kind, status) = (text(condition, "/type"), text(condition, "/status"));
         if kind.is_empty() {
             errors.push(FieldError::required(format!("{path}.type"), ""));
-        } else if seen.contains(kind) {
+        }
+        if seen.contains(kind) {
             errors.push(FieldError::duplicate(format!("{path}.type"), kind));
         }
         let allowed: &[&str] =
@@ -188,10 +191,7 @@ fn condition_errors(request: &Value) -> Errors {
 }
 
 fn taken_back(new: &Value, old: &Value) -> Errors {
-    let list = items(new, "/status/conditions");
-    let before = items(old, "/status/conditions").iter();
-    let lasting = before.map(|condition| text(condition, "/type")).filter(|kind| LASTING.contains(kind));
-    let gone = lasting.filter(|kind| !list.iter().any(|condition| text(condition, "/type") == *kind));
+    let gone = LASTING.iter().filter(|kind| of_type(new, kind).count() < of_type(old, kind).count());
     gone.map(|kind| {
         let detail = format!("updates may not remove a condition of type \"{kind}\"");
         FieldError::forbidden("status.conditions", detail)
@@ -200,10 +200,7 @@ fn taken_back(new: &Value, old: &Value) -> Errors {
 }
 
 fn verdicts_through_status(new: &Value, old: &Value) -> Errors {
-    let has = |object: &Value, kind: &str| {
-        items(object, "/status/conditions").iter().any(|condition| text(condition, "/type") == kind)
-    };
-    let added = VERDICTS.iter().filter(|kind| has(new, kind) && !has(old, kind));
+    let added = VERDICTS.iter().filter(|kind| of_type(new, kind).count() > of_type(old, kind).count());
     added
         .map(|kind| {
             let detail = format!("updates may not add a condition of type \"{kind}\"");

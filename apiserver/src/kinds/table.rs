@@ -302,6 +302,7 @@ fn rows() -> Vec<Kind> {
             .prints(print::NETWORK_POLICY),
         cluster("networking.k8s.io", "v1", Words("ServiceCIDR", "servicecidrs", "servicecidr"))
             .with_status(const { &[status("ServiceCIDR")] })
+            .judges_changes_alone()
             .hooks(network::SERVICE_CIDR)
             .prints(print::SERVICE_CIDR),
         // policy
@@ -461,6 +462,7 @@ fn rows() -> Vec<Kind> {
         cluster("scheduling.k8s.io", "v1", Words("PriorityClass", "priorityclasses", "priorityclass"))
             .short(&["pc"])
             .counts_generations()
+            .judges_changes_alone()
             .hooks(policy::PRIORITY_CLASS)
             .prints(print::PRIORITY_CLASS),
         // coordination.k8s.io
@@ -501,6 +503,7 @@ fn rows() -> Vec<Kind> {
             .counts_generations(),
         namespaced("resource.k8s.io", "v1", Words("ResourceClaim", "resourceclaims", "resourceclaim"))
             .with_status(const { &[status("ResourceClaim")] })
+            .judges_changes_alone()
             .hooks(device::claim::HOOKS)
             .prints(print::RESOURCE_CLAIM),
         namespaced(

@@ -1,7 +1,8 @@
 //! Reading and addressing JSON objects: pointers for one place, patterns for many.
 //!
 //! A pattern is a dotted path whose segments may end in `[]`: `spec.containers[].ports[]` addresses every port
-//! object. What is absent, or is not of the expected shape, is skipped: types were checked at decode.
+//! object. A segment that ends in `{}` addresses every value of a map.
+//! What is absent, or is not of the expected shape, is skipped: types were checked at decode.
 
 use serde_json::{Map, Value};
 
@@ -54,6 +55,10 @@ pub(crate) fn each_mut(value: &mut Value, pattern: &str, visit: &mut dyn FnMut(&
         return;
     }
     let (segment, rest) = pattern.split_once('.').unwrap_or((pattern, ""));
+    if let Some(key) = segment.strip_suffix("{}") {
+        let entries = value.get_mut(key).and_then(Value::as_object_mut);
+        return entries.into_iter().flatten().for_each(|(_, entry)| each_mut(entry, rest, visit));
+    }
     match segment.strip_suffix("[]") {
         Some(key) => {
             let items = value.get_mut(key).and_then(Value::as_array_mut);
@@ -80,6 +85,12 @@ fn descend<'v>(value: &'v Value, pattern: &str, path: String, visit: &mut dyn Fn
         return;
     }
     let (segment, rest) = pattern.split_once('.').unwrap_or((pattern, ""));
+    if let Some(key) = segment.strip_suffix("{}") {
+        for (name, entry) in value[key].as_object().into_iter().flatten() {
+            descend(entry, rest, format!("{}[{name}]", join(&path, key)), visit);
+        }
+        return;
+    }
     let key = segment.strip_suffix("[]").unwrap_or(segment);
     let here = join(&path, key);
     let Some(member) = value.get(key) else { return };

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{Api, Target, Writer};
 use crate::admission::{self, AdmissionContext, Operation, Passes, Plugin, Write};
 use crate::authz::{check_attester, check_pod_signer};
-use crate::error::ApiError;
+use crate::error::{ApiError, FieldError};
 use crate::kinds;
 use crate::metrics::Step;
 use crate::verbs::list::caught_up;
@@ -136,24 +136,21 @@ impl Api {
     }
 
     /// Parts of the status of a ResourceClaim take rights of their own. `verb` is `update` or `patch`.
-    pub(super) async fn require_claim_rights(
+    pub(super) async fn missing_claim_rights(
         &self,
         target: &Target,
         writer: &Writer,
         verb: &str,
         [new, old]: [&Value; 2],
-    ) -> Result<(), ApiError> {
+    ) -> Result<Vec<FieldError>, ApiError> {
         let is_status = target.subresource == "status" && target.kind.is("resource.k8s.io", "resourceclaims");
         if !is_status || !self.features.has(Feature::DraGranularStatusAuthorization) {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let (request, kind) = (target.info(verb), target.kind.working());
         let missing =
             admission::missing_claim_rights(&self.authorizer, &writer.user, &request, kind, [new, old]);
-        match Box::pin(missing).await? {
-            errors if errors.is_empty() => Ok(()),
-            errors => Err(ApiError::invalid(&target.group_kind(), &target.name, errors)),
-        }
+        Box::pin(missing).await
     }
 
     /// Measures one step of admission.

@@ -154,14 +154,6 @@ impl Change<'_> {
         }
         let request = self.target.info("update");
         check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
-        parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
-        let decides = match self.target.subresource.as_str() {
-            "approval" => Plugin::CertificateApproval,
-            _ => Plugin::CertificateSigning,
-        };
-        if api.admission.runs(decides) {
-            check_signer(&api.authorizer, &self.writer.user, &request, &new, old).await?;
-        }
         let mut claims = match self.aspect {
             Aspect::Object => api.allocator.allocate(hub, &mut new, Some(old))?,
             Aspect::Status | Aspect::Part(_) | Aspect::Exact => Claims::default(),
@@ -174,16 +166,25 @@ impl Change<'_> {
             Aspect::Exact => Vec::new(),
         };
         self.target.kind.refine_errors(&mut errors, &new, Some(old), api.features);
+        errors.extend(admission::admin_access_errors(&context, &new, Some(old)).await?);
+        errors.extend(api.missing_claim_rights(self.target, self.writer, verb, [&new, old]).await?);
         if !errors.is_empty() {
             return Err(ApiError::invalid(&self.target.group_kind(), &self.target.name, errors));
         }
         if matches!(self.aspect, Aspect::Object) {
+            parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
             tolerated.extend(hub.object_warnings(&new, Some(old)));
         }
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;
         api.require_signer_rights(&context, &new, Some(old)).await?;
-        api.require_claim_rights(self.target, self.writer, verb, [&new, old]).await?;
+        let decides = match self.target.subresource.as_str() {
+            "approval" => Plugin::CertificateApproval,
+            _ => Plugin::CertificateSigning,
+        };
+        if api.admission.runs(decides) {
+            check_signer(&api.authorizer, &self.writer.user, &request, &new, old).await?;
+        }
         match self.seen {
             Seen::Object => api.judge(&context, Some(&new), Some(old)).await?,
             Seen::Through(face) => {

@@ -94,6 +94,7 @@ pub async fn make(
     hub.default(object);
     let mut errors = hub.validate(object);
     target.kind.refine_errors(&mut errors, object, None, api.features);
+    errors.extend(admission::admin_access_errors(&context, object, None).await?);
     if !errors.is_empty() {
         return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
     }

@@ -23,14 +23,16 @@ pub(super) async fn check(
         return Ok(());
     }
     let spec = &new["spec"];
-    let is_changed = |field: &str| old.is_none_or(|old| old["spec"][field] != spec[field]);
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (field, read) = if spec["paramKind"].is_object() && is_changed("paramKind") {
+    let (field, read) = if spec["paramKind"].is_object()
+        && old.is_none_or(|old| old["spec"]["paramKind"] != spec["paramKind"])
+    {
         (
             "spec.paramKind",
             RequestInfo { name: "*".into(), namespace: "*".into(), ..read_of(api, &spec["paramKind"]) },
         )
-    } else if spec["paramRef"].is_object() && (is_changed("paramRef") || is_changed("policyName")) {
+    } else if spec["paramRef"].is_object() {
+        // Every update of a binding is checked: it may also widen the requests that meet the parameters.
         let policy = policy_of(api, target, &text(&spec["policyName"])).await?;
         let (name, namespace) = (text(&spec["paramRef"]["name"]), text(&spec["paramRef"]["namespace"]));
         let verb = if name.is_empty() { "list" } else { "get" }.to_owned();

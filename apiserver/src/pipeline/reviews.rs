@@ -11,6 +11,16 @@ use crate::error::ApiError;
 use crate::kinds::walk::text;
 use crate::verbs::binding;
 
+/// Metadata that only the server sets. It is dropped from a review.
+const SYSTEM_FIELDS: &[&str] = &[
+    "uid",
+    "selfLink",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "managedFields",
+];
+
 /// The HTTP code and the body of the answer.
 pub async fn answer(
     api: &Api,
@@ -20,6 +30,8 @@ pub async fn answer(
 ) -> Result<(u16, Value), ApiError> {
     target.kind.default(&mut object);
     if target.kind.kind != "Binding" {
+        new_object::settle_namespace(target, &mut object)?;
+        meta::metadata_mut(&mut object).retain(|member, _| !SYSTEM_FIELDS.contains(&member.as_str()));
         let context = api.admission_context(Operation::Create, target, writer);
         object = api.admit_body(&context, &object).await?;
     }
@@ -56,12 +68,26 @@ pub async fn answer(
 }
 
 /// `serviceaccounts/token`.
-pub async fn token(api: &Api, target: &Target, writer: &Writer, request: Value) -> Result<Value, ApiError> {
+pub async fn token(
+    api: &Api,
+    target: &Target,
+    writer: &Writer,
+    mut request: Value,
+) -> Result<Value, ApiError> {
+    new_object::settle_namespace(target, &mut request)?;
     let context = api.admission_context(Operation::Create, target, writer);
     admission::admit_token(&context, &api.authorizer, &request).await?;
     let request = api.admit_body(&context, &request).await?;
+    let asked = request["spec"]["expirationSeconds"].as_i64();
     let issued =
         api.authenticator.create_token(&target.namespace, &target.name, request, Timestamp::now())?;
+    if let (Some(asked), Some(granted)) = (asked, issued["spec"]["expirationSeconds"].as_i64())
+        && granted < asked
+    {
+        writer
+            .warnings
+            .add(&format!("requested expiration of {asked} seconds shortened to {granted} seconds"));
+    }
     if writer.audit.records(Level::Metadata) {
         // As `credential-id` names the token when it is used.
         let id = authn::id_of(text(&issued, "/status/token")).unwrap_or_default();

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::cache::{CachedObject, Reader, encode};
+use crate::custom::schema::drop_zero_fractions;
 use crate::error::ApiError;
 use crate::kinds::{ConversionWebhook, Kind};
 use crate::limits;
@@ -71,7 +72,10 @@ fn batch_length(objects: &[Arc<CachedObject>], places: &[usize]) -> usize {
 }
 
 /// An object of `kind` as it is stored.
-pub async fn stored(services: &dyn Reader, kind: &Kind, object: Value) -> Result<Value, ApiError> {
+pub async fn stored(services: &dyn Reader, kind: &Kind, mut object: Value) -> Result<Value, ApiError> {
+    if kind.custom.is_some() {
+        drop_zero_fractions(&mut object);
+    }
     let storage = kind.custom.as_ref().and_then(|custom| custom.storage.as_ref());
     let Some(storage) = storage else { return Ok(object) };
     Ok(Box::pin(converted(services, storage, vec![object])).await?.remove(0))

@@ -42,4 +42,11 @@ async fn parameters_take_the_right_to_read_them() {
     let moved = json!({ "spec": { "policyName": "secret" } });
     let answer = author.patch(&format!("{bindings}/configmap"), "application/merge-patch+json", &moved).await;
     assert_eq!(answer.code, 422);
+
+    let reference = json!({ "name": "p", "namespace": "kube-system", "parameterNotFoundAction": "Allow" });
+    let spec = json!({ "policyName": "secret", "validationActions": ["Audit"], "paramRef": reference });
+    admin.post(&bindings, &json!({ "metadata": { "name": "secret" }, "spec": spec })).await.ok();
+    let louder = json!({ "spec": { "validationActions": ["Warn"] } });
+    let answer = author.patch(&format!("{bindings}/secret"), "application/merge-patch+json", &louder).await;
+    assert!(answer.failure().contains("spec.paramRef: Forbidden"));
 }

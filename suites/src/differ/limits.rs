@@ -21,5 +21,8 @@ pub(super) const INVENTED_DEPTH: usize = 4;
 pub(super) const PROTOBUF_DEPTH: usize = 64;
 /// Smaller scripts tried for one cause. Each try plays a script on both servers.
 pub(super) const SHRINK_TRIES: usize = 80;
+/// Reads of a new definition until it is established, and the pause between them.
+pub(super) const ESTABLISH_ATTEMPTS: usize = 500;
+pub(super) const ESTABLISH_INTERVAL: Duration = Duration::from_millis(10);
 /// Characters of a value or message that a report quotes.
 pub(super) const QUOTED_CHARACTERS: usize = 240;

@@ -62,6 +62,14 @@ impl Mask {
             let placeholder = if is_same { "<same>" } else { "<new>" };
             self.resource_version = std::mem::replace(version, placeholder.to_owned());
         }
+        // A review of rules lists them in the order of a Go map.
+        for pointer in ["/status/resourceRules", "/status/nonResourceRules"] {
+            if let Some(Value::Array(rules)) = object.pointer_mut(pointer) {
+                rules.sort_by_key(|rule| {
+                    ["apiGroups", "resources", "nonResourceURLs", "verbs"].map(|list| rule[list].to_string())
+                });
+            }
+        }
         // Entries are ordered by their time, which depends on where a second ends.
         if let Some(entries) = object.pointer_mut("/metadata/managedFields") {
             let listed = items(entries, "").iter();

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
-use balsa_proto::meta::json::text;
+use balsa_proto::meta::json::{items, text};
 use http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::client::{JSON, MERGE_PATCH, PROTOBUF, Reply, Request};
 use super::mask::Mask;
@@ -57,9 +57,30 @@ impl Session<'_> {
             if has("/name") && has("/resourceVersion") && !step.is_dry_run() {
                 self.object = object_path(self.script, text(&object, "/metadata/name"));
                 self.created.insert(self.object.clone());
+                if self.script.resource() == "customresourcedefinitions" {
+                    self.await_names().await?;
+                }
             }
         }
         Ok(reply)
+    }
+
+    /// The scope and kind of a definition become immutable when it is established, so the next request waits for that.
+    async fn await_names(&mut self) -> Result<()> {
+        let is_final = |condition: &Value| {
+            matches!(
+                (text(condition, "/type"), text(condition, "/status")),
+                ("Established", "True") | ("NamesAccepted", "False")
+            )
+        };
+        for _ in 0..limits::ESTABLISH_ATTEMPTS {
+            let reply = self.server.client.send(&Request::get(&self.object)).await?;
+            if !reply.is_success() || items(&reply.json(), "/status/conditions").iter().any(is_final) {
+                break;
+            }
+            tokio::time::sleep(limits::ESTABLISH_INTERVAL).await;
+        }
+        Ok(())
     }
 
     async fn send_once(&mut self, step: &Step) -> Result<Reply> {

@@ -9,6 +9,10 @@ use crate::cel::admission::environment;
 use crate::cel::{self, Environment, Program, Type, Variable};
 use crate::error::{FieldError, FieldErrorKind};
 use crate::kinds::names::qualified;
+use crate::kinds::walk::items;
+
+/// Upstream's bound for the `valueExpression` of an audit annotation.
+const AUDIT_EXPRESSION_BYTES: usize = 5 * 1024;
 
 pub struct Policy {
     pub name: String,
@@ -52,6 +56,14 @@ pub struct Mutation {
 }
 
 impl PatchType {
+    fn of(mutation: &Value) -> Option<PatchType> {
+        match text(mutation, "/patchType") {
+            "ApplyConfiguration" => Some(PatchType::ApplyConfiguration),
+            "JSONPatch" => Some(PatchType::JsonPatch),
+            _ => None,
+        }
+    }
+
     /// The member of a mutation that holds the expression.
     fn member(self) -> &'static str {
         match self {
@@ -83,21 +95,26 @@ impl Compiled {
 }
 
 /// What is wrong with the expressions of a policy, each with its place.
-pub fn complaints(policy: &Value) -> Vec<FieldError> {
-    let policy = Policy::compile(policy);
-    let mut errors = Vec::new();
+pub fn complaints(written: &Value) -> Vec<FieldError> {
+    let policy = Policy::compile(written);
+    // Match conditions cannot use variables.
+    let conditions = items(written, "/spec/matchConditions");
+    let mut errors = condition_complaints(conditions, "spec.matchConditions", policy.param_kind.is_some());
     let mut look = |list: &str, at: usize, field: &str, compiled: &Compiled| {
-        let path = format!("spec.{list}[{at}].{field}");
-        match &compiled.program {
-            _ if compiled.source.trim().is_empty() => {
-                errors.push(FieldError::required(path, format!("{field} is not specified")));
+        let (path, source) = (format!("spec.{list}[{at}].{field}"), compiled.source.trim());
+        errors.push(match &compiled.program {
+            _ if source.is_empty() && field == "messageExpression" => {
+                FieldError::invalid(path, compiled.source.as_str(), "must be non-empty if specified")
             }
-            Err(why) => errors.push(FieldError::invalid(path, compiled.source.as_str(), why.as_str())),
-            Ok(_) => {}
-        }
+            _ if source.is_empty() => FieldError::required(path, format!("{field} is not specified")),
+            _ if source.len() > AUDIT_EXPRESSION_BYTES && field == "valueExpression" => FieldError::required(
+                path,
+                format!("must not exceed {AUDIT_EXPRESSION_BYTES} bytes in length"),
+            ),
+            Err(why) => FieldError::invalid(path, compiled.source.as_str(), why.as_str()),
+            Ok(_) => return,
+        });
     };
-    let conditions = policy.match_conditions.iter().enumerate();
-    conditions.for_each(|(at, condition)| look("matchConditions", at, "expression", condition));
     let variables = policy.variables.iter().enumerate();
     variables.for_each(|(at, (_, variable))| look("variables", at, "expression", variable));
     for (at, validation) in policy.validations.iter().enumerate() {
@@ -108,15 +125,19 @@ pub fn complaints(policy: &Value) -> Vec<FieldError> {
     }
     let annotations = policy.audit_annotations.iter().enumerate();
     annotations.for_each(|(at, (_, value))| look("auditAnnotations", at, "valueExpression", value));
-    for (at, mutation) in policy.mutations.iter().enumerate() {
-        let field = format!("{}.expression", mutation.patch_type.member());
-        look("mutations", at, &field, &mutation.expression);
+    let typed = items(written, "/spec/mutations").iter().enumerate();
+    let typed = typed.filter(|(_, mutation)| PatchType::of(mutation).is_some());
+    for ((at, written), mutation) in typed.zip(&policy.mutations) {
+        let member = mutation.patch_type.member();
+        if written[member].is_object() {
+            look("mutations", at, &format!("{member}.expression"), &mutation.expression);
+        }
     }
     errors
 }
 
-/// What is wrong with the match conditions of a webhook.
-pub fn condition_complaints(conditions: &[Value], path: &str) -> Vec<FieldError> {
+/// What is wrong with the match conditions of a webhook or a policy.
+pub fn condition_complaints(conditions: &[Value], path: &str, has_params: bool) -> Vec<FieldError> {
     const MOST: usize = 64;
     let mut errors = Vec::new();
     if conditions.len() > MOST {
@@ -124,7 +145,7 @@ pub fn condition_complaints(conditions: &[Value], path: &str) -> Vec<FieldError>
         let bad_value = Some(conditions.len().into());
         errors.push(FieldError { kind: FieldErrorKind::TooMany, field: path.to_owned(), bad_value, detail });
     }
-    let environment = environment(false, true);
+    let environment = environment(has_params, true);
     let mut names = BTreeSet::new();
     for (at, condition) in conditions.iter().enumerate() {
         let (name, expression) = (text(condition, "/name"), text(condition, "/expression").trim());
@@ -136,11 +157,11 @@ pub fn condition_complaints(conditions: &[Value], path: &str) -> Vec<FieldError>
         }
         if name.is_empty() {
             errors.push(FieldError::required(path("name"), ""));
-        } else if !names.insert(name) {
+            continue;
+        }
+        errors.extend(qualified(name).into_iter().map(|why| FieldError::invalid(path("name"), name, why)));
+        if !names.insert(name) {
             errors.push(FieldError::duplicate(path("name"), name));
-        } else {
-            let complaints = qualified(name).into_iter();
-            errors.extend(complaints.map(|why| FieldError::invalid(path("name"), name, why)));
         }
     }
     errors
@@ -149,10 +170,10 @@ pub fn condition_complaints(conditions: &[Value], path: &str) -> Vec<FieldError>
 impl Mutation {
     /// None if its type is missing; that is refused when the policy is written.
     fn compile(mutation: &Value, environment: &Environment) -> Option<Mutation> {
-        let (patch_type, wanted) = match text(mutation, "/patchType") {
-            "ApplyConfiguration" => (PatchType::ApplyConfiguration, cel::object_type()),
-            "JSONPatch" => (PatchType::JsonPatch, cel::patches_type()),
-            _ => return None,
+        let patch_type = PatchType::of(mutation)?;
+        let wanted = match patch_type {
+            PatchType::ApplyConfiguration => cel::object_type(),
+            PatchType::JsonPatch => cel::patches_type(),
         };
         let source = mutation[patch_type.member()]["expression"].as_str().unwrap_or_default();
         let environment = environment.clone().with_patches();

@@ -14,7 +14,7 @@ use crate::admission::{AdmissionContext, versions};
 use crate::audit::Level;
 use crate::cel;
 use crate::error::{ApiError, GroupResource};
-use crate::kinds::Kind;
+use crate::kinds::{Kind, names};
 use crate::metrics::{AdmissionMetrics, Rejection, WebhookCall};
 use crate::registry::Registry;
 use crate::schema::{FieldValidation, patch};
@@ -119,7 +119,15 @@ impl<'a> Asking<'a> {
         let invalid = |why| Failure::Call(format!("received invalid webhook response: {why}"));
         let answer = review.answer(answer).map_err(invalid)?;
         for (key, value) in &answer.audit_annotations {
-            self.ctx.annotate(&format!("{}/{key}", hook.name), value);
+            let key = format!("{}/{key}", hook.name);
+            if names::qualified(&key).is_empty() {
+                self.ctx.annotate(&key, value);
+            } else {
+                tracing::warn!(
+                    webhook = hook.name,
+                    "dropped an audit annotation whose key is not a qualified name"
+                );
+            }
         }
         answer.warnings.iter().for_each(|text| self.ctx.warnings.add(text));
         match answer.refusal(&hook.name) {

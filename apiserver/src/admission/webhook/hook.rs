@@ -74,5 +74,5 @@ impl Hook {
 
 /// What is wrong with the match conditions of a webhook, which is at `path` in its configuration.
 pub fn complaints(hook: &Value, path: &str) -> Vec<FieldError> {
-    condition_complaints(items(hook, "/matchConditions"), &format!("{path}.matchConditions"))
+    condition_complaints(items(hook, "/matchConditions"), &format!("{path}.matchConditions"), false)
 }

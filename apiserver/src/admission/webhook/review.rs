@@ -49,6 +49,7 @@ impl Review {
         let Some(response) = review.get_mut("response").filter(|response| response.is_object()) else {
             return Err("webhook response was absent".to_owned());
         };
+        require_types(response)?;
         // The older version was never strict about these.
         let is_strict = self.version == "v1";
         let uid = text(response, "/uid");
@@ -96,9 +97,6 @@ impl Review {
                 (true, Some(_), Some("")) => {
                     return Err("webhook returned invalid response.patchType of \"\"".into());
                 }
-                (true, Some(_), Some(other)) if other != "JSONPatch" => {
-                    return Err(format!("unsupported patch type {other:?}"));
-                }
                 _ => {}
             }
         }
@@ -106,10 +104,34 @@ impl Review {
         let undecodable = |why: String| format!("received undecodable patch in webhook response: {why}");
         let patch =
             STANDARD.decode(patch.replace(['\r', '\n'], "")).map_err(|why| undecodable(why.to_string()))?;
+        // A denial stands whatever its patch holds: `failurePolicy: Ignore` must not turn it into a pass.
+        if !flag(response, "/allowed") {
+            return Ok(None);
+        }
+        if let Some(other) = patch_type.filter(|named| is_strict && *named != "JSONPatch") {
+            return Err(format!("unsupported patch type {other:?}"));
+        }
         // Go writes `null` for a nil slice.
         let operations: Option<Vec<Map<String, Value>>> =
             serde_json::from_slice(&patch).map_err(|why| undecodable(why.to_string()))?;
         Ok(operations.is_some_and(|operations| !operations.is_empty()).then_some(patch))
+    }
+}
+
+/// A member of another type makes the answer unusable, so the failure policy decides.
+fn require_types(response: &Value) -> Result<(), String> {
+    let is_text = |value: &Value| value.is_string() || value.is_null();
+    let fits = |member: &str, value: &Value| match member {
+        "uid" | "patch" | "patchType" => value.is_string(),
+        "allowed" => value.is_boolean(),
+        "status" => value.is_object(),
+        "warnings" => value.as_array().is_some_and(|all| all.iter().all(is_text)),
+        "auditAnnotations" => value.as_object().is_some_and(|all| all.values().all(is_text)),
+        _ => true,
+    };
+    match entries(response, "").find(|(member, value)| !value.is_null() && !fits(member, value)) {
+        Some((member, _)) => Err(format!("response.{member} has the wrong type")),
+        None => Ok(()),
     }
 }
 

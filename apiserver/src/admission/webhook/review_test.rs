@@ -60,6 +60,21 @@ fn an_answer_is_taken_at_its_word_or_not_at_all() {
             said(json!({"uid": "u", "allowed": true, "patch": "W3t9\nXQ==", "patchType": "JSONPatch"})),
             "[{}]".to_owned(),
         ),
+        (
+            true,
+            said(json!({"uid": "u", "allowed": false, "patch": "YQ==", "patchType": "Other"})),
+            format!("400 \"\" {denied} without explanation"),
+        ),
+        (
+            false,
+            said(json!({"uid": "u", "allowed": "true"})),
+            "response.allowed has the wrong type".to_owned(),
+        ),
+        (
+            false,
+            said(json!({"uid": "u", "allowed": true, "warnings": "a"})),
+            "response.warnings has the wrong type".to_owned(),
+        ),
         // `[]` and `null`.
         (
             true,

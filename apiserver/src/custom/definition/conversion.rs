@@ -9,7 +9,7 @@ use x509_parser::pem::Pem;
 use super::Errors;
 use super::versions::Leniency;
 use crate::error::FieldError;
-use crate::kinds::walk::{items, text};
+use crate::kinds::walk::{flag, items, text};
 use crate::kinds::{client_config, names};
 
 /// Versions of ConversionReview that the server speaks.
@@ -21,6 +21,10 @@ pub(super) fn validate(spec: &Value, leniency: &Leniency, errors: &mut Errors) {
     let conversion = &spec["conversion"];
     if !conversion.is_object() {
         return;
+    }
+    if flag(spec, "/preserveUnknownFields") && conversion["strategy"] != "None" {
+        let detail = "must be None if spec.preserveUnknownFields is true";
+        errors.push(FieldError::invalid("spec.conversion.strategy", text(conversion, "/strategy"), detail));
     }
     let client = conversion.pointer("/webhook/clientConfig").filter(|client| client.is_object());
     match text(conversion, "/strategy") {

@@ -42,7 +42,7 @@ pub(super) fn required(words: &Value, errors: &mut Errors) {
 /// What names look like, wherever they stand.
 pub(super) fn words(words: &Value, path: &str, errors: &mut Errors) {
     let word = |field: &str| text(words, &format!("/{field}"));
-    for field in ["plural", "singular"] {
+    for field in ["plural", "singular"].into_iter().filter(|field| !word(field).is_empty()) {
         errors.extend(label(word(field), join(path, field)));
     }
     for field in ["kind", "listKind"] {
@@ -64,6 +64,6 @@ pub(super) fn words(words: &Value, path: &str, errors: &mut Errors) {
 }
 
 fn label(word: &str, path: String) -> Option<FieldError> {
-    let complaints = if word.is_empty() { Vec::new() } else { names::dns_label_1035(word) };
+    let complaints = names::dns_label_1035(word);
     (!complaints.is_empty()).then(|| FieldError::invalid(path, word, complaints.join(",")))
 }

@@ -80,15 +80,17 @@ pub(super) fn root_with_status(schema: &Value, path: &str, errors: &mut Errors) 
         "x-kubernetes-list-type",
         "x-kubernetes-map-type",
     ];
+    let is_set = |word: &&str| match &schema[*word] {
+        Value::Null => false,
+        Value::Bool(false) => matches!(*word, "default" | "additionalProperties" | "additionalItems"),
+        _ => true,
+    };
+    // Only the first fault is reported, and three keywords come before the type.
     let kind = text(schema, "/type");
-    if !matches!(kind, "" | "object") {
+    if !matches!(kind, "" | "object") && !REFUSED[..3].iter().any(is_set) {
         let detail = "only \"object\" is allowed as the type at the root of the schema if the status subresource is enabled";
         errors.push(FieldError::invalid(format!("{path}.type"), kind, detail));
-    }
-    let is_set = |word: &&&str| {
-        schema.get(**word).is_some_and(|value| !matches!(value, Value::Null | Value::Bool(false)))
-    };
-    if REFUSED.iter().any(|word| is_set(&word)) {
+    } else if REFUSED.iter().any(is_set) {
         let detail = format!(
             "only [{ALLOWED}] fields are allowed at the root of the schema if the status subresource is enabled"
         );
@@ -203,7 +205,12 @@ impl Walk<'_> {
         if let Some(not) = schema.get("not") {
             self.visit(not, &join(path, "not"), inside);
         }
-        for word in ["allOf", "oneOf", "anyOf"] {
+        for word in ["definitions", "dependencies"] {
+            for (name, unsupported) in schema[word].as_object().into_iter().flatten() {
+                self.visit(unsupported, &format!("{}[{name}]", join(path, word)), inside);
+            }
+        }
+        for word in ["allOf", "oneOf", "anyOf", "items"] {
             for (at, branch) in items(schema, &format!("/{word}")).iter().enumerate() {
                 self.visit(branch, &format!("{}[{at}]", join(path, word)), inside);
             }
@@ -259,6 +266,14 @@ impl Walk<'_> {
             let detail = "must not be empty if x-kubernetes-list-type is map";
             self.errors.push(FieldError::required(join(path, KEYS), detail));
         }
+        if schema["items"].is_array() {
+            let detail = "must only have a single schema if x-kubernetes-list-type is map";
+            return self.errors.push(FieldError::invalid(
+                join(path, "items"),
+                schema["items"].clone(),
+                detail,
+            ));
+        }
         let Some(each) = schema.get("items").filter(|each| each.is_object()) else {
             let detail = "must have a schema if x-kubernetes-list-type is map";
             return self.errors.push(FieldError::required(join(path, "items"), detail));
@@ -298,7 +313,7 @@ impl Walk<'_> {
 fn set_elements(schema: &Value, path: &str, errors: &mut Errors) {
     let each = &schema["items"];
     let word = match text(each, "/type") {
-        "array" if !matches!(text(each, "/x-kubernetes-list-type"), "" | "atomic") => {
+        "array" if each["x-kubernetes-list-type"].as_str().is_some_and(|kind| kind != "atomic") => {
             "x-kubernetes-list-type"
         }
         "object" if text(each, "/x-kubernetes-map-type") != "atomic" => "x-kubernetes-map-type",

@@ -9,7 +9,9 @@ use serde_json::Value;
 
 use super::schema_words::{self, Words};
 use super::{Errors, conversion, expressions, is_established, names, parts, selectable};
-use crate::custom::schema::{default_errors, new_structural_errors, schemas_below, structural_errors};
+use crate::custom::schema::{
+    DefaultChecks, default_errors, new_structural_errors, schemas_below, structural_errors,
+};
 use crate::error::FieldError;
 use crate::kinds::names::dns_label_1035;
 use crate::kinds::walk::{flag, items, text};
@@ -27,6 +29,8 @@ pub(super) struct Leniency {
     words: Words,
     not_structural: bool,
     unpruned_defaults: bool,
+    /// A default breaks a CEL rule.
+    broken_defaults: bool,
     /// Versions whose schema is the stored one.
     unchanged: BTreeSet<String>,
 }
@@ -59,6 +63,12 @@ impl Leniency {
             versions.iter().any(same)
         };
         let not_structural = schemas().any(|schema| !structural_errors(schema, "").is_empty());
+        let all = DefaultChecks { pruned: true, rules: true };
+        let of_defaults: Errors = schemas()
+            .filter(|_| !not_structural)
+            .flat_map(|schema| default_errors(schema, "", all))
+            .collect();
+        let is_unknown = |error: &FieldError| error.detail == "must not have unknown fields";
         Leniency {
             ca_bundle: !is_established(old) || client.is_some_and(|client| !conversion::is_ca_bundle(client)),
             review_versions: !reviews.is_empty() && !reviews.iter().any(known),
@@ -80,11 +90,8 @@ impl Leniency {
                 .filter(is_unchanged)
                 .map(|one| text(one, "/name").to_owned())
                 .collect(),
-            unpruned_defaults: !not_structural
-                && schemas().any(|schema| {
-                    let unknown = |error: &FieldError| error.detail == "must not have unknown fields";
-                    default_errors(schema, "", true).iter().any(unknown)
-                }),
+            unpruned_defaults: of_defaults.iter().any(is_unknown),
+            broken_defaults: !of_defaults.iter().all(is_unknown),
         }
     }
 }
@@ -199,17 +206,17 @@ impl Parts<'_> {
             parts::column(column, &format!("{}.additionalPrinterColumns[{at}]", self.path), errors);
         }
         let fields = part("selectableFields").and_then(Value::as_array).filter(|fields| !fields.is_empty());
-        if let (Some(fields), Some(schema)) = (fields, schema_of(self.version)) {
-            let name = if self.name.is_empty() { text(self.version, "/name") } else { self.name };
-            let may_be_many = self.leniency.selectable.contains(name);
-            selectable::validate(
-                fields,
-                schema,
-                &format!("{}.selectableFields", self.path),
-                may_be_many,
-                errors,
-            );
-        }
+        let Some(fields) = fields else { return };
+        let path = format!("{}.selectableFields", self.path);
+        let Some(schema) = schema_of(self.version) else {
+            return errors.push(FieldError::invalid(
+                path,
+                "",
+                "may only be set when validations.schema is included",
+            ));
+        };
+        let name = if self.name.is_empty() { text(self.version, "/name") } else { self.name };
+        selectable::validate(fields, schema, &path, self.leniency.selectable.contains(name), errors);
     }
 
     fn schema(&self, schema: &Value, path: &str, has_status: bool, errors: &mut Errors) {
@@ -227,7 +234,8 @@ impl Parts<'_> {
         if unreadable.is_none() && !self.leniency.not_structural {
             let mut faults = new_structural_errors(schema, path, &self.leniency.patterns);
             if faults.is_empty() {
-                faults = default_errors(schema, path, !self.leniency.unpruned_defaults);
+                let (pruned, rules) = (!self.leniency.unpruned_defaults, !self.leniency.broken_defaults);
+                faults = default_errors(schema, path, DefaultChecks { pruned, rules });
             }
             is_sound = faults.is_empty();
             errors.extend(faults);

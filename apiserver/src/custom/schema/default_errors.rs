@@ -4,14 +4,28 @@ use serde_json::{Map, Value, json};
 
 use super::place::Place;
 use super::{compile, embedded, prune, validate};
+use crate::cel::{Cost, limits};
 use crate::error::FieldError;
 use crate::kinds::walk::join;
 
-/// Complaints about defaults. The schema is structural; `path` is where it stands. Unknown fields in a default are told of only if
-/// `pruned` asks for it.
-pub(in crate::custom) fn default_errors(schema: &Value, path: &str, pruned: bool) -> Vec<FieldError> {
+/// The checks that a stored definition may be excused from.
+#[derive(Clone, Copy)]
+pub(in crate::custom) struct DefaultChecks {
+    /// A default has no unknown fields.
+    pub pruned: bool,
+    /// A default satisfies the CEL rules of its schema.
+    pub rules: bool,
+}
+
+/// Complaints about defaults. The schema is structural; `path` is where it stands.
+pub(in crate::custom) fn default_errors(
+    schema: &Value,
+    path: &str,
+    checks: DefaultChecks,
+) -> Vec<FieldError> {
     let compiled = compile::compile(schema);
-    let mut walk = Walk { pruned, errors: Vec::new(), steps: Vec::new() };
+    let budget = Some(Cost::new(limits::PER_OBJECT_COST)).filter(|_| checks.rules && compiled.has_rules());
+    let mut walk = Walk { pruned: checks.pruned, budget, errors: Vec::new(), steps: Vec::new() };
     walk.visit(compiled.root(), compiled.root(), path, false);
     walk.errors
 }
@@ -23,6 +37,8 @@ enum Step {
 
 struct Walk {
     pruned: bool,
+    /// Shared by the rules of all defaults. None if they are not run, or no longer.
+    budget: Option<Cost>,
     errors: Vec<FieldError>,
     /// From the innermost resource to here.
     steps: Vec<Step>,
@@ -82,6 +98,14 @@ impl Walk {
         }
         if errors.is_empty() {
             errors = validate::value(place, default, &path);
+        }
+        // A default must hold on an update that keeps it, and on a create.
+        for old in [Some(default), None] {
+            if let Some(budget) = self.budget.as_mut().filter(|_| errors.is_empty())
+                && !place.schema.enforce_on_default(place, (default, old), &path, budget, &mut errors)
+            {
+                self.budget = None;
+            }
         }
         self.errors.extend(errors);
     }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::Structural;
 use super::node::{Fact, NodeId, Rest};
 use super::place::Place;
-use super::rules::RuleCall;
+use super::rules::{RuleCall, each_rule_below};
 use crate::cel::rules::{Rule, Rules, Subject};
 use crate::cel::{Cost, Shape, aside, limits};
 use crate::custom::kept::Kept;
@@ -44,19 +44,28 @@ impl Structural {
         }
         let mut budget = Cost::new(limits::PER_OBJECT_COST);
         let mut judge = |call: RuleCall<'_>| {
-            let subject = Subject {
-                path: call.path,
-                value: call.value,
-                old: call.old,
-                unchanged: call.unchanged,
-                value_type: call.value_type,
-            };
-            let verdict = self.compiled(&call).judge(&subject, &mut budget);
+            let verdict = self.compiled(&call).judge(&call.subject(), &mut budget);
             errors.extend(verdict.errors);
             warnings.extend(verdict.warnings.into_iter().take(COMPLAINTS.saturating_sub(warnings.len())));
             !verdict.stop && errors.len() < COMPLAINTS
         };
         aside(|| self.each_rule(new, old, &mut judge));
+    }
+
+    /// Runs the rules at and below `place` on its default. Returns false if no further rule may run.
+    pub(super) fn enforce_on_default(
+        &self,
+        place: Place<'_>,
+        (default, old): (&Value, Option<&Value>),
+        path: &str,
+        budget: &mut Cost,
+        errors: &mut Vec<FieldError>,
+    ) -> bool {
+        each_rule_below(place, default, old, path, &mut |call| {
+            let verdict = self.compiled(&call).judge(&call.subject(), budget);
+            errors.extend(verdict.errors);
+            !verdict.stop && errors.len() < COMPLAINTS
+        })
     }
 
     fn compiled(&self, call: &RuleCall<'_>) -> Arc<Rules> {
@@ -79,6 +88,13 @@ impl Structural {
         let rules = Arc::new(Rules::compile(rules, shape));
         PROGRAMS.put(key, rules.clone(), weight);
         rules
+    }
+}
+
+impl<'a> RuleCall<'a> {
+    fn subject(&self) -> Subject<'a> {
+        let RuleCall { path, value, old, unchanged, value_type, .. } = *self;
+        Subject { path, value, old, unchanged, value_type }
     }
 }
 

@@ -32,6 +32,21 @@ impl Typed {
     }
 }
 
+/// Drops the fraction of every whole number, as Go does when it writes JSON: a typed client cannot read `1.0` as an integer.
+pub(crate) fn drop_zero_fractions(value: &mut Value) {
+    match value {
+        Value::Object(members) => members.values_mut().for_each(drop_zero_fractions),
+        Value::Array(items) => items.iter_mut().for_each(drop_zero_fractions),
+        Value::Number(number) if number.is_f64() => {
+            let whole = number.as_f64().filter(|float| float.fract() == 0.0);
+            if let Some(int) = whole.and_then(|float| float.to_string().parse::<i64>().ok()) {
+                *number = int.into();
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
 /// A whole number that JSON carries without loss, give or take a rounding error.
 pub(super) fn is_whole(float: f64) -> bool {
     const MOST: f64 = ((1_u64 << 53) - 1) as f64;

@@ -43,6 +43,19 @@ impl Structural {
     }
 }
 
+/// As [`Structural::each_rule`] for a part of an object, none of which counts as unchanged. Returns false if it was stopped.
+pub(super) fn each_rule_below(
+    place: Place<'_>,
+    value: &Value,
+    old: Option<&Value>,
+    path: &str,
+    call: &mut dyn FnMut(RuleCall<'_>) -> bool,
+) -> bool {
+    let mut walk = Walk { call, go_on: true };
+    walk.visit(place, value, old, Ratchet { now: None, above: None }, path);
+    walk.go_on
+}
+
 fn rules_of(place: Place<'_>) -> &[Rule] {
     let rules = place.node.facts.iter().find_map(|fact| match fact {
         Fact::Rules(rules) => Some(&**rules),

@@ -212,7 +212,8 @@ impl Check<'_> {
         }
         for (word, must) in STRUCTURE {
             let is_set = match schema.get(word) {
-                None | Some(Value::Null | Value::Bool(false)) => false,
+                None | Some(Value::Null) => false,
+                Some(Value::Bool(false)) => word == "default",
                 Some(Value::String(text)) => !text.is_empty() || must == "undefined",
                 Some(Value::Array(items)) => !items.is_empty(),
                 Some(_) => true,

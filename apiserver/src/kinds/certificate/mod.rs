@@ -19,13 +19,14 @@ const CERTIFICATE: &str = "CERTIFICATE";
 const SIGNER_BYTES: usize = 2 * SUBDOMAIN_BYTES + LABEL_BYTES + 2;
 
 pub(super) fn signer_name(name: Cursor) {
-    if !name.required() || !name.at_most_bytes(SIGNER_BYTES) {
+    if !name.required() {
         return;
     }
     let Some((domain, path)) = name.text().split_once('/').filter(|(_, path)| !path.contains('/')) else {
         return name
             .invalid("must be a fully qualified domain and path of the form 'example.com/signer-name'");
     };
+    name.at_most_bytes(SIGNER_BYTES);
     if domain.len() > SUBDOMAIN_BYTES {
         name.too_long(SUBDOMAIN_BYTES);
     }

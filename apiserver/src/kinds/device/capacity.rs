@@ -1,5 +1,7 @@
 //! The request policy of a capacity: in which portions several claims may share one device.
 
+use std::collections::BTreeSet;
+
 use balsa_proto::meta::Quantity;
 
 use crate::kinds::cursor::Cursor;
@@ -22,18 +24,24 @@ pub(super) fn request_policy(capacity: Cursor) {
 }
 
 fn valid_values(values: Cursor, default: Quantity, total: Quantity) {
-    let mut previous = None;
-    values.set(VALID_VALUES, "", |value| {
-        let amount = value.quantity();
-        if amount < previous {
+    for (previous, value) in values.items().zip(values.items().skip(1)) {
+        if value.quantity() < previous.quantity() {
             value.invalid("values must be sorted in ascending order");
         }
-        if amount > Some(total) {
+    }
+    let (mut seen, mut has_default) = (BTreeSet::new(), false);
+    values.list(VALID_VALUES, |value| {
+        let Some(amount) = value.quantity() else { return };
+        if amount > total {
             value.invalid(format!("option is larger than capacity value: {total}"));
         }
-        previous = amount;
+        // Options are compared in whole units.
+        if !seen.insert(amount.value()) {
+            value.duplicate(amount.value().to_string());
+        }
+        has_default |= amount == default;
     });
-    if !values.items().any(|value| value.quantity() == Some(default)) {
+    if !has_default {
         values.invalid_as(default.to_string(), "default value is not valid according to the requestPolicy");
     }
 }

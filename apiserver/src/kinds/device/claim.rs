@@ -1,6 +1,6 @@
 //! ResourceClaims and their templates: requests for devices, which never change.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{TAINT_EFFECTS, claim_status, class, naming};
 use crate::kinds::check::all_immutable;
@@ -18,7 +18,12 @@ pub(in crate::kinds) const HOOKS: Hooks = Hooks {
     default,
     prepare_status: claim_status::prepare,
     validate: |claim| judge(claim, validate),
-    validate_update: |new, old| all_immutable(new, old, &["/spec"]),
+    validate_update: |new, old| {
+        // The stored spec may be older than the defaults.
+        let mut old = json!({"spec": old["spec"]});
+        default(&mut old);
+        all_immutable(new, &old, &["/spec"])
+    },
     validate_status: |new, old| judge(new, |new| claim_status::validate(new, old)),
     ..Hooks::NONE
 };
@@ -34,7 +39,7 @@ pub(in crate::kinds) const TEMPLATE: Hooks = Hooks {
             validate(template.at("spec"));
         })
     },
-    validate_update: HOOKS.validate_update,
+    validate_update: |new, old| all_immutable(new, old, &["/spec"]),
     ..Hooks::NONE
 };
 
@@ -122,6 +127,9 @@ pub(super) fn configuration(config: Cursor, requests: Cursor) {
 /// The reference is `request` or `request/alternative`.
 pub(super) fn request_reference(reference: Cursor, requests: Cursor) {
     let name = reference.text();
+    if name.matches('/').count() < 2 {
+        name.split('/').for_each(|part| reference.name_as(part, names::dns_label));
+    }
     let is_meant = |request: Cursor| match name.split_once('/') {
         None => request.text_of("name") == name,
         Some((first, second)) => {

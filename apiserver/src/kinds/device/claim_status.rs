@@ -103,9 +103,8 @@ fn device_reference(device: Cursor) {
 
 fn report(report: Cursor) {
     device_reference(report);
-    if report.at("conditions").at_most_items(CONDITIONS) {
-        conditions::validate(report.at("conditions"));
-    }
+    report.at("conditions").at_most_items(CONDITIONS);
+    conditions::validate(report.at("conditions"));
     report.at("data").if_set(class::driver_data);
     let network = report.at("networkData");
     network.at("interfaceName").at_most_bytes(INTERFACE_NAME_BYTES);

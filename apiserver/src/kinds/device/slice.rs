@@ -1,5 +1,7 @@
 //! ResourceSlices: the devices of one driver and pool, and the nodes that reach them.
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
 use super::{capacity, naming, taint};
@@ -14,6 +16,8 @@ const DEVICES: usize = 128;
 const LARGE_DEVICES: usize = 64;
 const ATTRIBUTES_AND_CAPACITIES: usize = 32;
 const ATTRIBUTE_BYTES: usize = 64;
+/// A domain, a slash and an identifier.
+const KEY_BYTES: usize = 63 + 1 + 32;
 const TAINTS: usize = 16;
 const COUNTER_SETS: usize = 8;
 const CONSUMED_SETS: usize = 2;
@@ -113,14 +117,16 @@ fn device(device: Cursor) {
         let detail = format!(
             "the total number of attributes and capacities must not exceed {ATTRIBUTES_AND_CAPACITIES}"
         );
-        return device.invalid_as(count, detail);
+        device.invalid_as(count, detail);
     }
     for (name, value) in attributes.entries() {
         naming::attribute(attributes, name);
-        attribute(value);
+        attribute(attributes.key(&shortened(name)).holding(value.value));
     }
     for (name, value) in capacities.entries() {
         naming::attribute(capacities, name);
+        let key = shortened(name);
+        let value = capacities.key(&key).holding(value.value);
         if device.at("allowMultipleAllocations").is_true() {
             capacity::request_policy(value);
         } else {
@@ -130,6 +136,17 @@ fn device(device: Cursor) {
     device.at("taints").list(TAINTS, taint::validate);
     counter_sets(device.at("consumesCounters"), CONSUMED_SETS, "counterSet");
     naming::binding_conditions(device);
+}
+
+/// Replaces the middle of a key that is too long to be valid, for the path of an error.
+fn shortened(key: &str) -> Cow<'_, str> {
+    if key.len() <= KEY_BYTES {
+        return key.into();
+    }
+    let (bytes, kept) = (key.as_bytes(), KEY_BYTES - "...".len());
+    let [head, tail] =
+        [&bytes[..kept.div_ceil(2)], &bytes[key.len() - kept / 2..]].map(String::from_utf8_lossy);
+    format!("{head}...{tail}").into()
 }
 
 fn attribute(attribute: Cursor) {

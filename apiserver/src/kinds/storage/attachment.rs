@@ -28,11 +28,10 @@ fn spec(spec: Cursor) {
         (None, None) => source.missing(detail),
         (Some(_), Some(_)) => source.forbidden(detail),
         (Some(inline), None) => volume::inline_spec(inline),
-        (None, Some(name)) => {
-            name.required_because("must specify non empty persistentVolumeName");
-            name.name(names::dns_subdomain);
-        }
+        (None, Some(name)) if name.is_empty() => name.missing("must specify non empty persistentVolumeName"),
+        (None, Some(_)) => {}
     }
+    source.at("persistentVolumeName").if_set(|name| name.name(names::dns_subdomain));
     spec.at("nodeName").name(names::dns_subdomain);
 }
 

@@ -53,7 +53,8 @@ fn storage_class(class: Cursor) {
             );
         }
         expressions.unique("key");
-        if !seen.insert(meaning) {
+        // Upstream reports a term without expressions as a duplicate too.
+        if meaning.is_empty() || !seen.insert(meaning) {
             expressions.duplicate("");
         }
     }
@@ -75,7 +76,7 @@ fn driver(name: Cursor, parameters: Cursor) {
         name.name_as(&name.text().to_lowercase(), names::qualified);
     }
     if parameters.len() > PARAMETERS {
-        parameters.too_long(PARAMETERS);
+        return parameters.too_long(PARAMETERS);
     }
     if parameters.key("").is_set() {
         parameters.invalid_as("", "field can not be empty.");

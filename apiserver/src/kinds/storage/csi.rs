@@ -62,7 +62,10 @@ pub(in crate::kinds) fn token_life(seconds: Cursor) {
 fn driver(spec: Cursor) {
     spec.at("fsGroupPolicy").optional_one_of(&["File", "None", "ReadWriteOnceWithFSType"]);
     let (tokens, modes) = (spec.at("tokenRequests"), spec.at("volumeLifecycleModes"));
-    tokens.items().for_each(|token| token_life(token.at("expirationSeconds")));
+    let mut audiences = BTreeSet::new();
+    for token in tokens.items().filter(|token| audiences.insert(token.text_of("audience"))) {
+        token_life(token.at("expirationSeconds"));
+    }
     tokens.unique("audience");
     modes.items().for_each(|mode| modes.holding(mode.value).one_of(&["Persistent", "Ephemeral"]));
     if let Some(period) = spec.get("nodeAllocatableUpdatePeriodSeconds").filter(|period| period.int() < 10) {
@@ -91,7 +94,8 @@ fn node_drivers(drivers: Cursor) {
             if !seen.insert(key.text()) {
                 driver.duplicate(key.text());
             }
-            driver.holding(key.value).required_name(names::qualified);
+            driver.holding(key.value).required();
+            driver.holding(key.value).name(names::qualified);
         }
     }
     drivers.unique("name");
