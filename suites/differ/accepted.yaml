@@ -22,3 +22,22 @@
   matches: '^any: 200 instead of 40[34] [^|]* \| replace[^|]* as=update \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting)'
 - divergence: an API service for a version that the server answers itself
   matches: '^apiservices: spec\.service Forbidden is reported in excess .* this server answers the version itself$'
+- divergence: an update or apply that would create an object
+  matches: '^any: 403 instead of (4\d\d|500) [^|]* \| (apply|replace) [^|]*as=[^|]* \| .* \| 403 Forbidden: .* cannot (create|cr?e?a?t?$)'
+- divergence: '`selfLink` and an invalid `resourceVersion` in the answer to a dry run'
+  matches: '^any: metadata\.(selfLink|resourceVersion) is missing \| [^|]*dryRun=All'
+- divergence: '`deletionTimestamp` and its grace period in an update or apply that creates'
+  matches: '^any: metadata\.deletion(Timestamp|GracePeriodSeconds) is missing \| (apply|replace)( [?a]| \|)'
+  stops: true
+- divergence: '`resourceVersion` in the answer to the update that removes the last finalizer'
+  matches: '^any: metadata\.resourceVersion has another value in a deleted object \| (update|replace|apply|\w+-patch)[^|]* \| "<same>" \| "<new>"$'
+- divergence: a quantity such as `+1`
+  matches: ' has another value \| [^|]* \| "(\+\d+|\d+\.|\d+E\d+)" \| "(\d+|\d+e\d+)"$'
+  stops: true
+- divergence: times before the year 0
+  matches: '^any: (400|422|500) instead of \d+ .* \| \d+ .*parsing time \\?"9999-12-31T'
+- divergence: a request that makes kube-apiserver panic
+  matches: '^any: \d+ instead of 0 \(connection closed before message completed\)'
+  stops: true
+- divergence: a number beyond 32 bits in an apply or a strategic merge patch
+  matches: '^any: 500 instead of .* \| apply.* cannot unmarshal number -?\d{10,} into '

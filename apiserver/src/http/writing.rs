@@ -14,7 +14,7 @@ use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError, GroupKind, Status, StatusDetails};
 use crate::kinds::Kind;
 use crate::limits;
-use crate::pipeline::body::{Decoded, plain};
+use crate::pipeline::body::{Decoded, of_subresource};
 use crate::pipeline::{Api, Target, Writer, reviews};
 use crate::schema::FieldValidation;
 use crate::schema::managed_fields::apply_body;
@@ -91,7 +91,7 @@ async fn bind(
     request: &Request,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let binding = plain(&request.body, content_type(request), "Binding")?;
+    let binding = plain(request, "Binding")?;
     binding::bind(api, target, writer, &binding).await?;
     created_status(wanted)
 }
@@ -103,7 +103,7 @@ async fn evict(
     request: &Request,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let eviction = plain(&request.body, content_type(request), "Eviction")?;
+    let eviction = plain(request, "Eviction")?;
     eviction::evict(api, target, writer, &eviction).await?;
     created_status(wanted)
 }
@@ -115,7 +115,7 @@ async fn token(
     request: &Request,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let wish = plain(&request.body, content_type(request), "TokenRequest")?;
+    let wish = plain(request, "TokenRequest")?;
     let issued = reviews::token(api, target, writer, wish).await?;
     render::value_answer(StatusCode::CREATED, wanted, &issued)
 }
@@ -130,7 +130,7 @@ pub async fn update(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let wanted = request.wanted(&target.kind)?;
     let writer = writer(request)?;
     if target.subresource == "scale" {
-        let wish = plain(&request.body, content_type(request), "Scale")?;
+        let wish = plain(request, "Scale")?;
         let value = Box::pin(scale::update(api, target, &writer, &wish)).await?;
         return render::value_answer(StatusCode::OK, wanted, &value);
     }
@@ -165,7 +165,9 @@ pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answ
         let value = scale::patch(api, target, &writer, &patch).await?;
         return render::value_answer(StatusCode::OK, wanted, &value);
     }
-    let (object, warnings) = patch::patch(api, target, &writer, &patch).await?;
+    let (object, warnings) = patch::patch(api, target, &writer, &patch)
+        .await
+        .map_err(|error| update::as_immutable_uid(target, error))?;
     Ok(warned(render::answer(StatusCode::OK, &target.kind, wanted, &object)?, &warnings))
 }
 
@@ -190,7 +192,9 @@ async fn apply_patch(
     let (object, mut warnings) = apply_body(&request.body, validation)?;
     warnings.extend((target.kind.hooks.warnings)(&object));
     let wish = apply::Apply { object, force: request.query.flag("force") };
-    let written = apply::apply(api, target, writer, wish).await?;
+    let written = apply::apply(api, target, writer, wish)
+        .await
+        .map_err(|error| update::as_immutable_uid(target, error))?;
     if target.subresource == "scale" {
         let value = scale::view(target, &written.object.value())?;
         return Ok(warned(render::value_answer(StatusCode::OK, wanted, &value)?, &warnings));
@@ -313,6 +317,13 @@ pub fn product_of(user_agent: &str) -> String {
 
 fn decoded(kind: &Kind, request: &Request) -> Result<Decoded, ApiError> {
     crate::pipeline::body::decode(kind, &request.body, content_type(request), validation(request)?)
+}
+
+/// The body of a subresource that has a kind of its own.
+fn plain(request: &Request, kind: &str) -> Result<Value, ApiError> {
+    let decoded = of_subresource(&request.body, content_type(request), kind, validation(request)?)?;
+    decoded.warnings.iter().for_each(|text| request.warnings.add(text));
+    Ok(decoded.object)
 }
 
 /// Without parameters; JSON if unset.

@@ -100,9 +100,13 @@ pub(crate) fn value_named(value: &str, path: &str, complaints: fn(&str) -> Vec<S
     errors.extend(complaints(value).into_iter().map(|text| FieldError::invalid(path, value, text)));
 }
 
-/// Applies a rule to the start of a name. Letters and digits will follow, so a final dash is fine.
+/// Applies a rule to the start of a name. Letters and digits will follow, so a final dash is fine. Upstream does not look
+/// at the byte before that dash either.
 pub(super) fn as_prefix(prefix: &str, rule: fn(&str) -> Vec<String>) -> Vec<String> {
-    rule(&prefix.strip_suffix('-').map_or(prefix.to_owned(), |head| format!("{head}a")))
+    match prefix.as_bytes() {
+        [head @ .., _, b'-'] => rule(&format!("{}a", String::from_utf8_lossy(head))),
+        _ => rule(prefix),
+    }
 }
 
 /// `field is immutable` if the member at the pointer differs.

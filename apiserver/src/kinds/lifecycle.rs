@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::bounds::ANNOTATIONS_BYTES;
-use super::check::{Errors, as_prefix, immutable, ratchet, value_named};
+use super::check::{Errors, as_prefix, immutable, not_negative, ratchet, value_named};
 use super::cursor::Cursor;
 use super::walk::{entries, int, items, keep, remove, set, text};
 use super::{Custom, Kind, Part, names};
@@ -35,8 +35,9 @@ pub(super) fn prepare_create(kind: &Kind, object: &mut Value) {
     }
     (kind.hooks.prepare_create)(object);
     // Upstream counts the generations of a CSIDriver from its first change.
-    let generation = (kind.traits.generation && !kind.is("storage.k8s.io", "csidrivers")).then_some(1);
-    set_generation(object, generation);
+    if kind.traits.generation && !kind.is("storage.k8s.io", "csidrivers") {
+        set_generation(object, Some(1));
+    }
 }
 
 pub(super) fn prepare_update(kind: &Kind, new: &mut Value, old: &Value) {
@@ -49,7 +50,12 @@ pub(super) fn prepare_update(kind: &Kind, new: &mut Value, old: &Value) {
 
 /// All but the part is what it was.
 pub(super) fn prepare_part(kind: &Kind, part: &Part, new: &mut Value, old: &Value, now: Timestamp) {
+    let managers = remove(&mut new["metadata"], "managedFields");
     (part.prepare)(new, old, now);
+    match managers {
+        Some(managers) => set(&mut new["metadata"], "managedFields", managers),
+        None => drop(remove(&mut new["metadata"], "managedFields")),
+    }
     count_generation(kind, new, old);
 }
 
@@ -91,6 +97,8 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
 
     if kind.custom.is_some() {
         Custom::prepare_status(new, old);
+    } else if kind.is("", "pods") {
+        keep(&mut new["metadata"], &old["metadata"], "deletionTimestamp");
     }
     (kind.hooks.prepare_status)(new, old);
     set_generation(new, int(old, "/metadata/generation"));
@@ -98,7 +106,7 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
 
 /// The `prepare_status` hook of kinds whose status writers may not change metadata either.
 pub(super) fn keep_metadata(new: &mut Value, old: &Value) {
-    for member in ["labels", "annotations", "finalizers", "ownerReferences"] {
+    for member in ["labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp"] {
         keep(&mut new["metadata"], &old["metadata"], member);
     }
 }
@@ -130,6 +138,7 @@ pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
     let mut errors = Vec::new();
     validate_name(kind, object, &mut errors);
     validate_namespace(kind, object, &mut errors);
+    not_negative(&object["metadata"], "metadata", "generation", &mut errors);
     labels(object, "/metadata/labels", "metadata.labels", &mut errors);
     annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
     owners(object, &mut errors);
@@ -140,7 +149,13 @@ pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
 fn validate_name(kind: &Kind, object: &Value, errors: &mut Errors) {
     let (name, prefix) = (text(object, "/metadata/name"), text(object, "/metadata/generateName"));
     if !prefix.is_empty() {
-        let complaints = as_prefix(prefix, kind.hooks.name);
+        // Some kinds take any path segment as a name. Dots alone are none, but can start one.
+        let whole = format!("{prefix}a");
+        let is_dots = matches!(prefix, "." | "..");
+        let mut complaints = as_prefix(if is_dots { &whole } else { prefix }, kind.hooks.name);
+        if complaints.is_empty() {
+            complaints = names::path_segment(&whole);
+        }
         errors.extend(
             complaints.into_iter().map(|why| FieldError::invalid("metadata.generateName", prefix, why)),
         );

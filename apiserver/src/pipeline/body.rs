@@ -40,9 +40,18 @@ const PLAIN: &[Gvk<'static>] = &[
 ];
 
 pub fn plain(body: &[u8], content_type: &str, kind: &str) -> Result<Value, ApiError> {
+    of_subresource(body, content_type, kind, FieldValidation::Ignore).map(|decoded| decoded.object)
+}
+
+pub(crate) fn of_subresource(
+    body: &[u8],
+    content_type: &str,
+    kind: &str,
+    validation: FieldValidation,
+) -> Result<Decoded, ApiError> {
     let gvk =
         PLAIN.iter().find(|known| known.kind == kind).copied().ok_or_else(ApiError::unknown_resource)?;
-    decode::object(gvk, body, content_type, FieldValidation::Ignore).map(|decoded| decoded.object)
+    decode::object(gvk, body, content_type, validation)
 }
 
 /// Options may come as YAML.

@@ -143,6 +143,10 @@ impl Change<'_> {
         mut new: Value,
     ) -> Result<Prepared, ApiError> {
         let hub = self.target.kind.working();
+        // The writer owns what it sent, even if the server undoes it, and nothing that the server or admission adds.
+        if self.ownership == Ownership::Track {
+            self.track(&mut new, old);
+        }
         self.settle(api, &mut new, old);
         let context = api.admission_context(Operation::Update, self.target, self.writer);
         let admitted = async {
@@ -150,6 +154,7 @@ impl Change<'_> {
             self.let_change(api, &context, &mut new, old).await
         };
         if api.step(Step::Admit, &context, admitted).await? {
+            managed_fields::replace_if_malformed(&mut new, Some(old));
             self.settle(api, &mut new, old);
         }
         let request = self.target.info("update");
@@ -165,6 +170,9 @@ impl Change<'_> {
             Aspect::Part(part) => hub.validate_part(part, &new, old),
             Aspect::Exact => Vec::new(),
         };
+        if !matches!(self.aspect, Aspect::Exact) {
+            errors.extend(meta::deletion_errors(&new, old));
+        }
         self.target.kind.refine_errors(&mut errors, &new, Some(old), api.features);
         errors.extend(admission::admin_access_errors(&context, &new, Some(old)).await?);
         errors.extend(api.missing_claim_rights(self.target, self.writer, verb, [&new, old]).await?);
@@ -193,9 +201,7 @@ impl Change<'_> {
             Seen::Body => {}
         }
         canonicalize(hub, &mut new);
-        if self.ownership == Ownership::Track {
-            self.track(&mut new, old);
-        }
+        managed_fields::keep_times_if_unchanged(&mut new, old);
         check_nesting(&new)?;
         let charge = api.charge(self.target, self.writer, &new, Some(old)).await?;
         claims.renew.clone_from(&charge.renewals);
@@ -221,6 +227,10 @@ impl Change<'_> {
     /// Takes back what this sort of change may not touch.
     fn settle(&self, api: &Api, new: &mut Value, old: &Value) {
         let hub = self.target.kind.working();
+        if !matches!(self.aspect, Aspect::Exact) {
+            meta::complete_system_fields(new, old);
+            meta::drop_repeated_owners(new, &self.writer.warnings);
+        }
         drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
         match self.aspect {
             Aspect::Object => hub.prepare_update(new, old),

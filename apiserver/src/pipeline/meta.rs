@@ -1,9 +1,13 @@
 //! Object metadata on the write path: small readers and writers over the JSON value.
 
+use std::collections::HashSet;
+
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-use crate::error::ApiError;
+use crate::error::{ApiError, FieldError};
+use crate::kinds::check::immutable;
+use crate::warnings::Warnings;
 
 /// `metadata` of an API object, created if missing.
 pub fn metadata_mut(object: &mut Value) -> &mut Map<String, Value> {
@@ -60,5 +64,43 @@ pub fn keep_system_fields(new: &mut Value, old: &Value) {
     }
     if let Some(namespace) = old["metadata"].get("namespace") {
         metadata.insert("namespace".into(), namespace.clone());
+    }
+}
+
+/// As [`keep_system_fields`], but an attempt to begin a deletion or to change its grace period stays for [`deletion_errors`].
+pub(super) fn complete_system_fields(new: &mut Value, old: &Value) {
+    let metadata = metadata_mut(new);
+    let time = metadata.remove_entry("deletionTimestamp").filter(|_| !is_deleting(old));
+    let grace = metadata.remove_entry("deletionGracePeriodSeconds");
+    keep_system_fields(new, old);
+    metadata_mut(new).extend(time.into_iter().chain(grace).filter(|(_, sent)| !sent.is_null()));
+}
+
+/// Only a delete request may begin a deletion or change its grace period.
+pub(super) fn deletion_errors(new: &Value, old: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    for pointer in ["/metadata/deletionTimestamp", "/metadata/deletionGracePeriodSeconds"] {
+        immutable(new, old, pointer, &mut errors);
+    }
+    errors
+}
+
+/// Removes owner references that repeat an earlier one exactly, and warns the client.
+pub(crate) fn drop_repeated_owners(object: &mut Value, warnings: &Warnings) {
+    let owners = metadata_mut(object).get_mut("ownerReferences").and_then(Value::as_array_mut);
+    let Some(owners) = owners.filter(|owners| owners.len() > 1) else { return };
+    let (mut seen, mut repeated) = (HashSet::new(), Vec::new());
+    owners.retain(|owner| {
+        let is_first = seen.insert(owner.clone());
+        if !is_first {
+            repeated.push(owner["uid"].as_str().unwrap_or_default().to_owned());
+        }
+        is_first
+    });
+    if !repeated.is_empty() {
+        let uids = repeated.join(", ");
+        warnings.add(&format!(
+            ".metadata.ownerReferences contains duplicate entries, which are dropped; UID(s): {uids}"
+        ));
     }
 }

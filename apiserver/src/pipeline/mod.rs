@@ -1,7 +1,7 @@
 //! What lies between a decoded request and the store, the same for every kind and both doors.
 //!
-//! decode (`body`) → default → to stored version → prepare → admit → claims → validate → canonical form →
-//! managed fields → encode → one Txn. The steps of a new object are in [`new_object`], those of a changed one in [`change`];
+//! decode (`body`) → default → managed fields → to stored version → prepare → admit → claims → validate →
+//! canonical form → encode → one Txn. The steps of a new object are in [`new_object`], those of a changed one in [`change`];
 //! the verbs supply the object and the guard.
 
 mod admit;

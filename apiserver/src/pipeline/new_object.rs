@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::change::manager;
-use super::meta::{format_time, metadata_mut};
+use super::meta::{drop_repeated_owners, format_time, metadata_mut};
 use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
@@ -68,6 +68,7 @@ pub async fn make(
 ) -> Result<(), ApiError> {
     target.kind.default(object);
     set_system_fields(object);
+    drop_repeated_owners(object, &writer.warnings);
     // The writer owns what it sent and its defaults, under the field names of its version. It does not own what admission
     // adds: its next apply would remove that.
     if !applied {
@@ -83,7 +84,8 @@ pub async fn make(
         api.let_change(&context, Some(object), None).await
     };
     if api.step(Step::Admit, &context, admitted).await? {
-        managed_fields::drop_if_malformed(object);
+        managed_fields::replace_if_malformed(object, None);
+        drop_repeated_owners(object, &writer.warnings);
         set_system_fields(object);
         admission::set_requester(&context, object);
         hub.prepare_create(object);
@@ -109,9 +111,7 @@ pub async fn make(
 
 fn set_system_fields(object: &mut Value) {
     let metadata = metadata_mut(object);
-    for member in
-        ["selfLink", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "resourceVersion"]
-    {
+    for member in ["selfLink", "deletionTimestamp", "deletionGracePeriodSeconds", "resourceVersion"] {
         metadata.remove(member);
     }
     metadata.insert("uid".into(), uuid::Uuid::new_v4().to_string().into());

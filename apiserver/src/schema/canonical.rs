@@ -11,7 +11,7 @@
 
 use serde_json::{Map, Value};
 
-use super::types::{Scalar, Struct, Type, Typed};
+use super::types::{Field, Scalar, Struct, Type, Typed};
 use super::{Gvk, builtin, nested_schema, scalar};
 
 /// Free JSON in which workload controllers keep the pod template of a revision.
@@ -27,9 +27,12 @@ pub fn canonicalize<'k>(kind: impl Into<Gvk<'k>>, object: &mut Value) -> bool {
 }
 
 pub(super) fn settle_object(kind: Gvk<'_>, object: &mut Value, ty: Typed<'_>) -> bool {
-    // The members of the object itself (metadata, spec, status) are the business of the write path.
     let mut changed = match (object.as_object_mut(), ty.as_struct()) {
-        (Some(members), Some(shape)) => settle_members(members, shape, ty),
+        (Some(members), Some(shape)) => {
+            // The write path decides whether the object has these two.
+            let fields = shape.fields.iter().filter(|field| !matches!(&*field.name, "metadata" | "status"));
+            settle_members(members, shape, ty) | add_embedded(members, fields, ty)
+        }
         _ => false,
     };
     if kind.group == "apps"
@@ -47,7 +50,7 @@ pub(super) fn settle(value: &mut Value, ty: Typed<'_>) -> bool {
         (Type::Struct(id), Value::Object(members)) => {
             let shape = ty.schemas.struct_(id);
             let changed = settle_members(members, shape, ty);
-            add_embedded(members, shape, ty) || changed
+            add_embedded(members, shape.fields.iter(), ty) || changed
         }
         (Type::Map(id), Value::Object(entries)) => {
             settle_each(entries.values_mut(), ty.with(ty.schemas.map(id).element))
@@ -100,9 +103,13 @@ pub(super) fn add_zeros(members: &mut Map<String, Value>, ty: Typed<'_>) -> bool
     members.len() > before
 }
 
-fn add_embedded(members: &mut Map<String, Value>, shape: &Struct, ty: Typed<'_>) -> bool {
+fn add_embedded<'f>(
+    members: &mut Map<String, Value>,
+    fields: impl Iterator<Item = &'f Field>,
+    ty: Typed<'_>,
+) -> bool {
     let mut changed = false;
-    for field in shape.fields.iter().filter(|field| field.embedded) {
+    for field in fields.filter(|field| field.embedded) {
         if !members.contains_key(field.name.as_str()) {
             let mut empty = Value::Object(Map::new());
             settle(&mut empty, ty.with(field.ty));

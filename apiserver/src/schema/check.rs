@@ -55,7 +55,7 @@ impl<'s> Walk<'s> {
             (Type::Any, node) => Some(node.into_value()),
             (_, Node::Null) => None,
             (Type::Scalar(kind), node) => match scalar::read(node, kind) {
-                Ok(value) => Some(value),
+                Ok(value) => Some(value).filter(|value| !value.is_null()),
                 Err(refusal) => {
                     self.refuse(refusal);
                     None

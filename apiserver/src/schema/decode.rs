@@ -139,6 +139,13 @@ fn checked(node: Node, kind: Gvk<'_>, validation: FieldValidation) -> Result<Dec
         return Err(error);
     }
     let mut object = result.value;
+    // An empty list asks to forget all managers. The canonical form would drop it, so it gets its other spelling.
+    if let Some(Value::Array(entries)) =
+        object.get_mut("metadata").and_then(|meta| meta.get_mut("managedFields"))
+        && entries.is_empty()
+    {
+        entries.push(Value::Object(serde_json::Map::new()));
+    }
     canonical::settle_object(kind, &mut object, ty);
     set_type(&mut object, kind);
     reported(object, result.strict, validation)
@@ -213,7 +220,7 @@ fn type_words(node: &Node) -> Result<TypeWords, String> {
 fn found_kind<'a>(wanted: Gvk<'a>, words: &'a TypeWords) -> Result<Gvk<'a>, String> {
     let mut found = Gvk::parse(&words.api_version, &words.kind)
         .ok_or_else(|| format!("unexpected GroupVersion string: {}", words.api_version))?;
-    if words.api_version.is_empty() {
+    if found.version.is_empty() && (found.group.is_empty() || found.group == wanted.group) {
         (found.group, found.version) = (wanted.group, wanted.version);
     }
     if words.kind.is_empty() {

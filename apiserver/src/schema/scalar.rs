@@ -17,6 +17,8 @@ const QUANTITY_FORM: &str =
 
 /// 0000-01-01T00:00:00Z. RFC 3339 cannot write an earlier time in UTC, so no client could read the object back.
 const EARLIEST_SECOND: i64 = -62_167_219_200;
+/// 0001-01-01T00:00:00Z, which Go takes for no time at all.
+const GO_ZERO_SECOND: i64 = -62_135_596_800;
 
 /// Why a scalar was refused.
 pub(super) enum Refusal {
@@ -114,11 +116,29 @@ fn time(node: Node, layout: &str, decimals: usize) -> Result<Value, Refusal> {
         Ok(time) if time.as_nanosecond() < i128::from(EARLIEST_SECOND) * 1_000_000_000 => {
             Err(Refusal::Text(format!("parsing time {text:?}: year outside of range [0,9999] in UTC")))
         }
-        Ok(time) if text.contains(['T', 't']) => Ok(Value::String(format_time(time, decimals))),
+        Ok(time) if has_layout(&text, decimals) => {
+            let is_unset = time.as_nanosecond() == i128::from(GO_ZERO_SECOND) * 1_000_000_000;
+            Ok(if is_unset { Value::Null } else { Value::String(format_time(time, decimals)) })
+        }
         _ => Err(Refusal::Text(format!(
             "parsing time {text:?} as {layout:?}: cannot parse {text:?} as \"2006\""
         ))),
     }
+}
+
+/// Go reads fewer spellings than jiff: capital letters only, no leap second, and in a MicroTime exactly six decimals.
+fn has_layout(text: &str, decimals: usize) -> bool {
+    let fits = |text: &str, layout: &str| {
+        let same = |(sent, wanted): (u8, u8)| sent == wanted || (wanted == b'0' && sent.is_ascii_digit());
+        text.len() == layout.len() && text.bytes().zip(layout.bytes()).all(same)
+    };
+    let Some((whole, rest)) = text.split_at_checked(19) else { return false };
+    let fraction = rest.strip_prefix(['.', ',']).unwrap_or(rest);
+    let zone = fraction.trim_start_matches(|letter: char| letter.is_ascii_digit());
+    fits(whole, "0000-00-00T00:00:00")
+        && !whole.ends_with("60")
+        && (decimals == 0 || fraction.len() - zone.len() == decimals)
+        && ["Z", "+00:00", "-00:00"].iter().any(|layout| fits(zone, layout))
 }
 
 /// RFC 3339 in UTC, the excess precision cut off.
@@ -140,7 +160,7 @@ fn quantity(node: Node) -> Result<Value, Refusal> {
             return Err(Refusal::Text(QUANTITY_FORM.to_owned()));
         }
     };
-    match Quantity::parse(text.trim()) {
+    match Quantity::parse(text.trim_matches(' ')) {
         Ok(quantity) => Ok(Value::String(quantity.to_string())),
         Err(_) => Err(Refusal::Text(QUANTITY_FORM.to_owned())),
     }

@@ -3,6 +3,7 @@
 //! What holds: a grace period (pods on a node), finalizers, a propagation policy (which is a finalizer that the
 //! garbage collector removes), and a namespace's `spec.finalizers`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
@@ -159,11 +160,17 @@ async fn step(
 /// The object with its deletion time, grace and finalizers settled.
 fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp) -> Value {
     let mut new = old.clone();
-    settle_finalizers(target, options, &mut new);
     let hub = target.kind.stored();
     let grace_seconds = (hub.hooks.grace_seconds)(old, options.grace_period_seconds).max(0);
     let current = old["metadata"]["deletionGracePeriodSeconds"].as_i64();
     let is_deleting = meta::is_deleting(old);
+    let is_definition = hub.is("apiextensions.k8s.io", "customresourcedefinitions");
+    let keeps_grace = current.is_some_and(|current| current > 0 && current <= grace_seconds);
+    // The first delete of a definition ignores the policy, and so does one that leaves a grace period as it is.
+    let ignores_policy = if is_deleting { keeps_grace } else { is_definition };
+    if !ignores_policy {
+        settle_finalizers(target, options, &mut new);
+    }
     // A second delete can shorten the grace, never lengthen it.
     if is_deleting && current.is_none_or(|current| current <= grace_seconds) {
         return new;
@@ -172,7 +179,6 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
     let at = requested.checked_add(SignedDuration::from_secs(grace_seconds)).unwrap_or(now);
     let metadata = meta::metadata_mut(&mut new);
     metadata.insert("deletionTimestamp".into(), meta::format_time(at).into());
-    let is_definition = hub.is("apiextensions.k8s.io", "customresourcedefinitions");
     if !is_definition && !hub.is("", "namespaces") {
         metadata.insert("deletionGracePeriodSeconds".into(), grace_seconds.into());
         let generation = metadata.get("generation").and_then(Value::as_i64);
@@ -209,17 +215,14 @@ fn settle_finalizers(target: &Target, options: &DeleteOptions, object: &mut Valu
         Some("Foreground") => (true, false),
         Some("Orphan") => (false, true),
         Some(_) => (false, false),
-        None if meta::is_deleting(object) => return,
-        None => {
-            let orphan = target.kind.traits.orphans_by_default || had.iter().any(|name| name == ORPHAN);
-            (!orphan && had.iter().any(|name| name == FOREGROUND), orphan)
-        }
+        None if had.iter().any(|name| name == FOREGROUND) => (true, false),
+        None => (false, target.kind.traits.orphans_by_default || had.iter().any(|name| name == ORPHAN)),
     };
     let mut finalizers: Vec<String> =
         had.iter().filter(|name| *name != FOREGROUND && *name != ORPHAN).cloned().collect();
     finalizers.extend(foreground.then(|| FOREGROUND.to_owned()));
     finalizers.extend(orphan.then(|| ORPHAN.to_owned()));
-    if finalizers == had {
+    if finalizers.iter().collect::<BTreeSet<_>>() == had.iter().collect::<BTreeSet<_>>() {
         return;
     }
     let metadata = meta::metadata_mut(object);

@@ -9,7 +9,7 @@ use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError, GroupKind};
 use crate::kinds::Kind;
 use crate::pipeline::change::{Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, body, meta};
+use crate::pipeline::{Api, Target, Writer, body};
 use crate::schema::{FieldValidation, patch};
 use crate::{cel, limits};
 
@@ -54,7 +54,7 @@ pub async fn patch(
 }
 
 /// A strategic merge needs facts that definitions do not have.
-fn refuse_strategic(target: &Target, patch: &Patch<'_>) -> Result<(), ApiError> {
+pub(super) fn refuse_strategic(target: &Target, patch: &Patch<'_>) -> Result<(), ApiError> {
     if target.kind.custom.is_none() || patch.patch_type != PatchType::Strategic {
         return Ok(());
     }
@@ -74,19 +74,23 @@ fn patched(
     let mut served = old.clone();
     kind.from_hub(&mut served);
     let raw = apply_to(kind, patch, &served)?;
-    refuse_another_type(&raw, &served)?;
+    refuse_another_type(patch, &raw, &served)?;
     let (mut new, warnings) = body::recheck(kind, raw, patch.validation)?;
-    update::settle(target, &mut new)?;
-    if let Some(version) = meta::resource_version(&new)?
-        && version != base.revision
-    {
-        return Err(ApiError::modified(&target.group_resource(), &target.name));
-    }
-    update::check_uid(target, &new, base)?;
-    kind.default(&mut new);
-    kind.to_hub(&mut new);
-    update::keep_system_fields(target, &mut new, old)?;
+    finish(target, &mut new, base)?;
     Ok((new, warnings))
+}
+
+/// Checks the identity and the preconditions of a patched object, and gives it its defaults and the working version.
+pub(super) fn finish(target: &Target, new: &mut Value, base: &CachedObject) -> Result<(), ApiError> {
+    update::settle(target, new)?;
+    update::check_revision(target, new, base)?;
+    // The status of a custom resource ignores the rest of the metadata.
+    if target.kind.custom.is_none() || target.subresource.is_empty() {
+        update::check_uid(target, new, base)?;
+    }
+    target.kind.default(new);
+    target.kind.to_hub(new);
+    Ok(())
 }
 
 /// Patches the bare value.
@@ -98,15 +102,25 @@ pub fn apply_to(kind: &Kind, patch: &Patch<'_>, served: &Value) -> Result<Value,
     }
 }
 
-pub(super) fn refuse_another_type(patched: &Value, served: &Value) -> Result<(), ApiError> {
-    for member in ["apiVersion", "kind"] {
-        if let Some(sent) =
-            patched[member].as_str().filter(|sent| !sent.is_empty() && served[member] != *sent)
-        {
-            let error =
-                FieldError::invalid("patch", sent, format!("{member} must remain {}", served[member]));
-            return Err(ApiError::invalid(&GroupKind::new("", ""), "", vec![error]));
-        }
+/// A strategic merge patch may set `apiVersion` and `kind` to anything, without effect.
+pub(super) fn refuse_another_type(
+    patch: &Patch<'_>,
+    patched: &Value,
+    served: &Value,
+) -> Result<(), ApiError> {
+    if patch.patch_type == PatchType::Strategic {
+        return Ok(());
     }
-    Ok(())
+    let is_unset = |member: &str| patched[member].is_null() || patched[member] == "";
+    let has_no_version = is_unset("apiVersion") || patched["apiVersion"] == "/";
+    if has_no_version && patch.validation != FieldValidation::Strict {
+        return Err(ApiError::bad_request("the patched object has no apiVersion"));
+    }
+    let checked: &[&str] = if is_unset("kind") { &["apiVersion"] } else { &["apiVersion", "kind"] };
+    let Some(member) = checked.iter().find(|member| patched[**member] != served[**member]) else {
+        return Ok(());
+    };
+    let detail = format!("{member} must remain {}", served[*member]);
+    let error = FieldError::invalid("patch", patched[*member].clone(), detail);
+    Err(ApiError::invalid(&GroupKind::new("", ""), "", vec![error]))
 }

@@ -6,16 +6,21 @@ use balsa_proto::meta::selector::Selector;
 use serde_json::{Value, json};
 
 use super::apply::Apply;
-use super::patch::{Patch, PatchType, refuse_another_type};
+use super::patch::{Patch, PatchType, refuse_another_type, refuse_strategic};
+use super::update::{check_revision, check_uid, settle};
 use crate::cache::CachedObject;
 use crate::custom::columns::Scale;
-use crate::error::{ApiError, FieldError, GroupKind};
-use crate::kinds::walk::keep;
+use crate::error::{ApiError, GroupKind};
+use crate::kinds::check::not_negative;
+use crate::kinds::validate_metadata;
 use crate::pipeline::change::{Aspect, Change, Face, Ownership, Seen, manager};
 use crate::pipeline::{Api, Target, Writer, meta};
+use crate::schema::managed_fields::Manager;
 use crate::schema::{Gvk, decode, managed_fields, patch as patches};
 
 const SCALE: Gvk<'static> = Gvk::new("autoscaling", "v1", "Scale");
+/// Stands for the replicas of a custom resource that has none, so that a write must set them.
+const UNSET_REPLICAS: i32 = i32::MIN;
 
 pub async fn get(api: &Api, target: &Target) -> Result<Value, ApiError> {
     let object = super::get::get(api, target, None).await?.value();
@@ -28,7 +33,13 @@ pub async fn get(api: &Api, target: &Target) -> Result<Value, ApiError> {
 }
 
 pub async fn update(api: &Api, target: &Target, writer: &Writer, scale: &Value) -> Result<Value, ApiError> {
-    write(api, target, writer, |_| Ok(scale.clone())).await
+    let mut scale = scale.clone();
+    settle(target, &mut scale)?;
+    let replace = |base: &CachedObject, present: &Value| {
+        check_uid(target, &scale, base)?;
+        Ok(tracked(target, writer, present, scale.clone()))
+    };
+    view(target, &write(api, target, writer, "update", replace).await?.value())
 }
 
 pub async fn patch(
@@ -37,18 +48,19 @@ pub async fn patch(
     writer: &Writer,
     patch: &Patch<'_>,
 ) -> Result<Value, ApiError> {
-    write(api, target, writer, |present| {
+    refuse_strategic(target, patch)?;
+    let modify = |_: &CachedObject, present: &Value| {
         let patched = match patch.patch_type {
             PatchType::Json => patches::json(SCALE, present, patch.body)?,
-            // Scale has no lists, so a strategic merge is a plain merge.
-            PatchType::Merge | PatchType::Strategic => patches::merge(SCALE, present, patch.body)?,
+            PatchType::Merge => patches::merge(SCALE, present, patch.body)?,
+            PatchType::Strategic => patches::strategic(SCALE, present, patch.body)?,
         };
-        refuse_another_type(&patched, present)?;
+        refuse_another_type(patch, &patched, present)?;
         let decoded = decode::patched(SCALE, patched, patch.validation)?;
         decoded.warnings.iter().for_each(|text| writer.warnings.add(text));
-        Ok(decoded.object)
-    })
-    .await
+        Ok(tracked(target, writer, present, decoded.object))
+    };
+    view(target, &write(api, target, writer, "patch", modify).await?.value())
 }
 
 /// Server-side apply of a Scale. The manager comes to own the replicas of the scaled object, which is returned.
@@ -58,63 +70,51 @@ pub(super) async fn applied(
     writer: &Writer,
     apply: &Apply,
 ) -> Result<Arc<CachedObject>, ApiError> {
-    let manager = manager(target, writer, "Apply");
-    // Applied to nothing, the body is checked against the schema of a Scale.
-    let scale = managed_fields::apply(SCALE, None, &apply.object, &manager, apply.force)?;
-    let scale_of = ScaleOf(target);
-    let mut part = json!({ "apiVersion": target.kind.api_version(), "kind": target.kind.kind.as_str() });
-    if !apply.object["spec"]["replicas"].is_null() {
-        scale_of.take(&scale, &mut part)?;
-    }
-    let seen = Seen::Through(&scale_of);
-    let change = Change { target, writer, aspect: Aspect::Object, ownership: Ownership::Done, seen };
-    let modify = |base: &CachedObject, old: &Value| {
-        check_identity(target, &scale, base)?;
-        let merged = managed_fields::apply(&*target.kind, Some(old), &part, &manager, apply.force)?;
-        let (before, after) = (view(target, old)?, view(target, &merged)?);
-        let mut new = old.clone();
-        keep(&mut new["metadata"], &merged["metadata"], "managedFields");
-        if !apply.object["spec"]["replicas"].is_null() || after["spec"] != before["spec"] {
-            scale_of.take(&after, &mut new)?;
-        }
-        Ok(new)
+    let manager = Manager { api_version: SCALE.api_version(), ..manager(target, writer, "Apply") };
+    let merge = |_: &CachedObject, present: &Value| {
+        managed_fields::apply(SCALE, Some(present), &apply.object, &manager, apply.force)
     };
-    change.run_as("patch", api, modify).await
+    write(api, target, writer, "patch", merge).await
 }
 
-/// The name, uid and resourceVersion of a Scale are those of its object, as far as they are given.
-fn check_identity(target: &Target, scale: &Value, base: &CachedObject) -> Result<(), ApiError> {
-    let name = meta::text(scale, "name");
-    if !name.is_empty() && name != target.name {
-        return Err(ApiError::bad_request(format!(
-            "the name of the object ({name}) does not match the name on the URL ({})",
-            target.name
-        )));
-    }
-    if meta::resource_version(scale)?.is_some_and(|version| version != base.revision) {
-        return Err(ApiError::modified(&target.group_resource(), &target.name));
-    }
-    super::update::check_uid(target, scale, base)
+fn tracked(target: &Target, writer: &Writer, present: &Value, mut scale: Value) -> Value {
+    let manager = Manager { api_version: SCALE.api_version(), ..manager(target, writer, "Update") };
+    managed_fields::update(SCALE, Some(present), &mut scale, &manager);
+    scale
 }
 
+/// `wanted` gets the present Scale with the owners of its replicas, and returns the new one with the new owners.
 async fn write(
     api: &Api,
     target: &Target,
     writer: &Writer,
-    wanted: impl Fn(&Value) -> Result<Value, ApiError>,
-) -> Result<Value, ApiError> {
+    verb: &str,
+    wanted: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
+) -> Result<Arc<CachedObject>, ApiError> {
     let scale_of = ScaleOf(target);
     let seen = Seen::Through(&scale_of);
-    let change = Change { target, writer, aspect: Aspect::Object, ownership: Ownership::Track, seen };
+    let change = Change { target, writer, aspect: Aspect::Object, ownership: Ownership::Done, seen };
+    let path = custom(target).map_or(".spec.replicas", |scale| scale.spec_replicas.as_str());
     let modify = |base: &CachedObject, old: &Value| {
-        let scale = wanted(&view(target, old)?)?;
-        check_identity(target, &scale, base)?;
+        let mut present = view(target, old)?;
+        if custom(target).is_some() && old.pointer(&path.replace('.', "/")).is_none() {
+            present["spec"]["replicas"] = UNSET_REPLICAS.into();
+        }
+        managed_fields::to_scale(old, path, &mut present);
+        let mut scale = wanted(base, &present)?;
+        settle(target, &mut scale)?;
         let mut new = old.clone();
         scale_of.take(&scale, &mut new)?;
+        if custom(target).is_none() {
+            check_uid(target, &scale, base)?;
+        }
+        if !meta::text(&scale, "resourceVersion").is_empty() {
+            check_revision(target, &scale, base)?;
+        }
+        managed_fields::from_scale(&scale, path, &mut new);
         Ok(new)
     };
-    let object: Arc<CachedObject> = change.run(api, modify).await?;
-    view(target, &object.value())
+    change.run_as(verb, api, modify).await
 }
 
 struct ScaleOf<'a>(&'a Target);
@@ -148,11 +148,22 @@ fn replicas(target: &Target, scale: &Value) -> Result<i64, ApiError> {
             )
         })?,
     };
-    if replicas >= 0 {
+    // The rules of a custom resource are checked once it holds the new count.
+    if let Some(custom) = custom(target) {
+        let unset = || format!("the spec replicas field {:?} cannot be empty", custom.spec_replicas);
+        return if replicas == i64::from(UNSET_REPLICAS) {
+            Err(ApiError::bad_request(unset()))
+        } else {
+            Ok(replicas)
+        };
+    }
+    let mut errors = validate_metadata(&target.kind, scale);
+    errors.retain(|error| error.field != "metadata.name");
+    not_negative(&scale["spec"], "spec", "replicas", &mut errors);
+    if errors.is_empty() {
         return Ok(replicas);
     }
-    let error = FieldError::invalid("spec.replicas", replicas, "must be greater than or equal to 0");
-    Err(ApiError::invalid(&GroupKind::new("autoscaling", "Scale"), &target.name, vec![error]))
+    Err(ApiError::invalid(&GroupKind::new("autoscaling", "Scale"), &target.name, errors))
 }
 
 /// The Scale that an object shows.

@@ -5,8 +5,11 @@ use serde_json::Value;
 use super::create;
 use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError};
+use crate::kinds::check::IMMUTABLE;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, Written, meta, new_object};
+
+const UID_PRECONDITION: &str = "Precondition failed: UID in precondition: ";
 
 /// `object` is in the target's version, as decoded.
 pub async fn update(
@@ -16,18 +19,42 @@ pub async fn update(
     mut object: Value,
 ) -> Result<Written, ApiError> {
     settle(target, &mut object)?;
+    meta::drop_repeated_owners(&mut object, &writer.warnings);
     let may_create = target.kind.traits.create_on_update && target.subresource.is_empty();
-    if may_create && meta::resource_version(&object)?.is_none() && api.find(target).await?.is_none() {
-        require_create(api, target, writer).await?;
-        let object = create::create(api, target, writer, object).await?;
-        return Ok(Written { object, created: true });
-    }
+    let sent = may_create.then(|| object.clone());
     target.kind.default(&mut object);
     target.kind.to_hub(&mut object);
     let change =
         Change { target, writer, aspect: aspect_of(target), ownership: Ownership::Track, seen: Seen::Object };
-    let object = change.run(api, |base, old| replacement(target, &object, base, old)).await?;
-    Ok(Written { object, created: false })
+    match (change.run(api, |base, _| replacement(target, &object, base)).await, sent) {
+        (Err(error), Some(mut sent)) if target.is_absent(&error) => {
+            begin_create(api, target, writer, &mut sent).await?;
+            Ok(Written { object: Box::pin(create::create(api, target, writer, sent)).await?, created: true })
+        }
+        (changed, _) => changed.map(|object| Written { object, created: false }),
+    }
+}
+
+/// Checks an update or apply of an absent object, and makes its body that of a create.
+pub(super) async fn begin_create(
+    api: &Api,
+    target: &Target,
+    writer: &Writer,
+    object: &mut Value,
+) -> Result<(), ApiError> {
+    // The storage migrator of Kubernetes takes this conflict to mean that the object was deleted meanwhile.
+    let uid = meta::text(object, "uid");
+    if !uid.is_empty() {
+        return Err(target.conflict(&format!(
+            "uid mismatch: the provided object specified UID {uid}, and no existing object was found"
+        )));
+    }
+    settle(target, object)?;
+    meta::resource_version(object)?;
+    if !writer.dry_run {
+        meta::metadata_mut(object).remove("resourceVersion");
+    }
+    require_create(api, target, writer).await
 }
 
 /// The request was authorized as an update or a patch; what it makes takes the right to create as well.
@@ -64,40 +91,24 @@ pub(super) fn settle(target: &Target, object: &mut Value) -> Result<(), ApiError
     Ok(())
 }
 
-/// The wanted object on top of what is there, or why it may not be.
-fn replacement(target: &Target, wanted: &Value, base: &CachedObject, old: &Value) -> Result<Value, ApiError> {
+fn replacement(target: &Target, wanted: &Value, base: &CachedObject) -> Result<Value, ApiError> {
+    check_uid(target, wanted, base)?;
+    check_revision(target, wanted, base)?;
+    Ok(wanted.clone())
+}
+
+/// A resourceVersion in the wanted object is a precondition. Some kinds require one.
+pub(super) fn check_revision(target: &Target, wanted: &Value, base: &CachedObject) -> Result<(), ApiError> {
     match meta::resource_version(wanted)? {
         Some(version) if version != base.revision => {
-            return Err(ApiError::modified(&target.group_resource(), &target.name));
+            Err(ApiError::modified(&target.group_resource(), &target.name))
         }
         None if !target.kind.traits.unconditional_update => {
             let error = FieldError::invalid("metadata.resourceVersion", 0, "must be specified for an update");
-            return Err(ApiError::invalid(&target.group_kind(), &target.name, vec![error]));
+            Err(ApiError::invalid(&target.group_kind(), &target.name, vec![error]))
         }
-        _ => {}
+        _ => Ok(()),
     }
-    check_uid(target, wanted, base)?;
-    let mut new = wanted.clone();
-    keep_system_fields(target, &mut new, old)?;
-    Ok(new)
-}
-
-/// Restores the metadata that only the server sets. A write that tries to begin a deletion or to change its grace period is
-/// refused, so that the client does not believe that it did. Subresources ignore both fields.
-pub(super) fn keep_system_fields(target: &Target, new: &mut Value, old: &Value) -> Result<(), ApiError> {
-    let changed = |member: &str| {
-        let sent = new["metadata"]
-            .get(member)
-            .filter(|sent| !sent.is_null() && **sent != old["metadata"][member])?;
-        Some(FieldError::invalid(format!("metadata.{member}"), sent.clone(), "field is immutable"))
-    };
-    let time = changed("deletionTimestamp").filter(|_| !meta::is_deleting(old));
-    let errors: Vec<_> = time.into_iter().chain(changed("deletionGracePeriodSeconds")).collect();
-    if !errors.is_empty() && target.subresource.is_empty() {
-        return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
-    }
-    meta::keep_system_fields(new, old);
-    Ok(())
 }
 
 /// A uid in the wanted object is a precondition.
@@ -106,8 +117,15 @@ pub fn check_uid(target: &Target, wanted: &Value, base: &CachedObject) -> Result
     if uid.is_empty() || uid == base.uid {
         return Ok(());
     }
-    Err(target.conflict(&format!(
-        "Precondition failed: UID in precondition: {uid}, UID in object meta: {}",
-        base.uid
-    )))
+    Err(target.conflict(&format!("{UID_PRECONDITION}{uid}, UID in object meta: {}", base.uid)))
+}
+
+/// kube-apiserver answers a patch with another uid as it answers any change of an immutable field. Over gRPC it stays a conflict,
+/// which tells Balsa's components that the object was replaced.
+pub(crate) fn as_immutable_uid(target: &Target, error: ApiError) -> ApiError {
+    let prefix = target.conflict(UID_PRECONDITION).to_string();
+    let sent = error.status().message.strip_prefix(&prefix).and_then(|rest| rest.rsplit_once(", UID in "));
+    let Some((uid, _)) = sent.filter(|_| target.subresource != "scale") else { return error };
+    let immutable = FieldError::invalid("metadata.uid", uid, IMMUTABLE);
+    ApiError::invalid(&target.group_kind(), &target.name, vec![immutable])
 }

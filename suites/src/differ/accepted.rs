@@ -11,28 +11,31 @@ use super::data;
 use super::script::Step;
 
 #[derive(Default)]
-pub(super) struct Accepted(Vec<(String, Regex)>);
+pub(super) struct Accepted(Vec<(Entry, Regex)>);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+pub(super) struct Entry {
     /// The start of the row's first column.
-    divergence: String,
+    pub divergence: String,
     /// A pattern for the text `CAUSE | REQUEST | UPSTREAM | BALSA`.
     matches: String,
+    /// The servers now hold different objects, so the rest of the script is not compared.
+    #[serde(default)]
+    pub stops: bool,
 }
 
 impl Accepted {
     pub fn read(folder: &Path) -> Result<Self> {
         let entries = data::read::<Vec<Entry>>(folder, "accepted.yaml")?.into_iter().map(|entry| {
             let pattern = Regex::new(&entry.matches).context("a pattern in accepted.yaml")?;
-            Ok((entry.divergence, pattern))
+            Ok((entry, pattern))
         });
         entries.collect::<Result<_>>().map(Self)
     }
 
-    /// The row of `docs/divergence.md` that explains the difference.
-    pub fn row(&self, step: &Step, difference: &Difference) -> Option<&str> {
+    /// The entry that explains the difference.
+    pub fn entry(&self, step: &Step, difference: &Difference) -> Option<&Entry> {
         let text = format!(
             "{} | {} | {} | {}",
             difference.cause,
@@ -40,7 +43,7 @@ impl Accepted {
             difference.upstream,
             difference.balsa
         );
-        self.0.iter().find(|(_, pattern)| pattern.is_match(&text)).map(|(row, _)| row.as_str())
+        self.0.iter().find(|(_, pattern)| pattern.is_match(&text)).map(|(entry, _)| entry)
     }
 }
 
@@ -52,7 +55,7 @@ mod tests {
     fn every_accepted_difference_is_documented() {
         let folder = Path::new(data::FOLDER);
         let page = std::fs::read_to_string(folder.join("../../docs/divergence.md")).unwrap();
-        for (row, _) in Accepted::read(folder).unwrap().0 {
+        for (Entry { divergence: row, .. }, _) in Accepted::read(folder).unwrap().0 {
             assert!(
                 page.contains(&format!("\n| {row}")),
                 "docs/divergence.md has no row that starts with {row:?}"

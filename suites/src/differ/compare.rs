@@ -58,7 +58,8 @@ pub(super) fn compare(
             (true, true) => successes(upstream, balsa),
             _ => failures(upstream, balsa),
         };
-        let mut found = Vec::new();
+        let (mut found, mut stops) = (Vec::new(), upstream.is_success() != balsa.is_success());
+        let mut explains_managers = false;
         for finding in findings {
             let cause = cause(script.resource(), &finding, is_protobuf);
             let difference = Difference {
@@ -67,14 +68,20 @@ pub(super) fn compare(
                 upstream: quote(&finding.upstream),
                 balsa: quote(&finding.balsa),
             };
-            match accepted.row(step, &difference) {
-                Some(row) => drop(comparison.accepted.insert(row.to_owned())),
+            match accepted.entry(step, &difference) {
+                Some(entry) => {
+                    comparison.accepted.insert(entry.divergence.clone());
+                    if entry.stops {
+                        stops = true;
+                        explains_managers = true;
+                    }
+                }
                 None => found.push(difference),
             }
         }
         has_object_differed |= upstream.is_success() && !found.is_empty();
-        comparison.add(found);
-        if upstream.is_success() != balsa.is_success() && !step.is_dry_run() {
+        comparison.add(found, explains_managers);
+        if stops && !step.is_dry_run() {
             break;
         }
     }
@@ -83,11 +90,11 @@ pub(super) fn compare(
 
 impl Comparison {
     /// Adds the differences of one step.
-    fn add(&mut self, mut found: Vec<Difference>) {
+    fn add(&mut self, mut found: Vec<Difference>, explains_managers: bool) {
         // Fields that differ have different managers for the same cause.
         let is_about_managers =
             |difference: &Difference| difference.cause.contains(" metadata.managedFields");
-        if !found.iter().all(is_about_managers) {
+        if explains_managers || !found.iter().all(is_about_managers) {
             found.retain(|difference| !is_about_managers(difference));
         }
         for difference in found {
@@ -115,6 +122,12 @@ fn successes(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
             upstream,
             balsa,
         });
+    }
+    let metadata = &upstream.body["metadata"];
+    if metadata["deletionTimestamp"].is_string() && metadata["finalizers"].is_null() {
+        for finding in findings.iter_mut().filter(|finding| finding.field == "metadata.resourceVersion") {
+            finding.problem.push_str(" in a deleted object");
+        }
     }
     if upstream.code != balsa.code {
         findings.push(verdict(upstream, balsa));

@@ -26,3 +26,5 @@ pub(super) const ESTABLISH_ATTEMPTS: usize = 500;
 pub(super) const ESTABLISH_INTERVAL: Duration = Duration::from_millis(10);
 /// Characters of a value or message that a report quotes.
 pub(super) const QUOTED_CHARACTERS: usize = 240;
+/// Plays of a script that differs while a second ends.
+pub(super) const PLAY_ATTEMPTS: usize = 3;

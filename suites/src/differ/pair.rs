@@ -3,12 +3,13 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use jiff::Timestamp;
 
 use super::accepted::Accepted;
 use super::compare::{Comparison, compare};
 use super::script::Script;
 use super::server::{Binary, Server};
-use super::session;
+use super::{limits, session};
 
 pub(super) struct Pair {
     pub upstream: Server,
@@ -26,7 +27,21 @@ impl Pair {
     }
 
     /// Plays a script on both servers, and records upstream's answers in it.
+    ///
+    /// Stored times are whole seconds, and decide the order of managers and whether a write changes anything. So a script that
+    /// differs while a second ends is played again.
     pub async fn play(&mut self, script: &mut Script) -> Result<Comparison> {
+        for _ in 1..limits::PLAY_ATTEMPTS {
+            let second = Timestamp::now().as_second();
+            let comparison = self.play_once(script).await?;
+            if comparison.differences.is_empty() || Timestamp::now().as_second() == second {
+                return Ok(comparison);
+            }
+        }
+        self.play_once(script).await
+    }
+
+    async fn play_once(&mut self, script: &mut Script) -> Result<Comparison> {
         let (upstream, balsa) = tokio::try_join!(
             session::play(&mut self.upstream, script),
             session::play(&mut self.balsa, script)

@@ -5,15 +5,17 @@
 
 use serde_json::{Map, Value};
 
-use super::compare::compare;
+use super::compare::{compare_as_written, with_embedded};
 use super::entries::{self, Entries, Entry, Id};
 use super::extract::field_set;
 use super::merge::merge;
+use super::ownable::Ownable;
 use super::ownership::{self, Conflicts};
+use super::path::Step;
 use super::prune::prune;
 use super::set::Set;
 use super::update::record;
-use super::{Manager, conflict, last_applied, unwritable, validate, without_bookkeeping};
+use super::{Manager, conflict, last_applied, validate, without_bookkeeping};
 use crate::error::ApiError;
 use crate::schema::decode::{self, FieldValidation};
 use crate::schema::measure::aside_if_large;
@@ -77,12 +79,12 @@ fn applied_object(
 }
 
 fn check(kind: Gvk<'_>, applied: &Value, ty: Typed<'_>) -> Result<(), ApiError> {
-    let said = applied.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
+    let said = |member| applied.get(member).and_then(Value::as_str).unwrap_or_default();
     let expected = kind.api_version();
-    if said != expected {
-        return Err(ApiError::bad_request(format!(
-            "Incorrect version specified in apply patch. Specified patch version: {said}, expected: {expected}"
-        )));
+    if said("apiVersion") != expected || said("kind") != kind.kind {
+        let (version, kind) = (said("apiVersion"), said("kind"));
+        let group = if version.contains('/') { "" } else { "/" };
+        return Err(ApiError::bad_request(format!("invalid object type: {group}{version}, Kind={kind}")));
     }
     if entries::of(applied).is_some_and(|list| !list.is_null()) {
         return Err(ApiError::bad_request("metadata.managedFields must be nil"));
@@ -103,14 +105,14 @@ fn check(kind: Gvk<'_>, applied: &Value, ty: Typed<'_>) -> Result<(), ApiError> 
     }
 }
 
-/// The managers so far, and the live object in stored form without its list.
+/// The managers so far, and the live object without its list, as Go would write it.
 fn known(
     kind: Gvk<'_>,
     live: Option<&Value>,
     ty: Typed<'_>,
     manager: &Manager,
 ) -> Result<(Entries, Value), ApiError> {
-    let Some(live) = live else { return Ok((Entries::new(), Value::Object(Map::new()))) };
+    let Some(live) = live else { return Ok((Entries::new(), with_embedded(Value::Object(Map::new()), ty))) };
     let mut known = entries::decode(entries::of(live)).ok_or_else(|| {
         ApiError::new(500, "", "failed to decode managed fields: the list is malformed", None)
     })?;
@@ -125,9 +127,9 @@ fn known(
             subresource: manager.subresource.clone(),
             time: manager.time.clone(),
         };
-        record(&mut known, None, &bare, ty, &before);
+        record(&mut known, None, &bare, kind, ty, &before);
     }
-    Ok((known, bare))
+    Ok((known, with_embedded(bare, ty)))
 }
 
 enum Failure {
@@ -163,48 +165,37 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn attempt(&self, force: bool) -> Result<Value, Failure> {
-        let (merged, mut entries) = self.merged()?;
-        let merged = decode::normalized(self.kind, merged).map_err(Failure::Decode)?;
+        let ownable = Ownable::of(self.kind, self.ty, &self.manager.subresource);
+        let (merged, mut entries) = self.merged(ownable)?;
         let writer = Id::of(self.manager);
-        let mut change = compare(self.live, &merged, self.ty);
-        if let Some(field) = unwritable(self.ty, &self.manager.subresource) {
-            change.ignore(field);
-        }
+        let change = compare_as_written(self.live, &merged, self.ty).within(ownable);
         let conflicts = ownership::conflicts(&entries, Some(&writer), &change);
         if !force && !conflicts.is_empty() {
             return Err(Failure::Conflicts(conflicts));
         }
-        ownership::take_from_others(&mut entries, Some(&writer), &change);
-        let changed = merged != *self.live || !same_sets(&entries, &self.known);
-        if changed && let Some(entry) = entries.get_mut(&writer) {
-            entry.time = self.manager.time();
+        if let Some(entry) = entries.get_mut(&writer) {
+            entry.set = without_bookkeeping(&entry.set);
+            if merged != *self.live {
+                entry.time = self.manager.time();
+            }
         }
-        let mut object = merged;
+        ownership::take_from_others(&mut entries, Some(&writer), &change);
+        let mut object = decode::normalized(self.kind, merged).map_err(Failure::Decode)?;
         entries::set(&mut object, entries::encode(&entries));
         Ok(object)
     }
 
-    /// The configuration over the live object, and the entries with this manager's new set.
-    fn merged(&self) -> Result<(Value, Entries), Failure> {
+    /// The configuration over the live object, and the entries with this manager's new set. That set still holds the name, which
+    /// keeps `metadata` from being pruned as a whole.
+    fn merged(&self, ownable: Ownable) -> Result<(Value, Entries), Failure> {
         let writer = Id::of(self.manager);
         let merged = merge(self.live, self.applied, self.ty).map_err(Failure::Merge)?;
         let mut entries = self.known.clone();
-        let last = entries.get(&writer).cloned();
+        let (last, time) = entries.remove(&writer).map(|last| (last.set, last.time)).unwrap_or_default();
         let mut set = field_set(self.applied, self.ty);
-        if let Some(field) = unwritable(self.ty, &self.manager.subresource) {
-            set.remove_field(field);
-        }
-        let entry = Entry {
-            api_version: self.manager.api_version.clone(),
-            set: without_bookkeeping(&set),
-            time: last.as_ref().and_then(|entry| entry.time).or(self.manager.time()),
-        };
-        if entry.set.is_empty() {
-            entries.remove(&writer);
-        } else {
-            entries.insert(writer, entry);
-        }
-        let last = last.map(|entry| entry.set).unwrap_or_default();
+        ownable.filter(&mut set);
+        set.insert(&[Step::field("metadata"), Step::field("name")]);
+        entries.insert(writer, Entry { api_version: self.manager.api_version.clone(), set, time });
         Ok((prune(merged, &entries, &last, self.ty), entries))
     }
 
@@ -219,12 +210,4 @@ impl Run<'_> {
 
 fn left_over(conflicts: &Set, takeable: &Set) -> Set {
     conflicts.difference(takeable)
-}
-
-/// Times aside.
-fn same_sets(a: &Entries, b: &Entries) -> bool {
-    let strip = |entries: &Entries| -> Vec<(Id, Set, String)> {
-        entries.iter().map(|(id, entry)| (id.clone(), entry.set.clone(), entry.api_version.clone())).collect()
-    };
-    strip(a) == strip(b)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+use super::ownable::Ownable;
 use super::path::Step;
 use super::set::{Place, Set};
 use super::shape::{Shape, element_step, elements, member_type, members, shape};
@@ -23,24 +24,29 @@ impl Comparison {
         self.added.clone().union(&self.modified)
     }
 
-    /// Leaves a top-level field out of account.
-    pub(super) fn ignore(&mut self, field: &str) {
-        self.added.remove_field(field);
-        self.modified.remove_field(field);
-        self.removed.remove_field(field);
+    /// Leaves out the fields that the write cannot own.
+    pub(super) fn within(mut self, ownable: Ownable) -> Comparison {
+        [&mut self.added, &mut self.modified, &mut self.removed]
+            .into_iter()
+            .for_each(|set| ownable.filter(set));
+        self
     }
 }
 
-/// Compares as the stock server does: with every embedded struct there, if only empty, and every required collection,
+/// Compares as the stock server does: with every embedded struct there, if only empty, and every collection that Go always writes,
 /// if only null, and every scalar that Go always writes.
 /// So what lies on the way to a field is not taken for an addition, and `resources: {}` equals none.
 pub(super) fn compare(old: &Value, new: &Value, ty: Typed<'_>) -> Comparison {
-    let (old, new) = (with_embedded(old.clone(), ty), with_embedded(new.clone(), ty));
-    let found = visit(Some(&old), Some(&new), ty);
+    compare_as_written(&with_embedded(old.clone(), ty), &with_embedded(new.clone(), ty), ty)
+}
+
+pub(super) fn compare_as_written(old: &Value, new: &Value, ty: Typed<'_>) -> Comparison {
+    let found = visit(Some(old), Some(new), ty);
     Comparison { added: found.added.below, modified: found.modified.below, removed: found.removed.below }
 }
 
-fn with_embedded(value: Value, ty: Typed<'_>) -> Value {
+/// Adds the members that Go writes even if they are unset.
+pub(super) fn with_embedded(value: Value, ty: Typed<'_>) -> Value {
     match value {
         Value::Object(mut object) => {
             // The nameless structs of custom kinds have no such fields, and may have thousands of others.
@@ -72,7 +78,7 @@ fn add_embedded(object: &mut Map<String, Value>, ty: Typed<'_>) {
     for field in ty.as_struct().into_iter().flat_map(|shape| &shape.fields) {
         let present = match field.ty {
             Type::Struct(_) if field.embedded => Value::Object(Map::new()),
-            Type::List(_) | Type::Map(_) if field.required && field.keeps_zero => Value::Null,
+            Type::List(_) | Type::Map(_) if field.keeps_zero => Value::Null,
             // Go writes null for a time that is unset and no pointer.
             Type::Scalar(Scalar::Time | Scalar::MicroTime)
                 if !field.keeps_zero && field.name != "creationTimestamp" =>

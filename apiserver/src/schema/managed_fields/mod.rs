@@ -14,8 +14,10 @@ mod conflict;
 mod entries;
 mod last_applied;
 mod overlay;
+mod ownable;
 mod ownership;
 mod prune;
+mod scale;
 mod validate;
 
 mod compare;
@@ -31,13 +33,13 @@ mod managed_fields_test;
 
 pub use apply::{apply, apply_body};
 pub use overlay::overlay;
-pub(crate) use update::drop_if_malformed;
+pub(crate) use scale::{from_scale, to_scale};
 pub use update::update;
+pub(crate) use update::{keep_times_if_unchanged, replace_if_malformed};
 
 use jiff::Timestamp;
 
 use self::set::Set;
-use crate::schema::Typed;
 
 /// How a manager wrote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,14 +96,4 @@ fn without_bookkeeping(set: &Set) -> Set {
         unwanted.insert(&[path::Step::field("metadata"), path::Step::field(field)]);
     }
     set.difference(&unwanted)
-}
-
-/// The part of the object that a request of this sort cannot change: status through the object, spec through status.
-fn unwritable(ty: Typed<'_>, subresource: &str) -> Option<&'static str> {
-    let has_status = ty.schemas.status_apart.unwrap_or_else(|| ty.field("status").is_some());
-    match subresource {
-        "" if has_status => Some("status"),
-        "status" => Some("spec"),
-        _ => None,
-    }
 }

@@ -40,7 +40,8 @@ fn keep(step: &Step, value: &Value, unwanted: &Set, ty: Typed<'_>) -> Option<Val
         return None;
     }
     match unwanted.below(step) {
-        Some(below) => visit(value, below, ty),
+        // A member that has lost everything in it stays as null, and so keeps its owners.
+        Some(below) => visit(value, below, ty).or(matches!(step, Step::Field(_)).then_some(Value::Null)),
         None => Some(value.clone()),
     }
 }

@@ -90,11 +90,31 @@ impl Set {
         Set { members, children: children.filter(|(_, set)| !set.is_empty()).collect() }
     }
 
-    /// Takes out a top-level field and everything below it.
-    pub(super) fn remove_field(&mut self, name: &str) {
+    /// Takes out a field and everything below it.
+    pub(super) fn remove_below(&mut self, path: &[&str]) {
+        let Some((name, rest)) = path.split_first() else { return };
         let step = Step::field(name);
-        self.members.remove(&step);
-        self.children.remove(&step);
+        if rest.is_empty() {
+            self.members.remove(&step);
+            self.children.remove(&step);
+        } else if let Some(below) = self.children.get_mut(&step) {
+            below.remove_below(rest);
+            self.children.retain(|_, below| !below.is_empty());
+        }
+    }
+
+    /// Keeps the paths on the way to the end of a pattern, and everything below that. `*` matches any step.
+    pub(super) fn retain_along(&mut self, patterns: &[&[&str]]) {
+        if patterns.iter().any(|pattern| pattern.is_empty()) {
+            return;
+        }
+        let starts = |pattern: &[&str], step: &Step| pattern[0] == "*" || *step == Step::field(pattern[0]);
+        self.members.retain(|step| patterns.iter().any(|pattern| starts(pattern, step)));
+        self.children.retain(|step, below| {
+            let matching = patterns.iter().filter(|pattern| starts(pattern, step));
+            below.retain_along(&matching.map(|pattern| &pattern[1..]).collect::<Vec<_>>());
+            !below.is_empty()
+        });
     }
 
     /// The number of paths.

@@ -22,8 +22,8 @@ pub(super) enum Error {
     BadRetainKeys,
     #[error("invalid patch format of setElementOrder list")]
     BadElementOrder,
-    #[error("patch content doesn't match retainKeys list")]
-    RetainKeysMismatch,
+    #[error("list element types are not identical")]
+    MixedList,
     #[error("lists of lists are not supported")]
     ListOfLists,
     #[error("too many elements of a list in the patch have the same {0}: name each element once")]
@@ -46,12 +46,11 @@ impl From<Error> for ApiError {
             Error::BadDocument | Error::BadPrimitiveList | Error::BadRetainKeys | Error::BadElementOrder => {
                 ApiError::bad_request(error.to_string())
             }
-            Error::ListOfLists | Error::RetainKeysMismatch | Error::RepeatedKeys(_) => {
-                super::unprocessable(error.to_string())
-            }
+            Error::ListOfLists | Error::RepeatedKeys(_) => super::unprocessable(error.to_string()),
             // The stock server has no code for these: they surface as 500 without a reason.
             Error::NoMergeKey { .. }
             | Error::NoKeyDeclared(_)
+            | Error::MixedList
             | Error::MergeInList
             | Error::UnknownDirective { .. }
             | Error::OrderMismatch { .. } => ApiError::new(500, "", error.to_string(), None),
@@ -78,30 +77,14 @@ pub(super) fn directive(map: &Map<String, Value>) -> Result<Option<Directive>, E
     }
 }
 
-/// A part of a patch that meets nothing to merge with: without directives and nulls.
-/// None if the part itself asks to be deleted.
+/// A part of a patch that meets nothing to merge with. Objects with `$patch` are left out of it, whatever they ask for.
 pub(super) fn plain(value: Value) -> Option<Value> {
     match value {
+        Value::Object(members) if members.contains_key(PATCH) => None,
         Value::Object(members) => {
-            if members.get(PATCH).is_some_and(|word| word == "delete") {
-                return None;
-            }
-            let kept = members.into_iter().filter(|(key, value)| !is_directive(key) && !value.is_null());
-            Some(Value::Object(kept.filter_map(|(key, value)| Some((key, plain(value)?))).collect()))
+            Some(members.into_iter().filter_map(|(key, value)| Some((key, plain(value)?))).collect())
         }
-        Value::Array(items) => {
-            // An element that only says `$patch: replace` is about the list, not in it.
-            let kept = items.into_iter().filter(|item| !only_directive(item));
-            Some(Value::Array(kept.filter_map(plain).collect()))
-        }
+        Value::Array(items) => Some(items.into_iter().filter_map(plain).collect()),
         scalar => Some(scalar),
     }
-}
-
-fn only_directive(item: &Value) -> bool {
-    item.as_object().is_some_and(|map| map.len() == 1 && map.contains_key(PATCH))
-}
-
-fn is_directive(key: &str) -> bool {
-    key == PATCH || key == RETAIN_KEYS || key.starts_with(DELETE_FROM_LIST) || key.starts_with(ELEMENT_ORDER)
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::decoded;
+use super::{decoded, drop_nulls};
 use crate::error::ApiError;
 use crate::schema::Gvk;
 
@@ -14,8 +14,12 @@ pub fn merge<'k>(_kind: impl Into<Gvk<'k>>, old: &Value, patch: &[u8]) -> Result
     Ok(new)
 }
 
-fn merge_into(target: &mut Value, patch: Value) {
+fn merge_into(target: &mut Value, mut patch: Value) {
     let Value::Object(members) = patch else {
+        // kube-apiserver's library departs from the RFC: it also drops null members inside a list.
+        if !target.is_object() {
+            drop_nulls(&mut patch);
+        }
         *target = patch;
         return;
     };

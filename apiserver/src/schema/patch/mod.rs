@@ -41,6 +41,18 @@ fn decoded(patch: &[u8], go_type: &str, is_of_type: fn(&Value) -> bool) -> Resul
     Err(refused(format!("json: cannot unmarshal {word} into Go value of type {go_type}")))
 }
 
+/// Removes the members that are null, at any depth.
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(members) => {
+            members.retain(|_, member| !member.is_null());
+            members.values_mut().for_each(drop_nulls);
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
 /// 422 for a well-formed patch that cannot be applied; the reason travels as a cause.
 fn unprocessable(why: impl Into<String>) -> ApiError {
     let cause =

@@ -5,6 +5,7 @@
 //! `util/strategicpatch` (behaviour, not code).
 
 use std::collections::HashSet;
+use std::mem::discriminant;
 
 use serde_json::{Map, Value};
 
@@ -53,7 +54,7 @@ fn merge_map(
         }
         Some(Directive::Delete) => return Ok(Object::new()),
         Some(Directive::Merge) => {
-            patch.remove(PATCH);
+            return Err(Error::UnknownDirective { kind: "merge".into(), map: patch.into() });
         }
         None => {}
     }
@@ -78,13 +79,19 @@ fn merge_member(
     let current = old.remove(&key);
     let merged = match (current, value) {
         (_, Value::Null) => return Ok(()),
+        (Some(Value::Object(_)), value @ Value::Object(_)) if strategy(ty, &key).is_some_and(is_replace) => {
+            Some(value)
+        }
         (Some(Value::Object(current)), Value::Object(value)) => {
             Some(Value::Object(merge_map(current, value, ty.and_then(|ty| ty.member(&key)), work)?))
         }
         (Some(Value::Array(current)), Value::Array(value)) => {
             Some(Value::Array(merge_list_member(current, value, &key, ty, work)?))
         }
-        (_, value) => plain(value),
+        (_, mut value) => {
+            super::drop_nulls(&mut value);
+            plain(value)
+        }
     };
     if let Some(merged) = merged {
         old.insert(key, merged);
@@ -103,11 +110,12 @@ fn merge_list_member(
         Some(strategy) if strategy.merge => {
             merge_list(old, patch, strategy, key, element_type(ty, key), work)
         }
-        Some(_) | None => Ok(match plain(Value::Array(patch)) {
-            Some(Value::Array(items)) => items,
-            _ => Vec::new(),
-        }),
+        Some(_) | None => Ok(patch),
     }
+}
+
+fn is_replace(strategy: &PatchStrategy) -> bool {
+    !strategy.merge && !strategy.retain_keys
 }
 
 fn strategy<'s>(ty: Option<Typed<'s>>, key: &str) -> Option<&'s PatchStrategy> {
@@ -127,18 +135,24 @@ fn merge_list(
     element: Option<Typed<'_>>,
     work: &mut Remerged,
 ) -> Result<Vec<Value>, Error> {
-    if old.iter().chain(&patch).any(Value::is_array) {
+    let Some(first) = old.first().or(patch.first()) else { return Ok(old) };
+    if first.is_array() {
         return Err(Error::ListOfLists);
     }
-    if !old.iter().chain(&patch).any(Value::is_object) {
+    if old.iter().chain(&patch).any(|item| discriminant(item) != discriminant(first)) {
+        return Err(Error::MixedList);
+    }
+    if !first.is_object() {
         return Ok(merge_scalars(old, patch));
     }
     let key = strategy.key.as_deref().ok_or_else(|| Error::NoKeyDeclared(name.to_owned()))?;
     let by = Identity(Some(key));
-    let server = old.clone();
     let (kept, patch) = apply_element_directives(old, patch, key)?;
-    let wanted = patch.clone();
+    let (server, wanted) = (kept.clone(), patch.clone());
     let merged = merge_elements(kept, patch, key, element, work)?;
+    if let Some(keyless) = merged.iter().find(|item| item.get(key).is_none()) {
+        return Err(no_merge_key(keyless, key));
+    }
     Ok(arrange(merged, &wanted, &server, by))
 }
 
@@ -175,7 +189,7 @@ fn apply_element_directives(
     if !deleted.is_empty() {
         old.retain(|one| one.get(key).is_none_or(|value| !deleted.contains(&value.to_string())));
     }
-    if replace { Ok((Vec::new(), rest)) } else { Ok((old, rest)) }
+    if replace { Ok((rest, Vec::new())) } else { Ok((old, rest)) }
 }
 
 fn merge_elements(
@@ -205,10 +219,8 @@ fn merge_elements(
                 old[at] = Value::Object(merge_map(current, item, element, work)?);
             }
             None => {
-                if let Some(item) = plain(item) {
-                    places.add(&item, old.len());
-                    old.push(item);
-                }
+                places.add(&item, old.len());
+                old.push(item);
             }
         }
     }
@@ -234,7 +246,7 @@ fn retain_keys(old: &mut Object, patch: &mut Object) -> Result<(), Error> {
     let keys: HashSet<String> = serde_json::from_value(keys).map_err(|_| Error::BadRetainKeys)?;
     let mut set = patch.iter().filter(|(key, value)| !value.is_null() && !key.starts_with('$'));
     if set.any(|(key, _)| !keys.contains(key)) {
-        return Err(Error::RetainKeysMismatch);
+        return Err(Error::BadRetainKeys);
     }
     old.retain(|key, _| keys.contains(key));
     Ok(())

@@ -1,0 +1,66 @@
+//! The fields that a write can come to own. Parts that the server resets, such as the status in a write to the object itself,
+//! get no owner and cause no conflict.
+
+use super::set::Set;
+use crate::schema::{Gvk, Typed};
+
+type Paths = &'static [&'static [&'static str]];
+
+#[derive(Clone, Copy)]
+pub(super) enum Ownable {
+    AllBut(Paths),
+    /// `*` stands for any element of a list.
+    Only(Paths),
+}
+
+/// Kinds whose status writers cannot change the metadata. The same holds for custom kinds.
+const FIXED_METADATA: &[&str] = &[
+    "APIService",
+    "DeviceTaintRule",
+    "FlowSchema",
+    "PodGroup",
+    "PriorityLevelConfiguration",
+    "ResourceClaim",
+    "ResourcePoolStatusRequest",
+    "ServiceCIDR",
+    "StorageVersion",
+    "StorageVersionMigration",
+    "ValidatingAdmissionPolicy",
+    "VolumeAttachment",
+];
+
+const RESIZED: Paths = &[
+    &["spec", "containers", "*", "resources"],
+    &["spec", "containers", "*", "resizePolicy"],
+    &["spec", "initContainers", "*", "resources"],
+    &["spec", "initContainers", "*", "resizePolicy"],
+];
+
+impl Ownable {
+    pub(super) fn of(kind: Gvk<'_>, ty: Typed<'_>, subresource: &str) -> Ownable {
+        let has_status = ty.schemas.status_apart.unwrap_or_else(|| ty.field("status").is_some());
+        let is_custom = kind.custom.is_some();
+        Ownable::AllBut(match (if is_custom { "" } else { kind.kind }, subresource) {
+            ("Pod", "resize") => return Ownable::Only(RESIZED),
+            ("Pod", "ephemeralcontainers") => return Ownable::Only(&[&["spec", "ephemeralContainers"]]),
+            ("Pod", "status") => {
+                &[&["spec"], &["metadata", "deletionTimestamp"], &["metadata", "ownerReferences"]]
+            }
+            ("Deployment", "status") => &[&["spec"], &["metadata", "labels"]],
+            ("CertificateSigningRequest", "") => &[&["spec"], &["status"]],
+            ("CertificateSigningRequest", "status") => &[&["spec"], &["status", "conditions"]],
+            ("CertificateSigningRequest", "approval") => &[&["spec"], &["status", "certificate"]],
+            (name, "status") if is_custom || FIXED_METADATA.contains(&name) => &[&["spec"], &["metadata"]],
+            (_, "status") => &[&["spec"]],
+            (_, "" | "finalize") if has_status => &[&["status"]],
+            _ => &[],
+        })
+    }
+
+    pub(super) fn filter(self, set: &mut Set) {
+        match self {
+            Ownable::AllBut(paths) => paths.iter().for_each(|path| set.remove_below(path)),
+            Ownable::Only(patterns) => set.retain_along(patterns),
+        }
+    }
+}
