@@ -23,7 +23,7 @@
 - divergence: an API service for a version that the server answers itself
   matches: '^apiservices: spec\.service Forbidden is reported in excess .* this server answers the version itself$'
 - divergence: an update or apply that would create an object
-  matches: '^any: 403 instead of (4\d\d|500) [^|]* \| (apply|replace) [^|]*as=[^|]* \| .* \| 403 Forbidden: .* cannot (create|cr?e?a?t?$)'
+  matches: '^any: 403 instead of (4\d\d|500) [^|]* \| (apply|replace) [^|]*as=[^|]* \| .* \| 403 Forbidden: .* cannot create '
 - divergence: '`selfLink` and an invalid `resourceVersion` in the answer to a dry run'
   matches: '^any: metadata\.(selfLink|resourceVersion) is missing \| [^|]*dryRun=All'
 - divergence: '`deletionTimestamp` and its grace period in an update or apply that creates'
@@ -35,9 +35,22 @@
   matches: ' has another value \| [^|]* \| "(\+\d+|\d+\.|\d+E\d+)" \| "(\d+|\d+e\d+)"$'
   stops: true
 - divergence: times before the year 0
-  matches: '^any: (400|422|500) instead of \d+ .* \| \d+ .*parsing time \\?"9999-12-31T'
+  matches: ' \| (400|422|500) .*parsing time \\?"9999-12-31T'
 - divergence: a request that makes kube-apiserver panic
   matches: '^any: \d+ instead of 0 \(connection closed before message completed\)'
   stops: true
 - divergence: a number beyond 32 bits in an apply or a strategic merge patch
-  matches: '^any: 500 instead of .* \| apply.* cannot unmarshal number -?\d{10,} into '
+  matches: ' \| (apply|strategic-patch)[^|]* \| .* \| (422|500) .* cannot unmarshal number (-?\d{10,}|1e\+30) into Go (struct field|value)'
+- divergence: server-side apply of a custom resource's scale
+  matches: '^any: \d+ instead of 500 \(failed to create manager for existing\) \| apply /scale'
+  resources: [widgets]
+- divergence: a patch that empties
+  matches: '^any: 4(00|22) instead of 500 .* \| \w+-patch.* \| 500 InternalError: .*Object .apiVersion. is missing'
+  resources: [widgets]
+- divergence: '`managedFields` of an object with a list element that lacks its key'
+  matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)( [?a][^|]*)? \| absent \| '
+  resources: [serviceaccounts]
+  stops: true
+- divergence: the first write that changes nothing in a new Job
+  matches: 'metadata\.resourceVersion has another value \| [^|]* \| "<new>" \| "<same>"$'
+  resources: [jobs, persistentvolumeclaims]

@@ -24,6 +24,33 @@ const ANY_FINALIZERS: &[&str] = &[
     "node.k8s.io",
     "policy",
 ];
+/// Resources whose `generateName` need only start a path segment in an update. The same holds for custom resources.
+const ANY_PREFIX_IN_UPDATES: &[&str] = &[
+    "cronjobs",
+    "csidrivers",
+    "customresourcedefinitions",
+    "daemonsets",
+    "deployments",
+    "devicetaintrules",
+    "events",
+    "horizontalpodautoscalers",
+    "leasecandidates",
+    "leases",
+    "networkpolicies",
+    "podcertificaterequests",
+    "poddisruptionbudgets",
+    "podgroups",
+    "podtemplates",
+    "priorityclasses",
+    "replicasets",
+    "resourcepoolstatusrequests",
+    "resourcequotas",
+    "resourceslices",
+    "servicecidrs",
+    "services",
+    "storageversions",
+    "workloads",
+];
 const REVISION: &str = "deployment.kubernetes.io/revision";
 
 /// Needs `metadata.name` and `metadata.uid` set.
@@ -135,8 +162,14 @@ fn differs(new: &Value, old: &Value, has_status: bool) -> bool {
 
 /// Names, labels, annotations, owners and finalizers of an object that is about to be stored.
 pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
+    let takes_any_prefix =
+        kind.is("", "replicationcontrollers") || kind.is("resource.k8s.io", "deviceclasses");
+    metadata_errors(kind, object, takes_any_prefix)
+}
+
+fn metadata_errors(kind: &Kind, object: &Value, takes_any_prefix: bool) -> Errors {
     let mut errors = Vec::new();
-    validate_name(kind, object, &mut errors);
+    validate_name(kind, object, takes_any_prefix, &mut errors);
     validate_namespace(kind, object, &mut errors);
     not_negative(&object["metadata"], "metadata", "generation", &mut errors);
     labels(object, "/metadata/labels", "metadata.labels", &mut errors);
@@ -146,13 +179,16 @@ pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
     errors
 }
 
-fn validate_name(kind: &Kind, object: &Value, errors: &mut Errors) {
+fn validate_name(kind: &Kind, object: &Value, takes_any_prefix: bool, errors: &mut Errors) {
     let (name, prefix) = (text(object, "/metadata/name"), text(object, "/metadata/generateName"));
     if !prefix.is_empty() {
         // Some kinds take any path segment as a name. Dots alone are none, but can start one.
         let whole = format!("{prefix}a");
         let is_dots = matches!(prefix, "." | "..");
-        let mut complaints = as_prefix(if is_dots { &whole } else { prefix }, kind.hooks.name);
+        let mut complaints = match takes_any_prefix {
+            true => Vec::new(),
+            false => as_prefix(if is_dots { &whole } else { prefix }, kind.hooks.name),
+        };
         if complaints.is_empty() {
             complaints = names::path_segment(&whole);
         }
@@ -291,15 +327,20 @@ pub(super) fn validate_change(kind: &Kind, new: &Value, old: &Value) -> Errors {
 }
 
 /// `(new, old)`: identity never changes, and a deletion that began takes no new finalizers.
-pub(super) fn validate_metadata_update(kind: &Kind, new: &Value, old: &Value) -> Errors {
-    let mut errors = validate_metadata(kind, new);
+pub(super) fn validate_metadata_update(kind: &Kind, new: &Value, old: &Value, is_status: bool) -> Errors {
+    let takes_any_prefix = match is_status {
+        true => !kind.is("", "nodes") && !kind.is("certificates.k8s.io", "certificatesigningrequests"),
+        false => kind.custom.is_some() || ANY_PREFIX_IN_UPDATES.contains(&&*kind.plural),
+    };
+    let mut errors =
+        if takes_any_prefix { metadata_errors(kind, new, true) } else { validate_metadata(kind, new) };
     if !errors.is_empty() {
         ratchet(&mut errors, &validate_metadata(kind, old));
     }
     for pointer in ["/metadata/name", "/metadata/namespace", "/metadata/uid", "/metadata/creationTimestamp"] {
         immutable(new, old, pointer, &mut errors);
     }
-    if old.pointer("/metadata/deletionTimestamp").is_some() {
+    if old["metadata"]["deletionTimestamp"].is_string() {
         new_finalizers(new, old, &mut errors);
     }
     errors

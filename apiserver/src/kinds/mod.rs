@@ -409,7 +409,7 @@ impl Kind {
 
     /// `warnings` gets what is wrong, and tolerated since it was so before.
     pub fn validate_update(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
-        let mut errors = lifecycle::validate_metadata_update(self, new, old);
+        let mut errors = lifecycle::validate_metadata_update(self, new, old, false);
         errors.extend(lifecycle::validate_change(self, new, old));
         errors.extend(self.custom.iter().flat_map(|custom| custom.validate(new, Some(old), warnings)));
         errors
@@ -417,14 +417,14 @@ impl Kind {
 
     /// As for an update.
     pub fn validate_status(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
-        let mut errors = lifecycle::validate_metadata_update(self, new, old);
+        let mut errors = lifecycle::validate_metadata_update(self, new, old, true);
         errors.extend((self.hooks.validate_status)(new, old));
         errors.extend(self.custom.iter().flat_map(|custom| custom.validate_status(new, old, warnings)));
         errors
     }
 
     pub fn validate_part(&self, part: &Part, new: &Value, old: &Value) -> Vec<FieldError> {
-        let mut errors = lifecycle::validate_metadata_update(self, new, old);
+        let mut errors = lifecycle::validate_metadata_update(self, new, old, false);
         errors.extend((part.validate)(new, old));
         errors
     }

@@ -308,7 +308,7 @@ pub fn nothing_left_to_wait_for(object: &Value) -> bool {
 }
 
 /// Namespaces also wait for `spec.finalizers`.
-fn namespace_holds(object: &Value) -> bool {
+pub(crate) fn namespace_holds(object: &Value) -> bool {
     object["kind"] == "Namespace"
         && object["apiVersion"] == "v1"
         && object["spec"]["finalizers"].as_array().is_some_and(|list| !list.is_empty())

@@ -55,7 +55,7 @@ impl<'s> Walk<'s> {
             (Type::Any, node) => Some(node.into_value()),
             (_, Node::Null) => None,
             (Type::Scalar(kind), node) => match scalar::read(node, kind) {
-                Ok(value) => Some(value).filter(|value| !value.is_null()),
+                Ok(value) => Some(value),
                 Err(refusal) => {
                     self.refuse(refusal);
                     None
@@ -98,7 +98,8 @@ impl<'s> Walk<'s> {
                         Some(alternative) => self.nested_schema(node, alternative, ty),
                         None => self.value(node, ty.with(field.ty)),
                     };
-                    match value {
+                    // Go's zero time reads as null, which differs from no time only behind a pointer.
+                    match value.filter(|value| !value.is_null() || (field.keeps_zero && !field.required)) {
                         Some(value) => object.insert(key, value),
                         None => object.remove(&key),
                     };

@@ -78,6 +78,9 @@ fn decoded(
     })?;
     let node = as_object(node, body).map_err(|error| unrecognized(wanted, &no_version(&error), body))?;
     let words = type_words(&node).map_err(|error| unrecognized(wanted, &error, body))?;
+    if wanted.custom.is_some() && words.kind.is_empty() {
+        return Err(unrecognized(wanted, "Object 'Kind' is missing", body));
+    }
     let found = found_kind(wanted, &words).map_err(|error| unrecognized(wanted, &error, body))?;
     require_kind(wanted, found)?;
     checked(node, wanted, validation).map_err(|error| cannot_handle(found, wanted, &error))
@@ -216,11 +219,14 @@ fn type_words(node: &Node) -> Result<TypeWords, String> {
     Ok(TypeWords { api_version: word("apiVersion")?, kind: word("kind")? })
 }
 
-/// What the body says it is; what it leaves out is what the path says.
+/// What the body says it is; what a built-in kind leaves out is what the path says.
 fn found_kind<'a>(wanted: Gvk<'a>, words: &'a TypeWords) -> Result<Gvk<'a>, String> {
     let mut found = Gvk::parse(&words.api_version, &words.kind)
         .ok_or_else(|| format!("unexpected GroupVersion string: {}", words.api_version))?;
-    if found.version.is_empty() && (found.group.is_empty() || found.group == wanted.group) {
+    if wanted.custom.is_none()
+        && found.version.is_empty()
+        && (found.group.is_empty() || found.group == wanted.group)
+    {
         (found.group, found.version) = (wanted.group, wanted.version);
     }
     if words.kind.is_empty() {

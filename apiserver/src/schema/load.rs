@@ -137,6 +137,13 @@ fn add_field_fact(schemas: &mut Schemas, owner: StructId, at: usize, fact: &'sta
         (("patch", strategy), _) => field.patch = Some(parse_patch(strategy)),
         (("list", merge), Type::List(id)) => schemas.lists[id.0 as usize].merge = parse_list(merge),
         (("map", "atomic"), Type::Map(id)) => schemas.maps[id.0 as usize].atomic = true,
+        (("map", "granular"), Type::Struct(id)) => {
+            let Struct { name, fields, .. } = schemas.struct_(id);
+            let copy = Struct { name: name.clone(), fields: fields.clone(), atomic: false, rest: None };
+            schemas.structs[owner.0 as usize].fields[at].ty =
+                Type::Struct(StructId(schemas.structs.len() as u32));
+            schemas.structs.push(copy);
+        }
         (other, _) => panic!("merge_facts.txt: {other:?} does not fit {}", field.name),
     }
 }

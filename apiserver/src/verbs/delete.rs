@@ -15,7 +15,7 @@ use crate::cache::{CachedObject, encode};
 use crate::error::{ApiError, FieldError, GroupKind};
 use crate::limits;
 use crate::pipeline::base::Base;
-use crate::pipeline::change::nothing_left_to_wait_for;
+use crate::pipeline::change::{namespace_holds, nothing_left_to_wait_for};
 use crate::pipeline::{Api, Target, Writer, meta, versions};
 use crate::storage::{Claims, Guard, StoreError};
 
@@ -166,8 +166,8 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
     let is_deleting = meta::is_deleting(old);
     let is_definition = hub.is("apiextensions.k8s.io", "customresourcedefinitions");
     let keeps_grace = current.is_some_and(|current| current > 0 && current <= grace_seconds);
-    // The first delete of a definition ignores the policy, and so does one that leaves a grace period as it is.
-    let ignores_policy = if is_deleting { keeps_grace } else { is_definition };
+    // The policy is ignored by the first delete of a definition, and by a later one of an object that waits for something else.
+    let ignores_policy = if is_deleting { keeps_grace || namespace_holds(old) } else { is_definition };
     if !ignores_policy {
         settle_finalizers(target, options, &mut new);
     }
@@ -213,6 +213,8 @@ fn settle_finalizers(target: &Target, options: &DeleteOptions, object: &mut Valu
         .unwrap_or_default();
     let (foreground, orphan) = match options.policy() {
         Some("Foreground") => (true, false),
+        // kube-apiserver reads this deprecated option differently for namespaces.
+        _ if options.orphan_dependents == Some(false) && namespace_holds(object) => (true, false),
         Some("Orphan") => (false, true),
         Some(_) => (false, false),
         None if had.iter().any(|name| name == FOREGROUND) => (true, false),

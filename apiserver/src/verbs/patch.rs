@@ -74,7 +74,7 @@ fn patched(
     let mut served = old.clone();
     kind.from_hub(&mut served);
     let raw = apply_to(kind, patch, &served)?;
-    refuse_another_type(patch, &raw, &served)?;
+    refuse_another_type(patch, &raw, &served, kind.custom.is_some())?;
     let (mut new, warnings) = body::recheck(kind, raw, patch.validation)?;
     finish(target, &mut new, base)?;
     Ok((new, warnings))
@@ -107,6 +107,7 @@ pub(super) fn refuse_another_type(
     patch: &Patch<'_>,
     patched: &Value,
     served: &Value,
+    needs_kind: bool,
 ) -> Result<(), ApiError> {
     if patch.patch_type == PatchType::Strategic {
         return Ok(());
@@ -116,7 +117,8 @@ pub(super) fn refuse_another_type(
     if has_no_version && patch.validation != FieldValidation::Strict {
         return Err(ApiError::bad_request("the patched object has no apiVersion"));
     }
-    let checked: &[&str] = if is_unset("kind") { &["apiVersion"] } else { &["apiVersion", "kind"] };
+    let checked: &[&str] =
+        if is_unset("kind") && !needs_kind { &["apiVersion"] } else { &["apiVersion", "kind"] };
     let Some(member) = checked.iter().find(|member| patched[**member] != served[**member]) else {
         return Ok(());
     };

@@ -55,7 +55,7 @@ pub async fn patch(
             PatchType::Merge => patches::merge(SCALE, present, patch.body)?,
             PatchType::Strategic => patches::strategic(SCALE, present, patch.body)?,
         };
-        refuse_another_type(patch, &patched, present)?;
+        refuse_another_type(patch, &patched, present, false)?;
         let decoded = decode::patched(SCALE, patched, patch.validation)?;
         decoded.warnings.iter().for_each(|text| writer.warnings.add(text));
         Ok(tracked(target, writer, present, decoded.object))

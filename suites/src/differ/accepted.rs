@@ -20,6 +20,9 @@ pub(super) struct Entry {
     pub divergence: String,
     /// A pattern for the text `CAUSE | REQUEST | UPSTREAM | BALSA`.
     matches: String,
+    /// The resources to which the entry applies; empty for all.
+    #[serde(default)]
+    resources: Vec<String>,
     /// The servers now hold different objects, so the rest of the script is not compared.
     #[serde(default)]
     pub stops: bool,
@@ -35,7 +38,7 @@ impl Accepted {
     }
 
     /// The entry that explains the difference.
-    pub fn entry(&self, step: &Step, difference: &Difference) -> Option<&Entry> {
+    pub fn entry(&self, resource: &str, step: &Step, difference: &Difference) -> Option<&Entry> {
         let text = format!(
             "{} | {} | {} | {}",
             difference.cause,
@@ -43,7 +46,12 @@ impl Accepted {
             difference.upstream,
             difference.balsa
         );
-        self.0.iter().find(|(_, pattern)| pattern.is_match(&text)).map(|(entry, _)| entry)
+        let applies =
+            |entry: &Entry| entry.resources.is_empty() || entry.resources.iter().any(|name| name == resource);
+        self.0
+            .iter()
+            .find(|(entry, pattern)| applies(entry) && pattern.is_match(&text))
+            .map(|(entry, _)| entry)
     }
 }
 

@@ -65,10 +65,10 @@ pub(super) fn compare(
             let difference = Difference {
                 step: at,
                 cause,
-                upstream: quote(&finding.upstream),
-                balsa: quote(&finding.balsa),
+                upstream: one_line(&finding.upstream),
+                balsa: one_line(&finding.balsa),
             };
-            match accepted.entry(step, &difference) {
+            match accepted.entry(script.resource(), step, &difference) {
                 Some(entry) => {
                     comparison.accepted.insert(entry.divergence.clone());
                     if entry.stops {
@@ -107,7 +107,11 @@ impl Comparison {
 
 /// Shortens a text to one line of a report.
 pub(super) fn quote(text: &str) -> String {
-    text.chars().take(limits::QUOTED_CHARACTERS).map(|c| if c.is_control() { ' ' } else { c }).collect()
+    one_line(text).chars().take(limits::QUOTED_CHARACTERS).collect()
+}
+
+fn one_line(text: &str) -> String {
+    text.replace(char::is_control, " ")
 }
 
 fn successes(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
@@ -227,12 +231,14 @@ fn cause(resource: &str, finding: &Finding, is_protobuf: bool) -> String {
     let in_template = field.split_once("template.spec.").filter(|_| resource != "resourceclaimtemplates");
     let in_pod =
         in_template.map(|(_, rest)| rest).or(field.strip_prefix("spec.").filter(|_| resource == "pods"));
+    // Each kind has its own reasons to store an unchanged object again.
+    let is_own_revision = field == "metadata.resourceVersion" && problem == "has another value";
     match in_pod {
         _ if field.is_empty() => format!("any: {problem}"),
         _ if matches!(&*field, "patch" | "dryRun" | "propagationPolicy") => format!("any: {field} {problem}"),
         _ if is_protobuf => format!("{resource}: protobuf field {field} {problem}"),
         Some(rest) if !field.starts_with("metadata") => format!("pod spec: {rest} {problem}"),
-        _ if field.starts_with("metadata") && !field.contains("fieldsV1") => {
+        _ if field.starts_with("metadata") && !field.contains("fieldsV1") && !is_own_revision => {
             format!("any: {field} {problem}")
         }
         _ => format!("{resource}: {field} {problem}"),

@@ -79,6 +79,7 @@ impl Cause {
 
 pub(super) fn describe(script: &Script, difference: &Difference) -> String {
     let Difference { step, cause, upstream, balsa } = difference;
+    let (upstream, balsa) = (quote(upstream), quote(balsa));
     let request = &script.steps[*step];
     let request =
         format!("{} of {}: {} {}", step + 1, script.resource(), request.head(), quote(&request.change));

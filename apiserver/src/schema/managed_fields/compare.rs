@@ -81,7 +81,7 @@ fn add_embedded(object: &mut Map<String, Value>, ty: Typed<'_>) {
             Type::List(_) | Type::Map(_) if field.keeps_zero => Value::Null,
             // Go writes null for a time that is unset and no pointer.
             Type::Scalar(Scalar::Time | Scalar::MicroTime)
-                if !field.keeps_zero && field.name != "creationTimestamp" =>
+                if (field.required || !field.keeps_zero) && field.name != "creationTimestamp" =>
             {
                 Value::Null
             }

@@ -4,13 +4,9 @@
 use super::set::Set;
 use crate::schema::{Gvk, Typed};
 
-type Paths = &'static [&'static [&'static str]];
-
 #[derive(Clone, Copy)]
-pub(super) enum Ownable {
-    AllBut(Paths),
-    /// `*` stands for any element of a list.
-    Only(Paths),
+pub(super) struct Ownable {
+    excluded: &'static [&'static [&'static str]],
 }
 
 /// Kinds whose status writers cannot change the metadata. The same holds for custom kinds.
@@ -29,20 +25,11 @@ const FIXED_METADATA: &[&str] = &[
     "VolumeAttachment",
 ];
 
-const RESIZED: Paths = &[
-    &["spec", "containers", "*", "resources"],
-    &["spec", "containers", "*", "resizePolicy"],
-    &["spec", "initContainers", "*", "resources"],
-    &["spec", "initContainers", "*", "resizePolicy"],
-];
-
 impl Ownable {
     pub(super) fn of(kind: Gvk<'_>, ty: Typed<'_>, subresource: &str) -> Ownable {
         let has_status = ty.schemas.status_apart.unwrap_or_else(|| ty.field("status").is_some());
         let is_custom = kind.custom.is_some();
-        Ownable::AllBut(match (if is_custom { "" } else { kind.kind }, subresource) {
-            ("Pod", "resize") => return Ownable::Only(RESIZED),
-            ("Pod", "ephemeralcontainers") => return Ownable::Only(&[&["spec", "ephemeralContainers"]]),
+        let excluded: &[&[&str]] = match (if is_custom { "" } else { kind.kind }, subresource) {
             ("Pod", "status") => {
                 &[&["spec"], &["metadata", "deletionTimestamp"], &["metadata", "ownerReferences"]]
             }
@@ -54,13 +41,11 @@ impl Ownable {
             (_, "status") => &[&["spec"]],
             (_, "" | "finalize") if has_status => &[&["status"]],
             _ => &[],
-        })
+        };
+        Ownable { excluded }
     }
 
     pub(super) fn filter(self, set: &mut Set) {
-        match self {
-            Ownable::AllBut(paths) => paths.iter().for_each(|path| set.remove_below(path)),
-            Ownable::Only(patterns) => set.retain_along(patterns),
-        }
+        self.excluded.iter().for_each(|path| set.remove_below(path));
     }
 }

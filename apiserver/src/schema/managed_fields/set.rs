@@ -103,20 +103,6 @@ impl Set {
         }
     }
 
-    /// Keeps the paths on the way to the end of a pattern, and everything below that. `*` matches any step.
-    pub(super) fn retain_along(&mut self, patterns: &[&[&str]]) {
-        if patterns.iter().any(|pattern| pattern.is_empty()) {
-            return;
-        }
-        let starts = |pattern: &[&str], step: &Step| pattern[0] == "*" || *step == Step::field(pattern[0]);
-        self.members.retain(|step| patterns.iter().any(|pattern| starts(pattern, step)));
-        self.children.retain(|step, below| {
-            let matching = patterns.iter().filter(|pattern| starts(pattern, step));
-            below.retain_along(&matching.map(|pattern| &pattern[1..]).collect::<Vec<_>>());
-            !below.is_empty()
-        });
-    }
-
     /// The number of paths.
     pub(super) fn len(&self) -> usize {
         self.members.len() + self.children.values().map(Set::len).sum::<usize>()
