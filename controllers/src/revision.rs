@@ -87,7 +87,8 @@ impl<'s, K: Revised> History<'s, K> {
 
     /// Deletes the oldest revisions above the limit that nobody uses any more.
     pub fn prune(&self, is_used: impl Fn(&ControllerRevision) -> bool) -> Vec<Action> {
-        let limit = usize::try_from(self.set.history_limit().unwrap_or(10)).unwrap_or(0);
+        // A negative limit keeps all revisions.
+        let limit = usize::try_from(self.set.history_limit().unwrap_or(10)).unwrap_or(usize::MAX);
         let idle: Vec<_> = self.revisions.iter().filter(|revision| !is_used(revision)).collect();
         let surplus = idle.len().saturating_sub(limit);
         idle.into_iter().take(surplus).map(|revision| Action::delete(&**revision)).collect()

@@ -1,7 +1,5 @@
 # Deliberate differences. `divergence` is the start of a row of docs/divergence.md, which a test checks.
 # `matches` is a regular expression for the text `CAUSE | REQUEST | UPSTREAM | BALSA`. REQUEST is without its body.
-- divergence: EndpointSlice ports outside
-  matches: '^(endpointslices: ports\[\]\.port|statefulsets: spec\.revisionHistoryLimit) Invalid is (refused|reported in excess) '
 - divergence: a time, list or struct without a value
   matches: ' is missing \| [^|]* \| null \| absent$'
 - divergence: a JSON patch that cannot be applied
@@ -54,3 +52,22 @@
 - divergence: the first write that changes nothing in a new Job
   matches: 'metadata\.resourceVersion has another value \| [^|]* \| "<new>" \| "<same>"$'
   resources: [jobs, persistentvolumeclaims]
+  matches: '^any: 500 instead of .* \| apply.* cannot unmarshal number -?\d{10,} into '
+- divergence: a `nodePort` on a Service of type `ExternalName`
+  matches: '^services: spec\.ports\[\]\.nodePort Forbidden is (refused|reported in excess) .* is ''ExternalName''$'
+- divergence: an invalid binding, a `resourceVersion` that is no number
+  matches: '^any: 422 instead of 500 .* \| 500 : \[?metadata\.(labels|annotations): .* \| 422 Invalid: Binding '
+- divergence: a Service's `healthCheckNodePort` that is taken
+  matches: '^any: 422 instead of 500 .* \| 500 [^|]*(failed to allocate requested HealthCheck NodePort|: duplicate nodePort: )'
+- divergence: a Service's `healthCheckNodePort` that is taken
+  matches: '^any: 4(03|22) instead of 500 .* \| 500 : (resource name may not be empty|invalid resource name) ?.* \| 4\d\d \w+: (pods|Pod) '
+- divergence: a PersistentVolume with `flexVolume`
+  matches: '^persistentvolumes: spec\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
+- divergence: an empty list or map where the API tells it
+  matches: '^horizontalpodautoscalers: spec\.behavior\.scale(Up|Down)\.policies Required is accepted '
+- divergence: '`status.qosClass` of a new pod'
+  matches: '^pods: status\.qosClass has another value \| (create|apply)'
+  stops: true
+- divergence: '`maxUnavailable` of a StatefulSet'
+  matches: '^statefulsets: spec\.updateStrategy\.rollingUpdate\.maxUnavailable (is extra|Invalid is (refused|reported in excess)) '
+  stops: true

@@ -63,8 +63,7 @@ fn new_pod(ctx: &AdmissionContext<'_>, pod: &mut Value) -> Result<(), ApiError> 
     if let Some(given) = int(pod, "/spec/priority").filter(|given| *given != class.value) {
         return Err(refused("integer value of priority", &given.to_string(), &class.value.to_string()));
     }
-    let given = text(pod, "/spec/preemptionPolicy");
-    if !given.is_empty() && given != class.preemption {
+    if let Some(given) = pod["spec"]["preemptionPolicy"].as_str().filter(|given| *given != class.preemption) {
         return Err(refused("string value of PreemptionPolicy", given, &class.preemption));
     }
     let spec = child(pod, "spec");

@@ -38,19 +38,24 @@ pub(super) fn allocate(
         claims.release.extend(before.iter().map(|address| allocator.address_key(address)));
         return Ok(());
     }
-    if let Some(old) = old {
-        if is_unchanged(service, old) {
-            return Ok(());
-        }
-        // The pipeline validates an update only after allocation.
-        let errors = [cluster_ips::validate(service), cluster_ips::validate_update(service, old)].concat();
-        if !errors.is_empty() {
-            return Err(Refusal::Fields(errors));
-        }
+    if old.is_some_and(|old| is_unchanged(service, old)) {
+        return Ok(());
+    }
+    // As upstream, allocation comes before the validation of the other fields.
+    let mut errors = cluster_ips::validate(service);
+    if errors.is_empty() {
+        errors.extend(old.iter().flat_map(|old| cluster_ips::validate_release(service, old)));
+    }
+    if !errors.is_empty() {
+        return Err(Refusal::Fields(errors));
     }
     let configured: Vec<_> =
         allocator.config.service_ranges.iter().map(|range| family_of(range.addr())).collect();
-    let families = families::settle(service, &configured).map_err(Refusal::Field)?;
+    let families = families::settle(service, &configured).map_err(Refusal::Fields)?;
+    // Validation refuses a changed address.
+    if old.is_some_and(|old| !cluster_ips::validate_update(service, old).is_empty()) {
+        return Ok(());
+    }
     if text(service, "/spec/clusterIP") == "None" {
         set(child(service, "spec"), "clusterIPs", json!(["None"]));
         return Ok(());

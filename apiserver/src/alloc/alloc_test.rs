@@ -155,6 +155,9 @@ fn write(allocator: &Allocator, specs: &str) -> String {
             Ok(claims) => (claims.take.len(), claims.release.len()),
             Err(error) => return error,
         };
+        if let Some(error) = old.iter().flat_map(|old| (kind.hooks.validate_update)(&new, old)).next() {
+            return error.to_string();
+        }
         let fields =
             ["ipFamilyPolicy", "ipFamilies", "clusterIPs"].map(|field| new["spec"][field].to_string());
         outcome = format!("{} +{taken} -{released}", fields.join(" ").replace('"', ""));
@@ -177,11 +180,16 @@ fn families_follow_the_policy_and_the_cluster() {
         (BOTH, "PREFER > clusterIPs: [10.96.0.2]", "to release the secondary cluster IP"),
         (BOTH, "PREFER > clusterIPs: [10.96.0.2, 'fd00::2']", "may not change once set"),
         (BOTH, " > clusterIP: 10.96.0.3, clusterIPs: [10.96.0.2]", "may not change once set"),
+        (BOTH, "clusterIPs: [10.96.0.2]", "must be empty when `clusterIP` is not specified"),
         (BOTH, " > clusterIP: None", "may not change once set"),
         (BOTH, " > ipFamilies: [IPv6]", "expected an IPv6 value as indicated by `ipFamilies[0]`"),
         (BOTH, "ipFamilies: [IPv4, IPv6]", "when multiple IP families are specified"),
         (BOTH, "PREFER, ipFamilies: [IPv4, IPv4]", "Duplicate value: \"IPv4\""),
-        (BOTH, "PREFER, clusterIPs: [10.96.0.2, 10.96.0.3]", "one IP for each IP family"),
+        (
+            BOTH,
+            "PREFER, clusterIP: 10.96.0.2, clusterIPs: [10.96.0.2, 10.96.0.3]",
+            "one IP for each IP family",
+        ),
         (ONE, "PREFER", "PreferDualStack [IPv4] [10.96.0.2] +1 -0"),
         (ONE, "ipFamilyPolicy: RequireDualStack", "not configured for dual-stack services"),
         (ONE, "clusterIP: 'fd00::1'", "IPv6 is not configured on this cluster"),

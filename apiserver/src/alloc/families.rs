@@ -4,14 +4,15 @@ use serde_json::{Value, json};
 
 use super::address::held;
 use crate::error::FieldError;
+use crate::kinds::check::Errors;
 use crate::kinds::cluster_ips::{FAMILIES, SINGLE_STACK, family_of};
 use crate::kinds::walk::{child, entries, items, set, text};
 
+const POLICY: &str = "spec.ipFamilyPolicy";
+const MISSING: &str = "not configured on this cluster";
+
 /// Returns the families in the order of the addresses. The service is valid; `configured` has the primary family first.
-pub(super) fn settle(
-    service: &mut Value,
-    configured: &[&'static str],
-) -> Result<Vec<&'static str>, FieldError> {
+pub(super) fn settle(service: &mut Value, configured: &[&'static str]) -> Result<Vec<&'static str>, Errors> {
     // Such a service has neither addresses nor pods, so its endpoints may be of any family.
     let is_manual =
         text(service, "/spec/clusterIP") == "None" && entries(service, "/spec/selector").next().is_none();
@@ -22,10 +23,8 @@ pub(super) fn settle(
         given => given,
     }
     .to_owned();
-    if let Some(detail) = objection(&policy, service, available) {
-        return Err(FieldError::invalid("spec.ipFamilyPolicy", policy, detail));
-    }
-    let mut families = asked(service, available)?;
+    let mut families = asked(service, &policy, available)?;
+    require_available(&policy, &families, available)?;
     if families.is_empty() {
         families.extend(configured.first());
     }
@@ -39,35 +38,41 @@ pub(super) fn settle(
     Ok(families)
 }
 
-fn objection(policy: &str, service: &Value, available: &[&str]) -> Option<String> {
-    let doubled = match policy {
-        "RequireDualStack" if available.len() < 2 => {
-            return Some("this cluster is not configured for dual-stack services".to_owned());
+/// Returns the families that the service names, and then those of its further addresses.
+fn asked(service: &Value, policy: &str, available: &[&str]) -> Result<Vec<&'static str>, Errors> {
+    let mut errors = Errors::new();
+    for (list, noun) in [("/spec/clusterIPs", "cluster IPs"), ("/spec/ipFamilies", "IP families")] {
+        if policy == SINGLE_STACK && items(service, list).len() > 1 {
+            let detail =
+                format!("must be 'RequireDualStack' or 'PreferDualStack' when multiple {noun} are specified");
+            errors.push(FieldError::invalid(POLICY, policy, detail));
         }
-        SINGLE_STACK if items(service, "/spec/clusterIPs").len() > 1 => "cluster IPs",
-        SINGLE_STACK if items(service, "/spec/ipFamilies").len() > 1 => "IP families",
-        _ => return None,
-    };
-    Some(format!("must be 'RequireDualStack' or 'PreferDualStack' when multiple {doubled} are specified"))
-}
-
-/// The families that the service names, and then those of its further addresses.
-fn asked(service: &Value, available: &[&'static str]) -> Result<Vec<&'static str>, FieldError> {
-    const MISSING: &str = "not configured on this cluster";
-    let mut families = Vec::new();
-    for (index, named) in items(service, "/spec/ipFamilies").iter().enumerate() {
-        let known = available.iter().copied().find(|family| named == family);
-        families.push(known.ok_or_else(|| {
-            FieldError::invalid(format!("spec.ipFamilies[{index}]"), named.clone(), MISSING)
-        })?);
     }
+    let named = items(service, "/spec/ipFamilies").iter();
+    let mut families: Vec<_> =
+        named.filter_map(|named| FAMILIES.into_iter().find(|family| named == family)).collect();
     let addresses = held(service);
     for family in addresses.iter().skip(families.len()).filter_map(|text| text.parse().ok()).map(family_of) {
         if !available.contains(&family) {
             let field = format!("spec.clusterIPs[{}]", families.len());
-            return Err(FieldError::invalid(field, json!(addresses), format!("{family} is {MISSING}")));
+            errors.push(FieldError::invalid(field, json!(addresses), format!("{family} is {MISSING}")));
         }
         families.push(family);
     }
-    Ok(families)
+    if errors.is_empty() { Ok(families) } else { Err(errors) }
+}
+
+fn require_available(policy: &str, families: &[&str], available: &[&str]) -> Result<(), Errors> {
+    let mut errors = Errors::new();
+    if policy == "RequireDualStack" && available.len() < 2 {
+        errors.push(FieldError::invalid(
+            POLICY,
+            policy,
+            "this cluster is not configured for dual-stack services",
+        ));
+    }
+    for (index, family) in families.iter().enumerate().filter(|(_, family)| !available.contains(family)) {
+        errors.push(FieldError::invalid(format!("spec.ipFamilies[{index}]"), *family, MISSING));
+    }
+    if errors.is_empty() { Ok(()) } else { Err(errors) }
 }

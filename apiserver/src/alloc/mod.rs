@@ -79,6 +79,22 @@ impl Allocator {
         }
     }
 
+    /// Upstream allocates before it validates. So a new service that is invalid gets the errors of the allocation instead, or
+    /// else those that it has with its addresses and ports.
+    pub(crate) fn revise_errors(
+        &self,
+        kind: &Kind,
+        object: &Value,
+        errors: &mut Vec<FieldError>,
+    ) -> Result<(), ApiError> {
+        if is_service(kind) && !errors.is_empty() {
+            let mut completed = object.clone();
+            self.allocate(kind, &mut completed, None)?;
+            *errors = kind.validate(&completed);
+        }
+        Ok(())
+    }
+
     /// What goes with the object when it is removed.
     pub fn release(&self, kind: &Kind, object: &Value) -> Claims {
         if !is_service(kind) {

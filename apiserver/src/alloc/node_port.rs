@@ -8,16 +8,18 @@ use super::holdings::{Held, Holdings};
 use super::pool::Bands;
 use super::{Allocator, Refusal, owner_of};
 use crate::error::FieldError;
-use crate::kinds::service::has_node_ports;
-use crate::kinds::walk::{int, items, set, text};
+use crate::kinds::load_balancer::has_health_check;
+use crate::kinds::service::{has_node_ports, may_have_node_ports};
+use crate::kinds::walk::{int, items, set};
 use crate::storage::Claims;
 
+const HEALTH_PORT: &str = "/spec/healthCheckNodePort";
 const TAKEN: &str = "provided port is already allocated";
 
 /// The ports that a service holds claims on.
 pub(super) fn held(service: &Value) -> BTreeSet<u16> {
     let listed = items(service, "/spec/ports").iter().filter_map(|port| int(port, "/nodePort"));
-    let health = int(service, "/spec/healthCheckNodePort");
+    let health = int(service, HEALTH_PORT);
     listed
         .chain(health)
         .filter(|number| *number != 0)
@@ -33,9 +35,13 @@ pub(super) fn allocate(
 ) -> Result<(), Refusal> {
     let before = old.map(held).unwrap_or_default();
     let mut after = BTreeSet::new();
-    if has_node_ports(service) || !held(service).is_empty() {
+    if may_have_node_ports(service) {
         let used = &allocator.holdings();
-        after = Choice { allocator, before: &before, used, mine: BTreeMap::new() }.fill(service)?;
+        after = Choice { allocator, before: &before, used, is_new: old.is_none(), mine: BTreeMap::new() }
+            .fill(service, old)?;
+    } else {
+        // Validation refuses new node ports here. An earlier release may have stored some.
+        after.extend(held(service).intersection(&before));
     }
     let owner = owner_of(service);
     claims.take.extend(after.difference(&before).map(|port| (allocator.port_key(*port), owner.clone())));
@@ -48,63 +54,81 @@ struct Choice<'a> {
     before: &'a BTreeSet<u16>,
     /// By any service, this one's old self included.
     used: &'a Holdings,
-    /// Node port to the protocols that share it: TCP and UDP may, twice TCP may not.
-    mine: BTreeMap<u16, BTreeSet<String>>,
+    is_new: bool,
+    /// The node ports that are taken so far, each with the first port of the service that has it.
+    mine: BTreeMap<u16, i64>,
 }
 
 impl Choice<'_> {
-    fn fill(mut self, service: &mut Value) -> Result<BTreeSet<u16>, Refusal> {
-        let wants_ports = has_node_ports(service);
-        let wants_health = text(service, "/spec/type") == "LoadBalancer"
-            && text(service, "/spec/externalTrafficPolicy") == "Local"
-            && int(service, "/spec/healthCheckNodePort").unwrap_or(0) == 0;
-        let ports = service.pointer_mut("/spec/ports").and_then(Value::as_array_mut);
-        let mut ports: Vec<&mut Value> = ports.into_iter().flatten().collect();
-        // Those that name their port come first, so that a free choice cannot take it from them.
-        for (index, port) in ports.iter().enumerate() {
-            if let Some(number) = int(port, "/nodePort").filter(|number| *number != 0) {
-                self.take_fixed(index, number, text(port, "/protocol"))?;
+    fn fill(mut self, service: &mut Value, old: Option<&Value>) -> Result<BTreeSet<u16>, Refusal> {
+        self.fill_ports(service)?;
+        if has_health_check(service) {
+            match int(service, HEALTH_PORT) {
+                None => {
+                    let number = self.take_free(0)?;
+                    set(&mut service["spec"], "healthCheckNodePort", number);
+                }
+                // Validation refuses a change.
+                Some(_) if old.is_some_and(has_health_check) => {}
+                Some(number) => self.take_fixed("spec.healthCheckNodePort".to_owned(), number, 0)?,
             }
         }
-        for port in ports.iter_mut().filter(|_| wants_ports) {
-            if int(port, "/nodePort").unwrap_or(0) == 0 {
-                let number = self.take_free(text(port, "/protocol"))?;
-                set(port, "nodePort", number);
-            }
-        }
-        if wants_health {
-            let number = self.take_free("health")?;
-            set(&mut service["spec"], "healthCheckNodePort", number);
-        }
-        let health = held(service);
-        Ok(self.mine.into_keys().chain(health).collect())
+        Ok(held(service))
     }
 
-    fn take_fixed(&mut self, index: usize, number: i64, protocol: &str) -> Result<(), Refusal> {
-        let field = format!("spec.ports[{index}].nodePort");
+    /// In a new service, entries with the same `port` share a node port, such as those of DNS for TCP and UDP.
+    fn fill_ports(&mut self, service: &mut Value) -> Result<(), Refusal> {
+        let wants_ports = has_node_ports(service);
+        let entries = service.pointer_mut("/spec/ports").and_then(Value::as_array_mut);
+        let mut entries: Vec<&mut Value> = entries.into_iter().flatten().collect();
+        let mut shared = BTreeMap::new();
+        // Entries that name their node port come first, so that a free choice cannot take it from them.
+        for (index, entry) in entries.iter().enumerate() {
+            let port = int(entry, "/port").unwrap_or(0);
+            if let Some(number) = int(entry, "/nodePort").filter(|number| *number != 0) {
+                self.take_fixed(format!("spec.ports[{index}].nodePort"), number, port)?;
+                shared.entry(port).or_insert(number);
+            }
+        }
+        for entry in
+            entries.iter_mut().filter(|entry| wants_ports && int(entry, "/nodePort").unwrap_or(0) == 0)
+        {
+            let port = int(entry, "/port").unwrap_or(0);
+            let number = match shared.get(&port).filter(|_| self.is_new) {
+                Some(number) => *number,
+                None => self.take_free(port)?.into(),
+            };
+            shared.insert(port, number);
+            set(entry, "nodePort", number);
+        }
+        Ok(())
+    }
+
+    /// `port` is the port of the service that gets the node port, or 0 for the health check.
+    fn take_fixed(&mut self, field: String, number: i64, port: i64) -> Result<(), Refusal> {
         let refuse = |detail: String| Err(Refusal::Field(FieldError::invalid(field, number, detail)));
         let range = &self.allocator.config.node_ports;
-        let port = u16::try_from(number).ok();
-        let kept = port.is_some_and(|port| self.before.contains(&port));
-        let Some(port) = port.filter(|port| kept || range.contains(port)) else {
+        let wanted = u16::try_from(number).ok();
+        let kept = wanted.is_some_and(|wanted| self.before.contains(&wanted));
+        let Some(wanted) = wanted.filter(|wanted| kept || range.contains(wanted)) else {
             let (low, high) = (range.start(), range.end());
             return refuse(format!(
                 "provided port is not in the valid range. The range of valid ports is {low}-{high}"
             ));
         };
-        let shared = self.mine.get(&port).map(|protocols| !protocols.contains(protocol));
-        let is_free = match shared {
-            Some(shared) => shared,
-            None => kept || self.is_free(port),
+        // Validation refuses a node port that two entries with one protocol share.
+        let is_free = match self.mine.get(&wanted) {
+            Some(first) => *first == port || !self.is_new && port != 0,
+            None => kept || self.is_free(wanted),
         };
         if !is_free {
             return refuse(TAKEN.to_owned());
         }
-        self.mine.entry(port).or_default().insert(protocol.to_owned());
+        self.mine.entry(wanted).or_insert(port);
         Ok(())
     }
 
-    fn take_free(&mut self, protocol: &str) -> Result<u16, Refusal> {
+    fn take_free(&mut self, port: i64) -> Result<u16, Refusal> {
         let range = &self.allocator.config.node_ports;
         let (low, high) = (*range.start(), *range.end());
         let size = u32::from(high.saturating_sub(low)) + 1;
@@ -114,7 +138,7 @@ impl Choice<'_> {
             !self.mine.contains_key(&port) && !self.before.contains(&port) && self.is_free(port)
         };
         let offset = Bands::new(size, 32, 128).pick(is_free).ok_or(Refusal::Exhausted("nodePort"))?;
-        self.mine.entry(at(offset)).or_default().insert(protocol.to_owned());
+        self.mine.insert(at(offset), port);
         Ok(at(offset))
     }
 

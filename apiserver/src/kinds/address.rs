@@ -9,7 +9,7 @@ use ipnet::IpNet;
 
 use super::cursor::Cursor;
 use super::names::{self, complain_if};
-use crate::error::FieldError;
+use crate::error::{FieldError, FieldErrorKind};
 
 const NO_ADDRESS: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 const NO_RANGE: &str = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
@@ -66,6 +66,24 @@ pub(super) fn parse_ip(text: &str) -> Option<IpAddr> {
 pub(super) fn are_distinct_families(addresses: impl Iterator<Item = IpAddr>) -> bool {
     let (v4, v6): (Vec<_>, Vec<_>) = addresses.partition(IpAddr::is_ipv4);
     v4.len() <= 1 && v6.len() <= 1
+}
+
+/// A list with several entries has one of each family. `parsed` has None for an entry that is no `noun`.
+pub(super) fn one_per_family(list: Cursor, parsed: impl Iterator<Item = Option<IpAddr>>, noun: &str) {
+    if list.len() < 2 {
+        return;
+    }
+    let addresses: Option<Vec<IpAddr>> = parsed.collect();
+    if addresses.is_none() {
+        let detail = format!("failed to check for dual stack: an entry is no {noun}");
+        list.report(FieldError {
+            kind: FieldErrorKind::Internal,
+            ..FieldError::required(list.path(), detail)
+        });
+    }
+    if !addresses.is_some_and(|addresses| are_distinct_families(addresses.into_iter())) {
+        list.invalid(format!("may specify no more than one {noun} for each IP family"));
+    }
 }
 
 /// Traffic is sent to this address, so it must not lead to the node itself or to services on its link.

@@ -14,12 +14,15 @@ pub(super) fn to_thousandths(object: &mut Value, patterns: &[&str]) {
     }
 }
 
-/// In canonical form only what is finer than a thousandth ends in these letters.
+/// In canonical form, only an amount below a thousandth ends in these letters or has a negative exponent.
 fn round_up(amount: &mut Value) {
-    let is_finer = |text: &&str| text.ends_with(['n', 'u']);
+    let is_finer = |text: &&str| text.ends_with(['n', 'u']) || text.contains("e-");
     let Some(text) = amount.as_str().filter(is_finer) else { return };
-    if let Ok(quantity) = Quantity::parse(text) {
-        *amount = Quantity::from_millis(quantity.milli_value()).to_string().into();
+    let suffix = if text.contains("e-") { "e-3" } else { "m" };
+    let rounded =
+        Quantity::parse(text).and_then(|exact| Quantity::parse(&format!("{}{suffix}", exact.milli_value())));
+    if let Ok(rounded) = rounded {
+        *amount = rounded.to_string().into();
     }
 }
 

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::cursor::{Cursor, judge};
-use super::default_rules::{Constant::*, Rule, fill};
+
 use super::walk::{child, each_mut, items, set, set_absent};
-use super::{Hooks, names, resource_names};
+use super::{Hooks, autoscaler_v1, names, resource_names};
 
 /// The type of a metric, and the member that describes it.
 const SOURCES: [(&str, &str); 5] = [
@@ -20,7 +20,7 @@ const WINDOW_SECONDS: i64 = 3600;
 const PERIOD_SECONDS: i64 = 1800;
 
 pub(super) const HOOKS: Hooks = Hooks {
-    default: default_autoscaler,
+    default,
     prepare_create: |scaler| set(scaler, "status", json!({"currentMetrics": null, "desiredReplicas": 0})),
     validate: |scaler| judge(scaler, |scaler| spec(scaler.at("spec"))),
     validate_status: |new, _| {
@@ -32,12 +32,18 @@ pub(super) const HOOKS: Hooks = Hooks {
     ..Hooks::NONE
 };
 
-/// Everything but the default of `minReplicas` is left to the stored form.
-pub(super) const V1: Hooks =
-    Hooks { default: |scaler| fill(scaler, &[Rule("spec", "minReplicas", Number(1))]), ..Hooks::NONE };
+/// The defaults are those of the stored form.
+pub(super) const V1: Hooks = Hooks {
+    default: |scaler| {
+        autoscaler_v1::to_v2(scaler);
+        autoscaler_v1::from_v2(scaler);
+    },
+    ..Hooks::NONE
+};
 
-fn default_autoscaler(scaler: &mut Value) {
-    fill(scaler, &[Rule("spec", "minReplicas", Number(1))]);
+pub(super) fn default(scaler: &mut Value) {
+    autoscaler_v1::drop_annotations(scaler);
+    set_absent(child(scaler, "spec"), "minReplicas", 1);
     let cpu = json!([{
         "type": "Resource",
         "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}},
@@ -74,7 +80,7 @@ fn spec(spec: Cursor) {
         ..0 => high.invalid("must be greater than or equal to 1"),
         1.. => {}
     }
-    if high.int() < low.int() {
+    if low.is_set() && high.int() < low.int() {
         high.invalid_as(high.int(), "must be greater than or equal to `minReplicas`");
     }
     let target = spec.at("scaleTargetRef");
@@ -83,7 +89,15 @@ fn spec(spec: Cursor) {
     if version.find('/').unwrap_or(0) == 0 && target.text_of("kind") != "ReplicationController" {
         target.at("apiVersion").invalid_as(version, "apiVersion must specify API group");
     }
-    spec.at("metrics").items().for_each(metric);
+    let metrics = spec.at("metrics");
+    metrics.items().for_each(metric);
+    if *low.value == 0
+        && !metrics.items().any(|metric| matches!(metric.text_of("type"), "Object" | "External"))
+    {
+        metrics.forbidden(
+            "must specify at least one Object or External metric to support scaling to zero replicas",
+        );
+    }
     spec.at("behavior.scaleUp").if_set(scaling_rules);
     spec.at("behavior.scaleDown").if_set(scaling_rules);
 }

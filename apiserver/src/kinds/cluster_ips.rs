@@ -7,11 +7,11 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 
-use super::address::ip;
+use super::address::{ip, one_per_family, parse_ip};
 use super::check::Errors;
 use super::cursor::{Cursor, judge};
 use super::service::has_cluster_ip;
-use super::walk::{items, keep, set, text};
+use super::walk::{items, keep, remove, set, text};
 
 pub(crate) const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
 pub(crate) const SINGLE_STACK: &str = "SingleStack";
@@ -22,12 +22,8 @@ pub(crate) fn family_of(address: IpAddr) -> &'static str {
     FAMILIES[usize::from(address.is_ipv6())]
 }
 
-/// The single address is the first of the list. Each gets its canonical text, which is the name of its claim.
+/// Each address gets its canonical text, which is the name of its claim.
 pub(super) fn default(spec: &mut Value) {
-    let first = items(spec, "/clusterIPs").first().cloned();
-    if let Some(first) = first.filter(|_| text(spec, "/clusterIP").is_empty()) {
-        set(spec, "clusterIP", first);
-    }
     let canonical = |address: &mut Value| {
         if let Some(parsed) = address.as_str().and_then(|text| text.parse::<IpAddr>().ok()) {
             *address = json!(parsed);
@@ -56,9 +52,32 @@ pub(super) fn prepare_update(spec: &mut Value, before: &Value) {
             entries.truncate(1);
         }
     }
-    if spec["clusterIP"] != before["clusterIP"] && spec["clusterIPs"] == before["clusterIPs"] {
-        let only = json!([spec["clusterIP"]]);
-        set(spec, "clusterIPs", only);
+    follow_primary(spec, before);
+}
+
+/// Older clients know only `clusterIP`, so a change of that field alone changes the list too.
+fn follow_primary(spec: &mut Value, before: &Value) {
+    if spec["clusterIP"] == before["clusterIP"] || spec["clusterIPs"] != before["clusterIPs"] {
+        return;
+    }
+    match spec.get("clusterIP").cloned() {
+        Some(primary) => set(spec, "clusterIPs", json!([primary])),
+        None => drop(remove(spec, "clusterIPs")),
+    }
+}
+
+/// A Service that becomes an ExternalName loses the fields that the client has left as they were.
+pub(super) fn drop_unchanged(spec: &mut Value, before: &Value) {
+    follow_primary(spec, before);
+    let is_list_kept = spec["clusterIPs"].is_null() || spec["clusterIPs"] == before["clusterIPs"];
+    if spec["clusterIP"] == before["clusterIP"] && is_list_kept {
+        remove(spec, "clusterIP");
+        remove(spec, "clusterIPs");
+    }
+    for field in ["ipFamilies", "ipFamilyPolicy"] {
+        if spec[field] == before[field] {
+            remove(spec, field);
+        }
     }
 }
 
@@ -80,7 +99,9 @@ pub(crate) fn validate(service: &Value) -> Errors {
         spec.at("ipFamilyPolicy").optional_one_of(&["PreferDualStack", "RequireDualStack", SINGLE_STACK]);
         let (list, primary) = (spec.at("clusterIPs"), spec.text_of("clusterIP"));
         if !list.is_empty() {
-            if list.value[0] != primary {
+            if primary.is_empty() {
+                list.invalid("must be empty when `clusterIP` is not specified");
+            } else if list.value[0] != primary {
                 list.invalid("first value must match `clusterIP`");
             }
             addresses(list, families.value);
@@ -92,22 +113,22 @@ pub(crate) fn validate(service: &Value) -> Errors {
 
 fn addresses(list: Cursor, families: &Value) {
     if list.len() > 2 {
-        return list.invalid("may only hold up to 2 values");
+        list.invalid("may only hold up to 2 values");
     }
-    if list.value[0] == "None" {
-        if list.len() > 1 {
-            list.invalid("'None' must be the first and only value");
-        }
+    let is_headless = list.value[0] == "None";
+    if is_headless && list.len() > 1 {
+        list.invalid("'None' must be the first and only value");
+    }
+    let is_valid =
+        list.passes(|list| list.items().skip(is_headless.into()).for_each(|address| address.name(ip)));
+    if is_headless || !is_valid {
         return;
     }
-    let mut previous = None;
+    one_per_family(list, list.items().map(|address| parse_ip(address.text())), "IP");
     for (index, address) in list.items().enumerate() {
-        address.name(ip);
-        let Ok(family) = address.text().parse().map(family_of) else { return };
-        if previous.replace(family) == Some(family) {
-            list.invalid("may specify no more than one IP for each IP family");
-        }
-        if let Some(wanted) = FAMILIES.into_iter().find(|other| *other != family && families[index] == *other)
+        let family = parse_ip(address.text()).map(family_of);
+        if let Some(wanted) =
+            FAMILIES.into_iter().find(|other| Some(*other) != family && families[index] == *other)
         {
             address.invalid(format!("expected an {wanted} value as indicated by `ipFamilies[{index}]`"));
         }
@@ -120,17 +141,21 @@ pub(crate) fn validate_update(new: &Value, old: &Value) -> Errors {
         return Vec::new();
     }
     judge(new, |new| {
-        let spec = new.at("spec");
-        let (addresses, policy) = (spec.at("clusterIPs"), spec.at("ipFamilyPolicy"));
-        for (address, before) in addresses.items().zip(items(old, "/spec/clusterIPs")) {
-            if address.value != before {
-                return address.invalid_as(addresses.value.clone(), "may not change once set");
-            }
+        let addresses = new.at("spec.clusterIPs");
+        let mut pairs = addresses.items().zip(items(old, "/spec/clusterIPs"));
+        if let Some((address, _)) = pairs.find(|(address, before)| address.value != *before) {
+            address.invalid_as(addresses.value.clone(), "may not change once set");
         }
+    })
+}
+
+/// Only `SingleStack` gives up the second family.
+pub(crate) fn validate_release(new: &Value, old: &Value) -> Errors {
+    judge(new, |new| {
+        let spec = new.at("spec");
+        let policy = spec.at("ipFamilyPolicy");
         for (list, entry) in LISTS {
-            if policy.text() != SINGLE_STACK
-                && spec.at(list).len() < items(old, &format!("/spec/{list}")).len()
-            {
+            if policy.text() != SINGLE_STACK && spec.at(list).len() < items(&old["spec"][list], "").len() {
                 policy.invalid(format!("must be 'SingleStack' to release the secondary {entry}"));
             }
         }

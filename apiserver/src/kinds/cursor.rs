@@ -370,6 +370,13 @@ impl Cursor<'_> {
         }
     }
 
+    /// Runs a rule, and tells whether it reported nothing.
+    pub fn passes(self, rule: impl FnOnce(Cursor)) -> bool {
+        let before = self.errors.borrow().len();
+        rule(self);
+        self.errors.borrow().len() == before
+    }
+
     pub fn if_set(self, rule: impl FnOnce(Cursor)) {
         if self.is_set() {
             rule(self);

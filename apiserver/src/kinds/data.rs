@@ -140,7 +140,7 @@ fn need_json(secret: &Value, key: &str, errors: &mut Errors) {
         return need(&[key], |_| false, errors);
     };
     let bytes = STANDARD.decode(encoded).unwrap_or_default();
-    if let Err(error) = serde_json::from_slice::<Map<String, Value>>(&bytes) {
+    if let Err(error) = serde_json::from_slice::<Option<Map<String, Value>>>(&bytes) {
         let why = first_error(&bytes).unwrap_or_else(|| error.to_string());
         errors.push(FieldError::invalid(format!("data[{key}]"), "<secret contents redacted>", why));
     }

@@ -54,17 +54,22 @@ pub(super) fn node_term(term: Cursor) {
 
 pub(super) fn volume_source(volume: Cursor) {
     for (source, deprecated, removed) in VOLUME_SOURCES.iter().filter(|(source, ..)| volume.has(source)) {
-        volume.at(source).warn(&format!("deprecated in v1.{deprecated}, non-functional in v1.{removed}+"));
+        volume
+            .at(if *source == "storageos" { "storageOS" } else { source })
+            .warn(&format!("deprecated in v1.{deprecated}, non-functional in v1.{removed}+"));
     }
 }
 
 /// `100m` of memory is a tenth of a byte, and usually a mistake for `100Mi`.
 pub(super) fn fractional_bytes(resources: Cursor) {
-    for list in [resources.at("limits"), resources.at("requests")] {
-        for amount in ["memory", "ephemeral-storage", "storage"].map(|name| list.key(name)) {
-            if let Some(bytes) = amount.quantity().filter(|bytes| bytes.as_f64().fract() != 0.0) {
-                amount.warn(&format!("fractional byte value \"{bytes}\" is invalid, must be an integer"));
-            }
+    fractional_amounts(resources.at("limits"));
+    fractional_amounts(resources.at("requests"));
+}
+
+pub(super) fn fractional_amounts(list: Cursor) {
+    for amount in ["memory", "ephemeral-storage", "storage"].map(|name| list.key(name)) {
+        if let Some(bytes) = amount.quantity().filter(|bytes| bytes.as_f64().fract() != 0.0) {
+            amount.warn(&format!("fractional byte value \"{bytes}\" is invalid, must be an integer"));
         }
     }
 }

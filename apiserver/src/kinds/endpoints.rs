@@ -69,24 +69,30 @@ fn slice(slice: Cursor) {
     if kind.required() {
         kind.one_of(&["FQDN", "IPv4", "IPv6"]);
     }
-    ports.list(SLICE_PORTS, port);
-    ports.unique("name");
+    if ports.at_most_items(SLICE_PORTS) {
+        ports.items().for_each(port);
+        ports.unique("name");
+    }
     slice.at("endpoints").list(SLICE_ENDPOINTS, |endpoint| {
         addresses(endpoint.at("addresses"), kind.text());
         endpoint.at("nodeName").if_set(|node| node.name(names::dns_subdomain));
         endpoint.at("hostname").if_set(|host| host.name(names::dns_label));
-        hints(endpoint.at("hints.forZones"), names::label_value);
-        hints(endpoint.at("hints.forNodes"), names::dns_subdomain);
+        if hints(endpoint.at("hints.forZones"), names::label_value) {
+            hints(endpoint.at("hints.forNodes"), names::dns_subdomain);
+        }
     });
 }
 
 fn addresses(list: Cursor, kind: &str) {
     list.required_because("must contain at least 1 address");
-    list.list(ENDPOINT_ADDRESSES, |entry| match kind {
+    list.at_most_items(ENDPOINT_ADDRESSES);
+    list.items().for_each(|entry| match kind {
         "FQDN" => entry.required_name(domain),
         "IPv4" | "IPv6" => {
-            entry.name(if kind == "IPv4" { address::ip } else { address::canonical_ip });
-            if address::parse_ip(entry.text()).is_some_and(|ip| ip.is_ipv4() != (kind == "IPv4")) {
+            let is_valid = entry
+                .passes(|entry| entry.name(if kind == "IPv4" { address::ip } else { address::canonical_ip }));
+            if is_valid && address::parse_ip(entry.text()).is_some_and(|ip| ip.is_ipv4() != (kind == "IPv4"))
+            {
                 list.invalid_as(entry.text(), format!("must be an {kind} address"));
             }
             address::routable(entry);
@@ -108,7 +114,12 @@ fn domain(name: &str) -> Vec<String> {
     short.into_iter().chain(name.split('.').flat_map(names::dns_label)).take(1).collect()
 }
 
-fn hints(hints: Cursor, rule: NameRule) {
-    hints.list(ENDPOINT_HINTS, |hint| hint.at("name").name(rule));
-    hints.unique("name");
+/// Returns false if there are too many to look at.
+fn hints(hints: Cursor, rule: NameRule) -> bool {
+    let fits = hints.at_most_items(ENDPOINT_HINTS);
+    if fits {
+        hints.items().for_each(|hint| hint.at("name").name(rule));
+        hints.unique("name");
+    }
+    fits
 }

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use super::bounds::{EVENT_WORD_BYTES, NOTE_BYTES};
-use super::check::{Errors, IMMUTABLE};
+use super::check::{Errors, IMMUTABLE, as_prefix};
 use super::cursor::{Cursor, judge, judge_change};
 use super::fields::mirror;
 use super::walk::{set_absent, text};
-use super::{Hooks, names};
+use super::{Hooks, lifecycle, names};
 
 /// Members of the stored form that a client of events.k8s.io cannot change.
 const FIXED: &[&str] = &[
@@ -21,7 +21,6 @@ const FIXED: &[&str] = &[
     "type",
     "eventTime",
     "action",
-    "related",
     "reportingComponent",
     "reportingInstance",
 ];
@@ -34,7 +33,7 @@ pub(super) const CORE: Hooks = Hooks {
     ..Hooks::NONE
 };
 
-fn default(event: &mut Value) {
+pub(super) fn default(event: &mut Value) {
     set_absent(event, "source", json!({}));
     set_absent(event, "involvedObject", json!({}));
     // Served as null when unset: these are times without a value in the stock encoding.
@@ -86,6 +85,8 @@ pub(super) fn validate_grouped(new: &Value, old: Option<&Value>, errors: &mut Er
 
 fn grouped_create(event: Cursor) {
     event.at("metadata.name").optional_name(names::dns_subdomain);
+    event.at("metadata.generateName").optional_name(|prefix| as_prefix(prefix, names::dns_subdomain));
+    prefixed_finalizers(event);
     event.at("series").if_set(series);
     event.at("eventTime").required();
     if !matches!(event.text_of("type"), "Normal" | "Warning") {
@@ -100,12 +101,21 @@ fn grouped_create(event: Cursor) {
 
 fn grouped_update(event: Cursor, old: &Value) {
     event.at("series").if_set(series);
+    prefixed_finalizers(event);
+    event.at("related").unchanged(&old["related"]);
     for name in FIXED {
         let field = event.at(name);
         if *field.value != old[name] && !(is_blank(field) && is_blank(field.holding(&old[name]))) {
             field.invalid(IMMUTABLE);
         }
     }
+}
+
+fn prefixed_finalizers(event: Cursor) {
+    event
+        .at("metadata.finalizers")
+        .items()
+        .for_each(|finalizer| finalizer.name(lifecycle::prefixed_finalizer));
 }
 
 fn series(series: Cursor) {

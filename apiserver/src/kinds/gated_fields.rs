@@ -7,7 +7,7 @@ use balsa_proto::flags::kubernetes::{Feature, Features};
 use serde_json::Value;
 
 use super::Kind;
-use super::walk::{each, each_mut, remove};
+use super::walk::{each, each_mut, entries, remove};
 use crate::warnings::Warnings;
 
 /// Fields of pod groups and their templates, with gates that cannot be switched on here.
@@ -31,8 +31,19 @@ pub(crate) fn drop_gated_fields(
             if place.get(field).is_some() && !*is_in_use {
                 remove(place, field);
                 warnings.add(&format!("{at}.{field} is dropped: the feature gate {gate} is off"));
+                if at.ends_with(".lifecycle") && entries(place, "").next().is_none() {
+                    *place = Value::Null;
+                }
             }
         });
+        // A lifecycle that held nothing else goes too.
+        if let Some(containers) = at.strip_suffix(".lifecycle") {
+            each_mut(new, containers, &mut |container| {
+                if container["lifecycle"].is_null() {
+                    remove(container, "lifecycle");
+                }
+            });
+        }
     });
 }
 
@@ -45,13 +56,27 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
         visit(at, "schedulingGroup", Feature::GenericWorkload.name());
     }
     if let Some(at) = kind.pod_spec_path() {
-        for list in ["containers", "initContainers"] {
+        for list in ["containers", "initContainers", "ephemeralContainers"] {
             visit(&format!("{at}.{list}[].lifecycle"), "stopSignal", "ContainerStopSignals");
+        }
+        let sources = format!("{at}.volumes[].projected.sources[]");
+        visit(&sources, "clusterTrustBundle", "ClusterTrustBundleProjection");
+        if !features.has(Feature::PodCertificateRequest) {
+            visit(&sources, "podCertificate", Feature::PodCertificateRequest.name());
         }
     }
     let taints = Feature::DraDeviceTaints;
     match kind.plural.as_str() {
-        "pods" => visit("status", "nodeAllocatableResourceClaimStatuses", "DRANodeAllocatableResources"),
+        "pods" => {
+            visit("status", "nodeAllocatableResourceClaimStatuses", "DRANodeAllocatableResources");
+            for at in [
+                "status.containerStatuses[].volumeMounts[]",
+                "status.initContainerStatuses[].volumeMounts[]",
+                "status.ephemeralContainerStatuses[].volumeMounts[]",
+            ] {
+                visit(at, "volumeStatus", "ImageVolumeWithDigest");
+            }
+        }
         "csidrivers" => visit("spec", "preventPodSchedulingIfMissing", "VolumeLimitScaling"),
         "leases" => {
             visit("spec", "strategy", "CoordinatedLeaderElection");

@@ -18,26 +18,39 @@ pub(super) const JOB: Hooks = Hooks {
     default: default_job,
     validate: |job| judge(job, validate_job),
     validate_update: update_job,
+    prepare_status: |new, _| labels_from_template(new),
     validate_status: job_status::validate,
     fields: |job| vec![("status.successful", int(job, "/status/succeeded").unwrap_or(0).to_string())],
     ..Hooks::NONE
 };
 
 pub(super) const CRON_JOB: Hooks =
-    Hooks { default: default_cron_job, validate: validate_cron_job, name: cron_job_name, ..Hooks::NONE };
+    Hooks { default: default_cron_job, validate: validate_cron_job, ..Hooks::NONE };
 
 fn default_job(job: &mut Value) {
-    if let Some(spec) = job.get_mut("spec").filter(|spec| spec.is_object()) {
-        default_spec(spec);
+    default_spec(child(job, "spec"));
+    labels_from_template(job);
+}
+
+/// Jobs and ReplicationControllers without labels have those of their template.
+pub(super) fn labels_from_template(owner: &mut Value) {
+    if let Some(labels) = owner
+        .pointer("/spec/template/metadata/labels")
+        .filter(|_| owner["metadata"]["labels"].is_null())
+        .cloned()
+    {
+        set(child(owner, "metadata"), "labels", labels);
     }
-    let Some(labels) = job.pointer("/spec/template/metadata/labels").cloned() else { return };
-    each_mut(job, "metadata", &mut |metadata| set_absent(metadata, "labels", labels.clone()));
+}
+
+/// Fills in what the template in a CronJob gets too. Its counts are left to the Job that is made of it.
+fn default_template_spec(spec: &mut Value) {
+    defaults::template(child(spec, "template"));
+    fill_zeros(spec, &[Rule("podFailurePolicy.rules[].onPodConditions[]", "status", Text("True"))]);
 }
 
 fn default_spec(spec: &mut Value) {
-    if let Some(template) = spec.get_mut("template") {
-        defaults::template(template);
-    }
+    default_template_spec(spec);
     if spec.get("completions").is_none() && spec.get("parallelism").is_none() {
         set(spec, "completions", 1);
     }
@@ -49,12 +62,11 @@ fn default_spec(spec: &mut Value) {
     set_absent(spec, "manualSelector", false);
     let replacement = if spec.get("podFailurePolicy").is_some() { "Failed" } else { "TerminatingOrFailed" };
     set_absent(spec, "podReplacementPolicy", replacement);
-    fill_zeros(spec, &[Rule("podFailurePolicy.rules[].onPodConditions[]", "status", Text("True"))]);
 }
 
 /// Pods of two jobs never mix: the selector is the job's uid unless the client insists on its own.
 pub(super) fn generate_selector(job: &mut Value) {
-    if flag(job, "/spec/manualSelector") || job.get("spec").is_none() {
+    if flag(job, "/spec/manualSelector") {
         return;
     }
     let generated = generated_labels(job);
@@ -172,6 +184,7 @@ fn fixed_part(pod_spec: &Value) -> Value {
 }
 
 fn default_cron_job(cron_job: &mut Value) {
+    default_template_spec(child(child(child(cron_job, "spec"), "jobTemplate"), "spec"));
     fill(
         cron_job,
         &[
@@ -181,10 +194,6 @@ fn default_cron_job(cron_job: &mut Value) {
             Rule("spec", "failedJobsHistoryLimit", Number(1)),
         ],
     );
-    // Counts of the job template are left to the Job that is made of it.
-    if let Some(template) = cron_job.pointer_mut("/spec/jobTemplate/spec/template") {
-        defaults::template(template);
-    }
 }
 
 const CRON_JOB_CHECKS: &[Check] = &[
@@ -197,6 +206,14 @@ const CRON_JOB_CHECKS: &[Check] = &[
 fn validate_cron_job(cron_job: &Value) -> Errors {
     let mut errors = Vec::new();
     check::run(cron_job, CRON_JOB_CHECKS, &mut errors);
+    let name = text(cron_job, "/metadata/name");
+    if name.len() > CRON_JOB_NAME_BYTES {
+        errors.push(FieldError::invalid(
+            "metadata.name",
+            name,
+            format!("must be no more than {CRON_JOB_NAME_BYTES} characters"),
+        ));
+    }
     let line = text(cron_job, "/spec/schedule");
     if line.is_empty() {
         errors.push(FieldError::required("spec.schedule", ""));
@@ -231,12 +248,4 @@ fn time_zone(zone: &str, errors: &mut Errors) {
     } else if !jiff::tz::TimeZone::get(zone).is_ok_and(|found| found.iana_name() == Some(zone)) {
         errors.push(FieldError::invalid("spec.timeZone", zone, format!("unknown time zone {zone}")));
     }
-}
-
-fn cron_job_name(name: &str) -> Vec<String> {
-    let mut found = names::dns_subdomain(name);
-    if name.len() > CRON_JOB_NAME_BYTES {
-        found.push(format!("must be no more than {CRON_JOB_NAME_BYTES} characters"));
-    }
-    found
 }

@@ -1,5 +1,7 @@
 //! Validation of when a Job is done: its counts, its indexes, and its policies for failure and success.
 
+use std::collections::BTreeSet;
+
 use super::bounds::LABEL_BYTES;
 use super::cursor::Cursor;
 use super::names;
@@ -35,7 +37,9 @@ pub(super) fn validate(spec: Cursor) {
     if spec.text_of("completionMode") == "Indexed" {
         indexed(spec);
     } else {
-        for field in ["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"] {
+        let is_known = !spec.has("completionMode") || spec.text_of("completionMode") == "NonIndexed";
+        let counts = ["backoffLimitPerIndex", "maxFailedIndexes"].into_iter().filter(|_| is_known);
+        for field in counts.chain(["successPolicy"]) {
             spec.at(field).if_set(|field| field.invalid("requires indexed completion mode"));
         }
     }
@@ -43,7 +47,12 @@ pub(super) fn validate(spec: Cursor) {
     if !spec.has("podFailurePolicy") {
         return replacement.optional_one_of(&["Failed", "TerminatingOrFailed"]);
     }
-    spec.at("podFailurePolicy.rules").list(RULES, |rule| failure_rule(rule, spec));
+    let (rules, pod) = (spec.at("podFailurePolicy.rules"), spec.at("template.spec"));
+    let lists = [pod.at("containers"), pod.at("initContainers")];
+    let containers =
+        lists.iter().flat_map(Cursor::items).map(|container| container.text_of("name")).collect();
+    rules.at_most_items(RULES);
+    rules.items().for_each(|rule| failure_rule(rule, spec, &containers));
     replacement.optional_one_of(&["Failed"]);
     if restart.text() == "OnFailure" {
         restart.invalid("only \"Never\" is supported when podFailurePolicy is specified");
@@ -54,10 +63,10 @@ fn indexed(spec: Cursor) {
     let [completions, parallelism, failed] =
         ["completions", "parallelism", "maxFailedIndexes"].map(|field| spec.at(field));
     if !completions.is_set() {
-        return completions.missing("when completion mode is Indexed");
+        completions.missing("when completion mode is Indexed");
     }
     parallelism.at_most(INDEXES, "when completion mode is Indexed");
-    if failed.is_set() && failed.int() > completions.int() {
+    if completions.is_set() && failed.is_set() && failed.int() > completions.int() {
         failed.invalid("must be less than or equal to completions");
     }
     failed.at_most(INDEXES, "");
@@ -72,18 +81,20 @@ fn indexed(spec: Cursor) {
     if spec.has("successPolicy") {
         let rules = spec.at("successPolicy.rules");
         rules.required_because("at least one rules must be specified when the successPolicy is specified");
-        rules.list(RULES, |rule| success_rule(rule, completions.int()));
+        rules.at_most_items(RULES);
+        rules.items().filter(|_| completions.is_set()).for_each(|rule| success_rule(rule, completions.int()));
     }
 }
 
-fn failure_rule(rule: Cursor, spec: Cursor) {
+fn failure_rule(rule: Cursor, spec: Cursor, containers: &BTreeSet<&str>) {
     let (action, conditions) = (rule.at("action"), rule.at("onPodConditions"));
     choice(action, &["Count", "FailIndex", "FailJob", "Ignore"]);
     if action.text() == "FailIndex" && !spec.has("backoffLimitPerIndex") {
         action.invalid("requires the backoffLimitPerIndex to be set");
     }
-    rule.at("onExitCodes").if_set(|codes| exit_codes(codes, spec.at("template.spec")));
-    conditions.list(RULES, |condition| {
+    rule.at("onExitCodes").if_set(|codes| exit_codes(codes, containers));
+    conditions.at_most_items(RULES);
+    conditions.items().for_each(|condition| {
         condition.at("type").name(names::qualified);
         if !condition.at("status").is_empty() {
             condition.at("status").one_of(&["False", "True", "Unknown"]);
@@ -108,17 +119,17 @@ fn choice(field: Cursor, allowed: &[&str]) {
     }
 }
 
-fn exit_codes(codes: Cursor, pod: Cursor) {
+fn exit_codes(codes: Cursor, containers: &BTreeSet<&str>) {
     let [operator, name, values] = ["operator", "containerName", "values"].map(|field| codes.at(field));
     choice(operator, &["In", "NotIn"]);
-    let is_in = |list| pod.at(list).items().any(|container| container.text_of("name") == name.text());
-    if name.is_set() && !is_in("containers") && !is_in("initContainers") {
+    if name.is_set() && !containers.contains(name.text()) {
         name.invalid("must be one of the container or initContainer names in the pod template");
     }
     if values.is_empty() {
         values.invalid("at least one value is required");
     }
-    values.set(EXIT_CODES, "", |code| {
+    values.at_most_items(EXIT_CODES);
+    values.set(usize::MAX, "", |code| {
         if code.int() == 0 && operator.text() == "In" {
             code.invalid("must not be 0 for the In operator");
         }
@@ -135,14 +146,13 @@ fn success_rule(rule: Cursor, completions: i64) {
     }
     count.not_negative();
     count.at_most(completions, "(the number of specified completions)");
-    if indexes.is_set() && indexes.at_most_bytes(INDEX_LIST_BYTES) {
-        match parse_indexes(indexes.text(), completions) {
-            Ok(intervals) => {
-                let total = intervals.iter().map(|(first, last)| last - first + 1).sum();
-                count.at_most(total, "(the number of indexes in the specified succeededIndexes field)")
-            }
-            Err(why) => indexes.invalid(format!("error parsing succeededIndexes: {why}")),
-        }
+    if indexes.is_set() {
+        indexes.at_most_bytes(INDEX_LIST_BYTES);
+        let parsed = parse_indexes(indexes.text(), completions);
+        let intervals =
+            parsed.inspect_err(|why| indexes.invalid(format!("error parsing succeededIndexes: {why}")));
+        let total = intervals.iter().flatten().map(|(first, last)| last - first + 1).sum();
+        count.at_most(total, "(the number of indexes in the specified succeededIndexes field)");
     }
 }
 

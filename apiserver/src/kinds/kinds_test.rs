@@ -162,8 +162,12 @@ fn conversions_go_there_and_back() {
         "apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler", "metadata": {"name": "h"},
         "spec": {"maxReplicas": 3, "targetCPUUtilizationPercentage": 50},
     });
-    for object in [event, scaler] {
+    for mut object in [event, scaler] {
         let kind = kind_of(&object);
+        // The first round adds the defaults of the stored form.
+        kind.to_hub(&mut object);
+        kind.from_hub(&mut object);
+        assert!(object["note"] == "hello" || object["spec"]["targetCPUUtilizationPercentage"] == 50);
         let mut converted = object.clone();
         kind.to_hub(&mut converted);
         assert_eq!(converted["apiVersion"], kind.stored().api_version());

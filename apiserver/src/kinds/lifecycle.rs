@@ -71,6 +71,11 @@ pub(super) fn prepare_update(kind: &Kind, new: &mut Value, old: &Value) {
     if kind.traits.status {
         keep(new, old, "status");
     }
+    // Upstream counts a change of an EndpointSlice even if the hook drops it.
+    if kind.is("discovery.k8s.io", "endpointslices") {
+        count_generation(kind, new, old);
+        return (kind.hooks.prepare_update)(new, old);
+    }
     (kind.hooks.prepare_update)(new, old);
     count_generation(kind, new, old);
 }
@@ -172,10 +177,16 @@ fn metadata_errors(kind: &Kind, object: &Value, takes_any_prefix: bool) -> Error
     validate_name(kind, object, takes_any_prefix, &mut errors);
     validate_namespace(kind, object, &mut errors);
     not_negative(&object["metadata"], "metadata", "generation", &mut errors);
-    labels(object, "/metadata/labels", "metadata.labels", &mut errors);
-    annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
+    errors.extend(validate_labels_and_annotations(object));
     owners(object, &mut errors);
     finalizers(kind, object, &mut errors);
+    errors
+}
+
+pub(crate) fn validate_labels_and_annotations(object: &Value) -> Errors {
+    let mut errors = Vec::new();
+    labels(object, "/metadata/labels", "metadata.labels", &mut errors);
+    annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
     errors
 }
 

@@ -22,6 +22,7 @@ const LIMIT_LISTS: &[&str] = &[
 
 /// Limits of containers without a default are their maximum; requests follow the limits, or the minimum.
 fn default_limit_range(range: &mut Value) {
+    child(range, "spec");
     to_thousandths(range, LIMIT_LISTS);
     each_mut(range, "spec.limits[]", &mut |limit| {
         if text(limit, "/type") != "Container" {
@@ -63,8 +64,10 @@ fn limit(limit: Cursor) {
     } else {
         resource_names::any
     };
-    let lists =
-        ["min", "defaultRequest", "default", "max", "maxLimitRequestRatio"].map(|list| limit.at(list));
+    let lists = ["min", "defaultRequest", "default", "max", "maxLimitRequestRatio"].map(|list| {
+        let is_forbidden = kind.text() == "Pod" && list.starts_with("default");
+        if is_forbidden { limit.at(list).holding(&Value::Null) } else { limit.at(list) }
+    });
     let mut resources = BTreeSet::new();
     for (name, amount) in lists.iter().flat_map(Cursor::entries) {
         amount.name_as(name, rule);

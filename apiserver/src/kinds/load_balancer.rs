@@ -38,8 +38,10 @@ pub(super) fn validate(service: &Value) -> Errors {
         let spec = service.at("spec");
         if !is_balanced(service.value) {
             spec.forbid_all(&["loadBalancerClass", "allocateLoadBalancerNodePorts"], ONLY_BALANCED);
+        } else {
+            spec.at("loadBalancerClass").if_set(|class| class.name(names::qualified));
         }
-        spec.at("loadBalancerClass").if_set(|class| class.name(names::qualified));
+
         source_ranges(service);
         match spec.get(HEALTH_PORT) {
             Some(port) if has_health_check(service.value) => port.port(),
@@ -68,6 +70,9 @@ fn source_ranges(service: Cursor) {
 }
 
 pub(super) fn default_status(service: &mut Value) {
+    if !is_balanced(service) {
+        return;
+    }
     each_mut(service, "status.loadBalancer.ingress[]", &mut |entry| {
         if !text(entry, "/ip").is_empty() {
             set_absent(entry, "ipMode", "VIP");
@@ -85,8 +90,10 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
             address::load_balancer_ingress(entry);
             if entry.at("ip").is_empty() {
                 entry.forbid_all(&["ipMode"], "may not be specified when `ip` is not set");
+            } else if let Some(mode) = entry.get("ipMode") {
+                mode.one_of(&["Proxy", "VIP"]);
             } else {
-                entry.at("ipMode").optional_one_of(&["Proxy", "VIP"]);
+                entry.at("ipMode").missing("must be specified when `ip` is set");
             }
         }
     })
@@ -109,6 +116,6 @@ fn is_balanced(service: &Value) -> bool {
     service["spec"]["type"] == "LoadBalancer"
 }
 
-fn has_health_check(service: &Value) -> bool {
+pub(crate) fn has_health_check(service: &Value) -> bool {
     is_balanced(service) && service["spec"]["externalTrafficPolicy"] == "Local"
 }

@@ -8,11 +8,13 @@
 //! Source: Kubernetes API level 1.36.
 
 mod address;
+mod address_warnings;
 mod admission_policy;
 mod admission_rules;
 mod admission_webhook;
 mod amounts;
 mod autoscaler;
+mod autoscaler_v1;
 mod bounds;
 mod certificate;
 pub mod check;
@@ -22,6 +24,7 @@ mod conditions;
 mod convert;
 mod cursor;
 mod custom;
+mod daemon_generation;
 mod data;
 mod default_rules;
 mod deprecated;
@@ -40,7 +43,7 @@ mod job_status;
 mod lease;
 mod lifecycle;
 mod limit_range;
-mod load_balancer;
+pub(crate) mod load_balancer;
 
 mod migration;
 mod namespace;
@@ -63,6 +66,7 @@ pub(crate) mod signing_request;
 mod storage;
 mod storage_version;
 pub mod table;
+mod tls_secret;
 pub(crate) mod walk;
 mod warnings;
 mod workload;
@@ -82,6 +86,7 @@ pub use balsa_proto::meta::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub(crate) use gated_fields::drop_gated_fields;
 pub use index::Kinds;
+pub(crate) use lifecycle::validate_labels_and_annotations;
 pub use lifecycle::validate_metadata;
 pub(crate) use storage_version::common_encoding;
 

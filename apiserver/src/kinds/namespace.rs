@@ -15,7 +15,7 @@ pub(super) const HOOKS: Hooks = Hooks {
     prepare_create,
     // Finalizers of the spec change through the finalize subresource only.
     prepare_update: |new, old| keep(new, old, "spec"),
-    prepare_status: |new, _| set_absent(child(new, "status"), "phase", "Active"),
+
     validate,
     validate_status,
     fields: |namespace| vec![mirror(namespace, "status.phase", "/status/phase")],
@@ -25,6 +25,7 @@ pub(super) const HOOKS: Hooks = Hooks {
 
 /// Selectors may rely on the name being a label.
 fn default(namespace: &mut Value) {
+    set_absent(child(namespace, "status"), "phase", "Active");
     let name = text(namespace, "/metadata/name").to_owned();
     if !name.is_empty() {
         set(child(child(namespace, "metadata"), "labels"), NAME_LABEL, name);

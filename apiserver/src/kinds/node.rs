@@ -61,10 +61,8 @@ fn validate(node: Cursor) {
     status(node.at("status"));
     let ranges = node.at("spec.podCIDRs");
     ranges.items().for_each(|range| range.name(address::cidr));
-    let parsed = ranges.items().filter_map(|range| address::parse_range(range.text()));
-    if !address::are_distinct_families(parsed.map(|range| range.addr())) {
-        ranges.invalid("may specify no more than one CIDR for each IP family");
-    }
+    let parsed = ranges.items().map(|range| address::parse_range(range.text()).map(|range| range.addr()));
+    address::one_per_family(ranges, parsed, "CIDR");
 }
 
 fn annotations(annotations: Cursor) {

@@ -6,11 +6,12 @@ use super::bounds::USER_PRIORITY;
 use super::check::{self, Errors, count_or_percent, immutable};
 use super::cursor::judge_change;
 use super::default_rules::{Constant::*, Rule, fill};
-use super::walk::{flag, int, set, text};
+use super::walk::{flag, int, set, set_absent, text};
 use super::{Hooks, conditions, names, selector};
 use crate::error::FieldError;
 
 pub(super) const DISRUPTION_BUDGET: Hooks = Hooks {
+    default: |budget| set_absent(budget, "spec", json!({})),
     prepare_create: |budget| {
         let counts =
             json!({"currentHealthy": 0, "desiredHealthy": 0, "disruptionsAllowed": 0, "expectedPods": 0});

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::amounts::to_thousandths;
 use super::check::IMMUTABLE;
 use super::cursor::{Cursor, judge, judge_change};
+use super::walk::child;
 use super::{Hooks, resource_names};
 
 const OF_PODS: &[&str] =
@@ -16,7 +17,10 @@ const ONLY_EXISTS: &str = "must be 'Exists' when scope is any of ResourceQuotaSc
     ResourceQuotaScopeCrossNamespacePodAffinity";
 
 pub(super) const HOOKS: Hooks = Hooks {
-    default: |quota| to_thousandths(quota, &["spec.hard", "status.hard", "status.used"]),
+    default: |quota| {
+        child(quota, "spec");
+        to_thousandths(quota, &["spec.hard", "status.hard", "status.used"]);
+    },
     validate: |quota| judge(quota, |quota| spec(quota.at("spec"))),
     validate_update: |new, old| judge(new, |new| same_scopes(new.at("spec.scopes"), &old["spec"]["scopes"])),
     validate_status: |new, old| {

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::check::Errors;
 use super::cursor::judge;
 use super::{Kind, address, event, ingress, job, pod, storage};
+use crate::error::FieldErrorKind;
 
 impl Kind {
     /// Derives fields from what mutating admission has left. Unlike `prepare_create`, it runs exactly once.
@@ -36,6 +37,13 @@ impl Kind {
         match (&*self.group, &*self.plural, old) {
             ("", "pods", None) => errors.extend(judge(new, pod::validate_create)),
             ("networking.k8s.io", "ingresses", None) => errors.extend(judge(new, ingress::class_annotation)),
+            // A change of these fields is refused as a whole, so their content is not checked again.
+            ("apps", "statefulsets", Some(_)) => errors.retain(|error| {
+                error.field != "spec.serviceName" && !error.field.starts_with("spec.volumeClaimTemplates")
+            }),
+            ("apps", "controllerrevisions", Some(_)) => {
+                errors.retain(|error| error.field != "data" || error.kind != FieldErrorKind::Required);
+            }
             ("events.k8s.io", "events", _) => event::validate_grouped(new, old, errors),
             _ => {}
         }

@@ -1,6 +1,6 @@
 //! Services: ports, types, and the addresses that [`crate::alloc`] adds between preparing and storing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -10,14 +10,17 @@ use super::cursor::{Cursor, judge};
 use super::default_rules::{Constant::*, Rule, fill};
 use super::fields::mirror;
 use super::network::PROTOCOLS;
-use super::walk::{each_mut, int, items, remove, set, set_absent, text};
+use super::walk::{child, each_mut, int, items, remove, set, set_absent, text};
 use super::{Hooks, address, cluster_ips, lifecycle, load_balancer, names};
 
 pub(super) const HOOKS: Hooks = Hooks {
     default,
-    prepare_create: |service| set(service, "status", json!({"loadBalancer": {}})),
+    prepare_create: |service| {
+        set(service, "status", json!({"loadBalancer": {}}));
+        drop_internal_policy(service);
+    },
     prepare_update,
-    prepare_status: |new, _| load_balancer::default_status(new),
+
     validate,
     validate_update: |new, old| {
         [cluster_ips::validate_update(new, old), load_balancer::validate_update(new, old)].concat()
@@ -31,6 +34,7 @@ pub(super) const HOOKS: Hooks = Hooks {
 };
 
 const TYPES: &[&str] = &["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
+const TRAFFIC_POLICIES: &[&str] = &["Cluster", "Local"];
 const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
 const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 
@@ -47,6 +51,11 @@ pub(crate) fn has_node_ports(service: &Value) -> bool {
     }
 }
 
+/// A load balancer keeps the ports that it has when it stops allocating them.
+pub(crate) fn may_have_node_ports(service: &Value) -> bool {
+    matches!(text(service, "/spec/type"), "NodePort" | "LoadBalancer")
+}
+
 /// Whether traffic from outside the cluster reaches the Service with this spec.
 fn is_external(spec: &Value) -> bool {
     match text(spec, "/type") {
@@ -56,7 +65,8 @@ fn is_external(spec: &Value) -> bool {
 }
 
 fn default(service: &mut Value) {
-    let Some(spec) = service.get_mut("spec").filter(|spec| spec.is_object()) else { return };
+    load_balancer::default_status(service);
+    let spec = child(service, "spec");
     fill(
         spec,
         &[
@@ -77,13 +87,12 @@ fn default(service: &mut Value) {
                 ],
             );
         }
-        _ => {
-            remove(spec, "sessionAffinityConfig");
-        }
+        "None" => drop(remove(spec, "sessionAffinityConfig")),
+        _ => {}
     }
     each_mut(spec, "ports[]", &mut target_port);
     let kind = text(spec, "/type").to_owned();
-    if kind != "ExternalName" {
+    if matches!(&*kind, "ClusterIP" | "NodePort" | "LoadBalancer") {
         set_absent(spec, "internalTrafficPolicy", "Cluster");
     }
     if is_external(spec) {
@@ -114,46 +123,46 @@ fn prepare_update(new: &mut Value, old: &Value) {
         keep_node_ports(&mut new["spec"], before);
     }
     drop_unused(new, old);
+    drop_internal_policy(new);
     load_balancer::prepare_update(new, old);
 }
 
+/// No traffic passes an ExternalName. An unknown policy stays, and is refused.
+fn drop_internal_policy(service: &mut Value) {
+    if !has_cluster_ip(service) && TRAFFIC_POLICIES.contains(&text(service, "/spec/internalTrafficPolicy")) {
+        remove(&mut service["spec"], "internalTrafficPolicy");
+    }
+}
+
+fn node_ports(spec: &Value) -> BTreeSet<i64> {
+    items(spec, "/ports").iter().filter_map(|port| int(port, "/nodePort")).collect()
+}
+
+/// A port without a node port keeps that of the port with its name, unless another port now has it.
 fn keep_node_ports(spec: &mut Value, before: &Value) {
-    let key = |port: &Value| (text(port, "/protocol").to_owned(), int(port, "/port"));
-    let mut used: BTreeSet<i64> = items(spec, "/ports").iter().filter_map(|p| int(p, "/nodePort")).collect();
+    let used = node_ports(spec);
+    let by_name: BTreeMap<&str, i64> = items(before, "/ports")
+        .iter()
+        .filter_map(|port| Some((text(port, "/name"), int(port, "/nodePort")?)))
+        .collect();
     each_mut(spec, "ports[]", &mut |port| {
-        if int(port, "/nodePort").unwrap_or(0) != 0 {
-            return;
-        }
-        let same = items(before, "/ports").iter().find(|candidate| key(candidate) == key(port));
-        if let Some(number) =
-            same.and_then(|port| int(port, "/nodePort")).filter(|number| used.insert(*number))
-        {
-            set(port, "nodePort", number);
+        if let Some(number) = by_name.get(text(port, "/name")).filter(|number| !used.contains(number)) {
+            set_absent(port, "nodePort", *number);
         }
     });
 }
 
 fn drop_unused(new: &mut Value, old: &Value) {
-    let unchanged = |new: &Value, field: &str| new.pointer(field) == old.pointer(field);
     if has_cluster_ip(old) && !has_cluster_ip(new) {
-        for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] {
-            if unchanged(new, &format!("/spec/{field}")) {
-                remove(&mut new["spec"], field);
-            }
-        }
+        cluster_ips::drop_unchanged(&mut new["spec"], &old["spec"]);
     }
-    // A load balancer keeps the ports that it has when it stops allocating them.
-    let may_have_ports = |service: &Value| matches!(text(service, "/spec/type"), "NodePort" | "LoadBalancer");
-    if may_have_ports(old) && !may_have_ports(new) {
-        let kept: Vec<i64> = items(old, "/spec/ports").iter().filter_map(|p| int(p, "/nodePort")).collect();
-        each_mut(new, "spec.ports[]", &mut |port| {
-            if int(port, "/nodePort").is_some_and(|number| kept.contains(&number)) {
-                remove(port, "nodePort");
-            }
-        });
+    let loses_ports = may_have_node_ports(old) && !may_have_node_ports(new);
+    let (spec, before) = (&mut new["spec"], &old["spec"]);
+    if loses_ports && node_ports(spec).is_subset(&node_ports(before)) {
+        each_mut(spec, "ports[]", &mut |port| drop(remove(port, "nodePort")));
     }
-    if !is_external(&new["spec"]) && unchanged(new, "/spec/externalTrafficPolicy") {
-        remove(&mut new["spec"], "externalTrafficPolicy");
+    if !is_external(spec) && spec["externalTrafficPolicy"] == before["externalTrafficPolicy"] {
+        remove(spec, "externalTrafficPolicy");
     }
 }
 
@@ -186,7 +195,7 @@ fn service_type(spec: Cursor) {
     match kind.text() {
         "" => kind.missing(""),
         "ExternalName" => {
-            if !spec.at("clusterIP").is_empty() {
+            if !spec.at("clusterIP").is_empty() || !spec.at("clusterIPs").is_empty() {
                 spec.at("clusterIPs").forbidden("may not be set for ExternalName services");
             }
             let name = spec.text_of("externalName");
@@ -246,10 +255,10 @@ fn affinity(spec: Cursor) {
 fn policies(spec: Cursor) {
     let external = spec.at("externalTrafficPolicy");
     if is_external(spec.value) {
-        external.optional_one_of(&["Cluster", "Local"]);
+        external.optional_one_of(TRAFFIC_POLICIES);
     } else if external.is_set() {
         external.invalid("may only be set for externally-accessible services");
     }
-    spec.at("internalTrafficPolicy").optional_one_of(&["Cluster", "Local"]);
+    spec.at("internalTrafficPolicy").optional_one_of(TRAFFIC_POLICIES);
     spec.at("trafficDistribution").optional_one_of(&["PreferClose", "PreferSameZone", "PreferSameNode"]);
 }

@@ -9,8 +9,8 @@ use super::cursor::{Cursor, judge, judge_at};
 use super::default_rules::{Constant::*, Rule, fill};
 use super::pod::{defaults, validate as pod};
 use super::storage::claim;
-use super::walk::{each_mut, int, items, keep, remove, set, set_absent, text};
-use super::{Hooks, names, selector, workload_status};
+use super::walk::{child, each_mut, int, items, keep, remove, set, set_absent, text};
+use super::{Hooks, daemon_generation, job, names, selector, workload_status};
 use crate::error::FieldError;
 
 pub(super) const DEPLOYMENT: Hooks = Hooks {
@@ -51,7 +51,10 @@ pub(super) const DAEMON_SET: Hooks = Hooks {
             "numberReady": 0,
         });
         set(set_, "status", counts);
+        daemon_generation::prepare_create(set_);
     },
+    prepare_update: daemon_generation::prepare_update,
+    prepare_status: daemon_generation::prepare_status,
     validate: validate_daemon_set,
     validate_update: same_selector,
     validate_status: workload_status::validate,
@@ -61,6 +64,7 @@ pub(super) const DAEMON_SET: Hooks = Hooks {
 pub(super) const REPLICATION_CONTROLLER: Hooks = Hooks {
     default: default_replication_controller,
     prepare_create: |rc| set(rc, "status", json!({"replicas": 0})),
+    prepare_status: |new, _| job::labels_from_template(new),
     validate: validate_replication_controller,
     validate_status: workload_status::validate,
 
@@ -68,11 +72,7 @@ pub(super) const REPLICATION_CONTROLLER: Hooks = Hooks {
     ..Hooks::NONE
 };
 pub(super) const POD_TEMPLATE: Hooks = Hooks {
-    default: |object| {
-        if let Some(template) = object.get_mut("template") {
-            defaults::template(template);
-        }
-    },
+    default: |object| defaults::template(child(object, "template")),
     validate: |object| judge(object, |object| pod::template(object.at("template"))),
     ..Hooks::NONE
 };
@@ -87,9 +87,7 @@ pub(super) const CONTROLLER_REVISION: Hooks = Hooks {
 };
 
 fn template_defaults(owner: &mut Value) {
-    if let Some(template) = owner.pointer_mut("/spec/template") {
-        defaults::template(template);
-    }
+    defaults::template(child(child(owner, "spec"), "template"));
 }
 
 fn default_deployment(deployment: &mut Value) {
@@ -127,33 +125,37 @@ fn default_stateful_set(set: &mut Value) {
         set,
         &[
             Rule("spec", "podManagementPolicy", Text("OrderedReady")),
-            Rule("spec", "updateStrategy", Object),
-            Rule("spec.updateStrategy", "type", Text("RollingUpdate")),
             Rule("spec", "replicas", Number(1)),
             Rule("spec", "revisionHistoryLimit", Number(10)),
             Rule("spec", "serviceName", Text("")),
             Rule("spec", "persistentVolumeClaimRetentionPolicy", Object),
             Rule("spec.persistentVolumeClaimRetentionPolicy", "whenDeleted", Text("Retain")),
             Rule("spec.persistentVolumeClaimRetentionPolicy", "whenScaled", Text("Retain")),
-            Rule("spec.volumeClaimTemplates[]", "apiVersion", Text("v1")),
-            Rule("spec.volumeClaimTemplates[]", "kind", Text("PersistentVolumeClaim")),
-            Rule("spec.volumeClaimTemplates[].spec", "volumeMode", Text("Filesystem")),
-            Rule("spec.volumeClaimTemplates[]", "status", Object),
-            Rule("spec.volumeClaimTemplates[].status", "phase", Text("Pending")),
         ],
     );
-    if text(set, "/spec/updateStrategy/type") == "RollingUpdate" {
-        fill(
-            set,
-            &[
-                Rule("spec.updateStrategy", "rollingUpdate", Object),
-                Rule("spec.updateStrategy.rollingUpdate", "partition", Number(0)),
-            ],
-        );
+    each_mut(set, "spec.volumeClaimTemplates[]", &mut default_claim_template);
+    default_stateful_strategy(child(child(set, "spec"), "updateStrategy"));
+}
+
+fn default_claim_template(template: &mut Value) {
+    set(template, "apiVersion", "v1");
+    set(template, "kind", "PersistentVolumeClaim");
+    claim::default(template);
+}
+
+/// A strategy that names its type gets no `rollingUpdate`.
+fn default_stateful_strategy(strategy: &mut Value) {
+    if strategy["type"].is_null() {
+        set(strategy, "type", "RollingUpdate");
+        child(strategy, "rollingUpdate");
+    }
+    if strategy["type"] == "RollingUpdate" {
+        fill(strategy, &[Rule("rollingUpdate", "partition", Number(0))]);
     }
 }
 
 fn default_daemon_set(set: &mut Value) {
+    daemon_generation::default(set);
     template_defaults(set);
     fill(
         set,
@@ -177,17 +179,16 @@ fn default_daemon_set(set: &mut Value) {
 
 /// The selector and the labels follow the template's labels when they are left out.
 fn default_replication_controller(rc: &mut Value) {
-    template_defaults(rc);
+    each_mut(child(rc, "spec"), "template", &mut defaults::template);
+    job::labels_from_template(rc);
     fill(rc, &[Rule("spec", "replicas", Number(1))]);
     let Some(labels) = rc.pointer("/spec/template/metadata/labels").cloned() else { return };
     each_mut(rc, "spec", &mut |spec| set_absent(spec, "selector", labels.clone()));
-    each_mut(rc, "metadata", &mut |metadata| set_absent(metadata, "labels", labels.clone()));
 }
 
 const COUNTS: &[Check] = &[
     Check::NotNegative("spec", "replicas"),
     Check::NotNegative("spec", "minReadySeconds"),
-    Check::NotNegative("spec", "revisionHistoryLimit"),
     Check::NotNegative("spec", "progressDeadlineSeconds"),
 ];
 
@@ -196,6 +197,10 @@ fn common(owner: &Value, kind: &str, word: &str) -> Errors {
     let mut errors = Vec::new();
     check::run(owner, COUNTS, &mut errors);
     errors.extend(judge_at(&owner["spec"], "spec", |spec| {
+        // A StatefulSet with a negative limit keeps all its revisions.
+        if kind != "StatefulSet" {
+            spec.at("revisionHistoryLimit").not_negative();
+        }
         let labels = spec.at("selector");
         labels.check(selector::validate);
         if !labels.is_set() && kind != "DaemonSet" {
@@ -208,15 +213,21 @@ fn common(owner: &Value, kind: &str, word: &str) -> Errors {
             endless_template(spec.at("template"), kind);
         } else {
             labels.invalid(if kind == "StatefulSet" { "" } else { "invalid label selector" });
+            if kind == "StatefulSet" {
+                endless(spec.at("template.spec"), kind);
+            }
         }
     }));
     errors
 }
 
-/// The controller keeps these pods running, so they must not end by themselves.
 fn endless_template(template: Cursor, kind: &str) {
     pod::template(template);
-    let spec = template.at("spec");
+    endless(template.at("spec"), kind);
+}
+
+/// The controller keeps these pods running, so they must not end by themselves.
+fn endless(spec: Cursor, kind: &str) {
     spec.at("restartPolicy").one_of(&["Always"]);
     spec.forbid_all(&["activeDeadlineSeconds"], &format!("activeDeadlineSeconds in {kind} is not Supported"));
 }
@@ -262,7 +273,10 @@ fn rolling_update(update: &Value, path: &str, errors: &mut Errors) {
 
 fn is_zero(amount: Option<&Value>) -> bool {
     match amount {
-        Some(Value::String(text)) => percent(text) == Some(0),
+        // Upstream reads a malformed text as zero.
+        Some(Value::String(text)) => {
+            percent(text).map_or_else(|| text.parse().unwrap_or(0_i64) == 0, |share| share == 0)
+        }
         Some(number) => number.as_i64() == Some(0),
         None => true,
     }
@@ -316,11 +330,11 @@ fn validate_stateful_set(set: &Value) -> Errors {
     if !matches!(kind, "OnDelete" | "RollingUpdate") {
         errors.push(FieldError::invalid(path, strategy.clone(), "must be 'RollingUpdate' or 'OnDelete'"));
     }
-    if let Some(update) = strategy.get("rollingUpdate") {
-        if kind == "OnDelete" {
-            let detail = "only allowed for updateStrategy 'RollingUpdate'";
-            errors.push(FieldError::invalid(format!("{path}.rollingUpdate"), update.clone(), detail));
-        }
+    if let Some(update) = strategy.get("rollingUpdate").filter(|_| kind == "OnDelete") {
+        let detail = "only allowed for updateStrategy 'RollingUpdate'";
+        errors.push(FieldError::invalid(format!("{path}.rollingUpdate"), update.clone(), detail));
+    }
+    if let Some(update) = strategy.get("rollingUpdate").filter(|_| kind == "RollingUpdate") {
         let path = format!("{path}.rollingUpdate");
         not_negative(update, &path, "partition", &mut errors);
         count_or_percent(update, &path, "maxUnavailable", true, &mut errors);

@@ -5,10 +5,6 @@ use serde_json::Value;
 use super::check::Errors;
 use super::cursor::{Cursor, judge_change};
 
-/// Counts of subsets of `replicas`. Each kind has some of them.
-const SUBSETS: &[&str] =
-    &["fullyLabeledReplicas", "updatedReplicas", "readyReplicas", "currentReplicas", "availableReplicas"];
-
 /// Every number directly in these statuses is a count.
 pub(super) fn validate(new: &Value, old: &Value) -> Errors {
     judge_change(new, old, |workload, old| {
@@ -24,10 +20,17 @@ pub(super) fn validate(new: &Value, old: &Value) -> Errors {
     })
 }
 
+/// Checks the counts of subsets of `replicas`.
 fn subsets(status: Cursor, kind: &str) {
-    for subset in SUBSETS.iter().filter_map(|name| status.get(name)) {
+    let own: &[&str] = match kind {
+        "DaemonSet" => return,
+        "Deployment" => &["updatedReplicas"],
+        "StatefulSet" => &["updatedReplicas", "currentReplicas"],
+        _ => &["fullyLabeledReplicas"],
+    };
+    for subset in own.iter().chain(&["readyReplicas", "availableReplicas"]).map(|name| status.at(name)) {
         if subset.int() > status.at("replicas").int() {
-            subset.invalid("cannot be greater than status.replicas");
+            subset.invalid_as(subset.int(), "cannot be greater than status.replicas");
         }
     }
     let available = status.at("availableReplicas");

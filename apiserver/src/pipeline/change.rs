@@ -179,9 +179,13 @@ impl Change<'_> {
         if !errors.is_empty() {
             return Err(ApiError::invalid(&self.target.group_kind(), &self.target.name, errors));
         }
-        if matches!(self.aspect, Aspect::Object) {
-            parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
-            tolerated.extend(hub.object_warnings(&new, Some(old)));
+        match self.aspect {
+            Aspect::Object => {
+                parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
+                tolerated.extend(hub.object_warnings(&new, Some(old)));
+            }
+            Aspect::Status => tolerated.extend(hub.status_warnings(&new)),
+            Aspect::Part(_) | Aspect::Exact => {}
         }
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;

@@ -95,6 +95,7 @@ pub async fn make(
     hub.finish_create(object);
     hub.default(object);
     let mut errors = hub.validate(object);
+    api.allocator.revise_errors(hub, object, &mut errors)?;
     target.kind.refine_errors(&mut errors, object, None, api.features);
     errors.extend(admission::admin_access_errors(&context, object, None).await?);
     if !errors.is_empty() {

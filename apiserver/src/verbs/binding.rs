@@ -6,16 +6,22 @@ use serde_json::{Value, json};
 use crate::admission::Operation;
 use crate::cache::CachedObject;
 use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::pod::protected_annotations;
-use crate::kinds::validate_metadata;
+use crate::kinds::pod::{set_condition, validate_annotation_change};
 use crate::kinds::walk::{child, entries, set};
+use crate::kinds::{names, validate_labels_and_annotations};
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, meta};
 
 pub async fn bind(api: &Api, target: &Target, writer: &Writer, binding: &Value) -> Result<(), ApiError> {
-    let name = meta::text(binding, "name");
-    if !name.is_empty() && name != target.name {
+    if meta::text(binding, "name") != target.name {
         return Err(ApiError::bad_request("name in URL does not match name in Binding object"));
+    }
+    node_of(target, binding)?;
+    if target.name.is_empty() {
+        return Err(ApiError::bad_request("Name parameter required."));
+    }
+    if let Some(why) = names::path_segment(&target.name).first() {
+        return Err(ApiError::bad_request(format!("Name parameter invalid: {:?}: {why}", target.name)));
     }
     let context = api.admission_context(Operation::Create, target, writer);
     let binding = &api.admit_body(&context, binding).await?;
@@ -35,6 +41,7 @@ fn node_of<'b>(target: &Target, binding: &'b Value) -> Result<&'b str, ApiError>
     if node.is_empty() {
         errors.push(FieldError::required("target.name", ""));
     }
+    errors.extend(validate_labels_and_annotations(binding));
     if errors.is_empty() {
         Ok(node)
     } else {
@@ -50,7 +57,8 @@ fn bound(
     old: &Value,
 ) -> Result<Value, ApiError> {
     super::update::check_uid(target, binding, base)?;
-    if meta::resource_version(binding)?.is_some_and(|version| version != base.revision) {
+    let version = meta::text(binding, "resourceVersion");
+    if !version.is_empty() && version != base.revision.to_string() {
         return Err(ApiError::modified(&target.group_resource(), &target.name));
     }
     let name = &target.name;
@@ -66,7 +74,11 @@ fn bound(
     let mut new = old.clone();
     new["spec"]["nodeName"] = json!(node);
     copy_metadata(target, binding, &mut new, old)?;
-    set_scheduled(&mut new);
+    set_condition(
+        &mut new,
+        json!({"type": "PodScheduled", "status": "True"}),
+        &meta::format_time(Timestamp::now()),
+    );
     if let Some(status) = new["status"].as_object_mut() {
         status.remove("nominatedNodeName");
     }
@@ -83,8 +95,7 @@ fn copy_metadata(target: &Target, binding: &Value, new: &mut Value, old: &Value)
     if new["metadata"] == old["metadata"] {
         return Ok(());
     }
-    let mut errors = validate_metadata(&target.kind, new);
-    errors.extend(protected_annotations(new, old));
+    let errors = [validate_labels_and_annotations(new), validate_annotation_change(new, old)].concat();
     if errors.is_empty() {
         Ok(())
     } else {
@@ -95,19 +106,4 @@ fn copy_metadata(target: &Target, binding: &Value, new: &mut Value, old: &Value)
 /// The stock server names the subresource in this conflict.
 fn refused(target: &Target, why: &str) -> ApiError {
     ApiError::conflict(&GroupResource::new("", "pods/binding"), &target.name, why)
-}
-
-fn set_scheduled(pod: &mut Value) {
-    let condition = json!({
-        "type": "PodScheduled", "status": "True", "lastProbeTime": null,
-        "lastTransitionTime": meta::format_time(Timestamp::now()),
-    });
-    let conditions = &mut pod["status"]["conditions"];
-    if !conditions.is_array() {
-        *conditions = json!([]);
-    }
-    if let Some(list) = conditions.as_array_mut() {
-        list.retain(|condition| condition["type"] != "PodScheduled");
-        list.push(condition);
-    }
 }

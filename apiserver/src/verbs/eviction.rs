@@ -17,16 +17,22 @@ use super::list::{ListOptions, list};
 use super::select::Selection;
 use crate::admission::{self, Operation};
 use crate::cache::CachedObject;
-use crate::error::{ApiError, GroupResource};
+use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
 use crate::kinds;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, meta};
 
+const UNSAFE_DELETION: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
+
 pub async fn evict(api: &Api, target: &Target, writer: &Writer, eviction: &Value) -> Result<(), ApiError> {
-    let name = meta::text(eviction, "name");
-    if !name.is_empty() && name != target.name {
+    if meta::text(eviction, "name") != target.name {
         return Err(ApiError::bad_request("name in URL does not match name in Eviction object"));
+    }
+    if eviction["deleteOptions"][UNSAFE_DELETION] == true {
+        let detail = "can not be set for pod eviction, try after removing the option";
+        let error = FieldError::invalid(format!("deleteOptions.{UNSAFE_DELETION}"), true, detail);
+        return Err(ApiError::invalid(&GroupKind::new("policy", "Eviction"), &target.name, vec![error]));
     }
     // The options travel in the body, over REST and over gRPC.
     let writer =
@@ -201,18 +207,10 @@ fn check_preconditions(options: &DeleteOptions, pod: &CachedObject) -> Result<()
 
 /// The pod with the condition that tells its controller why it goes.
 fn disrupted(pod: &Value, now: Timestamp) -> Value {
-    const TYPE: &str = "DisruptionTarget";
+    let condition = json!({
+        "type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting",
+    });
     let mut new = pod.clone();
-    let mut conditions = pod["status"]["conditions"].as_array().cloned().unwrap_or_default();
-    let known = conditions.iter().position(|condition| condition["type"] == TYPE);
-    let since = known
-        .map(|at| conditions.remove(at))
-        .filter(|condition| condition["status"] == "True")
-        .map_or_else(|| json!(meta::format_time(now)), |condition| condition["lastTransitionTime"].clone());
-    conditions.push(json!({
-        "type": TYPE, "status": "True", "reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting",
-        "lastProbeTime": null, "lastTransitionTime": since,
-    }));
-    new["status"]["conditions"] = Value::Array(conditions);
+    kinds::pod::set_condition(&mut new, condition, &meta::format_time(now));
     new
 }

@@ -10,6 +10,8 @@ spec:
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
+  annotations:
+    deprecated.daemonset.template.generation: "0"
   name: agent
 spec:
   revisionHistoryLimit: 10

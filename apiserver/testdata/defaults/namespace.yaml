@@ -8,3 +8,5 @@ metadata:
   labels:
     kubernetes.io/metadata.name: team
   name: team
+status:
+  phase: Active

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{container, scheduling, security};
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::names;
-use crate::kinds::walk::{child, each_mut, set, text};
+use crate::kinds::walk::{child, each_mut, remove, set, text};
 
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 const TOLERATIONS: &str = "scheduler.alpha.kubernetes.io/tolerations";
@@ -16,6 +16,21 @@ pub(super) const POD_SECCOMP: &str = "seccomp.security.alpha.kubernetes.io/pod";
 /// The name of a container follows these two.
 pub(super) const SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/";
 pub(super) const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
+
+/// These held init containers before the field existed. Old nodes would still run them.
+const INIT_CONTAINERS: [&str; 4] = [
+    "pod.alpha.kubernetes.io/init-containers",
+    "pod.alpha.kubernetes.io/init-container-statuses",
+    "pod.beta.kubernetes.io/init-containers",
+    "pod.beta.kubernetes.io/init-container-statuses",
+];
+
+/// Takes a pod or a template.
+pub(super) fn drop_init_containers(pod: &mut Value) {
+    each_mut(pod, "metadata.annotations", &mut |all| {
+        INIT_CONTAINERS.iter().for_each(|key| drop(remove(all, key)))
+    });
+}
 
 /// Copies each AppArmor annotation of a new pod to its container's field, which newer nodes and policies read.
 pub(super) fn copy_app_armor(pod: &mut Value) {
@@ -39,7 +54,7 @@ pub(super) fn copy_app_armor(pod: &mut Value) {
 }
 
 /// Returns the value of the field that says the same as an annotation.
-fn profile_of(annotation: &str) -> Option<Value> {
+pub(super) fn profile_of(annotation: &str) -> Option<Value> {
     match annotation {
         "unconfined" => Some(json!({"type": "Unconfined"})),
         "runtime/default" => Some(json!({"type": "RuntimeDefault"})),
@@ -113,7 +128,7 @@ pub(super) fn match_fields(annotations: Cursor, spec: Cursor) {
 }
 
 fn agree(annotation: Cursor, field: Cursor, word: &str) {
-    if !annotation.is_set() || !field.is_set() {
+    if !annotation.is_set() || !security::PROFILE_TYPES.contains(&field.text_of("type")) {
         return;
     }
     let is_old_default = word == "seccomp" && annotation.text() == "docker/default";

@@ -28,11 +28,12 @@ pub(super) fn all(spec: Cursor) {
     for (container, is_init) in
         containers.items().map(|one| (one, false)).chain(inits.items().map(|one| (one, true)))
     {
-        one(container);
-        resize_policy(container.at("resizePolicy"), spec.text_of("restartPolicy"));
+        one(container, spec);
         let name = container.text_of("name");
-        if !name.is_empty() && !seen.insert(name) {
+        if seen.contains(name) {
             container.at("name").duplicate(name);
+        } else if !is_init || !name.is_empty() {
+            seen.insert(name);
         }
         if is_init && container.text_of("restartPolicy") != "Always" {
             runs_once(container);
@@ -49,7 +50,7 @@ pub(super) fn all(spec: Cursor) {
 }
 
 /// Checks what ephemeral containers have too.
-pub(super) fn one(container: Cursor) {
+pub(super) fn one(container: Cursor, spec: Cursor) {
     container.at("name").required_name(names::dns_label);
     container.at("image").required();
     container.at("imagePullPolicy").optional_one_of(PULL_POLICIES);
@@ -57,6 +58,7 @@ pub(super) fn one(container: Cursor) {
     ports(container.at("ports"));
     container.at("env").items().for_each(variable);
     env_from(container.at("envFrom"));
+    resize_policy(container.at("resizePolicy"), spec.text_of("restartPolicy"));
 }
 
 /// A template may hold a blank image, which admission fills in for the pod.
@@ -71,8 +73,10 @@ fn ports(ports: Cursor) {
     let mut seen = BTreeSet::new();
     for port in ports.items() {
         let (name, number) = (port.text_of("name"), port.at("containerPort"));
-        port.at("name").optional_name(names::port_name);
-        if !name.is_empty() && !seen.insert(name) {
+        if !name.is_empty()
+            && port.at("name").passes(|name| name.name(names::port_name))
+            && !seen.insert(name)
+        {
             port.at("name").duplicate(name);
         }
         if number.int() == 0 {

@@ -4,8 +4,10 @@ use serde_json::{Map, Value, json};
 
 use super::super::amounts::to_thousandths;
 use super::super::default_rules::{Constant::*, Rule, fill};
-use super::super::storage::source;
-use super::super::walk::{each_mut, flag, set, set_absent, text};
+use super::super::storage::{claim, source};
+use super::super::walk::{child, each_mut, flag, set, set_absent, text};
+use super::image::pull_policy;
+use super::{annotations, status};
 
 const CONTAINER_LISTS: &[&str] = &["initContainers[]", "containers[]", "ephemeralContainers[]"];
 const PROBES: &[&str] = &["livenessProbe", "readinessProbe", "startupProbe"];
@@ -25,7 +27,6 @@ const SPEC: &[Rule] = &[
     Rule("volumes[].projected.sources[].serviceAccountToken", "expirationSeconds", Number(3600)),
     Rule("volumes[].projected.sources[].downwardAPI.items[].fieldRef", "apiVersion", Text("v1")),
     Rule("volumes[].projected.sources[].downwardAPI.items[].resourceFieldRef", "divisor", Text("0")),
-    Rule("volumes[].ephemeral.volumeClaimTemplate.spec", "volumeMode", Text("Filesystem")),
 ];
 
 const CONTAINER: &[Rule] = &[
@@ -53,8 +54,9 @@ const PROBE: &[Rule] = &[
 
 /// A pod: what templates get, and what only a pod itself gets.
 pub(super) fn pod(pod: &mut Value) {
-    let Some(spec) = pod.get_mut("spec").filter(|spec| spec.is_object()) else { return };
-    self::spec(spec);
+    template(pod);
+    each_mut(pod, "status", &mut status::default);
+    let spec = child(pod, "spec");
     set_absent(spec, "enableServiceLinks", true);
     if spec["terminationGracePeriodSeconds"].as_i64().is_some_and(|seconds| seconds < 0) {
         set(spec, "terminationGracePeriodSeconds", 1);
@@ -73,15 +75,14 @@ pub(super) fn pod(pod: &mut Value) {
 
 /// The `template` of a controller, at a place such as `/spec/template`.
 pub(in super::super) fn template(template: &mut Value) {
-    if let Some(spec) = template.get_mut("spec").filter(|spec| spec.is_object()) {
-        self::spec(spec);
-    }
+    annotations::drop_init_containers(template);
+    spec(child(template, "spec"));
 }
 
 fn spec(spec: &mut Value) {
     each_mut(spec, "volumes[]", &mut volume);
     fill(spec, SPEC);
-    to_thousandths(spec, &["resources.limits", "resources.requests"]);
+    to_thousandths(spec, &["resources.limits", "resources.requests", "overhead"]);
     service_account(spec);
     for list in CONTAINER_LISTS {
         each_mut(spec, list, &mut container);
@@ -91,26 +92,13 @@ fn spec(spec: &mut Value) {
 fn container(container: &mut Value) {
     fill(container, CONTAINER);
     to_thousandths(container, &["resources.limits", "resources.requests"]);
-    if let Some(policy) = pull_policy(text(container, "/image")) {
-        set_absent(container, "imagePullPolicy", policy);
+    if container["imagePullPolicy"].is_null() {
+        let policy = pull_policy(text(container, "/image"));
+        set(container, "imagePullPolicy", policy);
     }
     for probe in PROBES {
         each_mut(container, probe, &mut |probe| fill(probe, PROBE));
     }
-}
-
-/// `:latest`, said or meant, is pulled every time. No image (a mirror of another field) has no policy.
-fn pull_policy(image: &str) -> Option<&'static str> {
-    if image.is_empty() {
-        return None;
-    }
-    let (name, digest) = image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
-    // A colon before the last slash belongs to a registry's port.
-    let tag = name.rsplit('/').next().and_then(|last| last.split_once(':')).map(|(_, tag)| tag);
-    Some(match (tag, digest) {
-        (Some("latest"), _) | (None, None) => "Always",
-        (Some(_), _) | (None, Some(_)) => "IfNotPresent",
-    })
 }
 
 /// The old name of the field is still read, and served beside the new one.
@@ -141,8 +129,9 @@ pub fn may_lack_defaults(workload: &Value) -> bool {
 
 fn volume(volume: &mut Value) {
     fill(volume, source::DEFAULTS);
+    each_mut(volume, "ephemeral.volumeClaimTemplate.spec", &mut claim::default_spec);
     each_mut(volume, "image", &mut |image| {
-        let policy = pull_policy(text(image, "/reference")).unwrap_or("IfNotPresent");
+        let policy = pull_policy(text(image, "/reference"));
         set_absent(image, "pullPolicy", policy);
     });
     if volume.as_object().is_some_and(|map| map.keys().all(|key| key == "name")) {
@@ -167,24 +156,5 @@ fn requests_from_limits(container: &mut Value) {
     set_absent(resources, "requests", Value::Object(Map::new()));
     for (name, quantity) in limits {
         set_absent(&mut resources["requests"], &name, quantity);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::pull_policy;
-
-    #[test]
-    fn pull_policy_follows_the_tag() {
-        for (image, policy) in [
-            ("busybox", "Always"),
-            ("busybox:latest", "Always"),
-            ("busybox:1.36", "IfNotPresent"),
-            ("registry:5000/busybox", "Always"),
-            ("registry:5000/busybox:1", "IfNotPresent"),
-            ("busybox@sha256:abc", "IfNotPresent"),
-        ] {
-            assert_eq!(pull_policy(image), Some(policy), "{image}");
-        }
     }
 }

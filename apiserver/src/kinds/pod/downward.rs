@@ -51,21 +51,35 @@ pub(super) fn field(reference: Cursor, allowed: &[&str]) {
 }
 
 pub(super) fn resource(reference: Cursor) {
-    let (resource, divisor) = (reference.at("resource"), reference.at("divisor"));
-    if !resource.required() {
-        return;
+    let resource = reference.at("resource");
+    if resource.required() && divisors_of(resource.text()).is_none() {
+        resource.one_of(RESOURCES);
     }
-    let (divisors, word) = match resource.text().split_once('.') {
-        Some(("limits" | "requests", "cpu")) => ("1m and 1", "cpu"),
-        Some(("limits" | "requests", "memory")) => (BYTE_DIVISORS, "memory"),
-        Some(("limits" | "requests", "ephemeral-storage")) => (BYTE_DIVISORS, "local ephemeral storage"),
-        Some(("limits" | "requests", name)) if name.starts_with("hugepages-") => (BYTE_DIVISORS, "hugepages"),
-        _ => return resource.one_of(RESOURCES),
-    };
+    divisor(reference);
+}
+
+/// A file belongs to no container, so it must name one.
+pub(super) fn resource_of_file(reference: Cursor) {
+    if reference.at("containerName").required() { resource(reference) } else { divisor(reference) }
+}
+
+/// Returns the divisors that a resource takes, and what errors call the resource.
+fn divisors_of(resource: &str) -> Option<(&'static str, &'static str)> {
+    match resource.strip_prefix("limits.").or(resource.strip_prefix("requests."))? {
+        "cpu" => Some(("1m and 1", "cpu")),
+        "memory" => Some((BYTE_DIVISORS, "memory")),
+        "ephemeral-storage" => Some((BYTE_DIVISORS, "local ephemeral storage")),
+        name => name.starts_with("hugepages-").then_some((BYTE_DIVISORS, "hugepages")),
+    }
+}
+
+fn divisor(reference: Cursor) {
+    let (resource, divisor) = (reference.text_of("resource"), reference.at("divisor"));
+    let Some((divisors, word)) = divisors_of(resource) else { return };
     let given = divisor.quantity().filter(|given| !given.is_zero()).map(|given| given.to_string());
     if given.is_some_and(|given| !divisors.split([',', ' ']).any(|known| known == given)) {
         divisor.invalid_as(
-            resource.text(),
+            resource,
             format!("only divisor's values {divisors} are supported with the {word} resource"),
         );
     }

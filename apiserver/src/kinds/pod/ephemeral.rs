@@ -1,13 +1,13 @@
 //! `pods/ephemeralcontainers`: debugging containers join a pod that runs; none is changed or leaves again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::super::Part;
 use super::super::check::Errors;
-use super::super::cursor::judge_at;
+use super::super::cursor::Cursor;
 use super::super::walk::{child, items, keep, text};
 use super::annotations::MIRROR;
 use super::container;
@@ -22,7 +22,6 @@ const FORBIDDEN: &[&str] = &[
     "readinessProbe",
     "startupProbe",
     "lifecycle",
-    "resources",
     "resizePolicy",
     "restartPolicy",
     "restartPolicyRules",
@@ -37,10 +36,11 @@ fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
     *new = pod;
 }
 
-/// The bookkeeping of writers belongs to the request, not to the part.
+/// Takes the metadata that a write to a subresource can change.
 pub(super) fn keep_identity(pod: &mut Value, new: &Value) {
     if let (Some(metadata), Some(given)) = (pod.get_mut("metadata"), new.get("metadata")) {
         keep(metadata, given, "managedFields");
+        keep(metadata, given, "generateName");
     }
 }
 
@@ -50,10 +50,13 @@ fn validate(new: &Value, old: &Value) -> Errors {
         let detail = "static pods do not support ephemeral containers";
         return vec![FieldError::forbidden("[]", detail)];
     }
-    let list = items(new, "/spec/ephemeralContainers");
+    let list: BTreeMap<&str, &Value> = items(new, "/spec/ephemeralContainers")
+        .iter()
+        .map(|container| (text(container, "/name"), container))
+        .collect();
     for known in items(old, "/spec/ephemeralContainers") {
         let name = text(known, "/name");
-        let verb = match list.iter().find(|container| text(container, "/name") == name) {
+        let verb = match list.get(name).copied() {
             None => "removed",
             Some(container) if container != known => "changed",
             Some(_) => continue,
@@ -61,47 +64,36 @@ fn validate(new: &Value, old: &Value) -> Errors {
         let detail = format!("existing ephemeral containers \"{name}\" may not be {verb}\n");
         errors.push(FieldError::forbidden("spec.ephemeralContainers", detail));
     }
-    each(new, &mut errors);
+
     errors.extend(super::validate::changed_spec(new, old));
     errors
 }
 
-fn each(pod: &Value, errors: &mut Errors) {
-    let spec = &pod["spec"];
-    let lists = ["/initContainers", "/containers"];
-    let mut names: BTreeSet<&str> =
-        lists.iter().flat_map(|list| items(spec, list)).map(|container| text(container, "/name")).collect();
-    let targets = names.clone();
-    for (index, container) in items(spec, "/ephemeralContainers").iter().enumerate() {
-        let path = format!("spec.ephemeralContainers[{index}]");
-        errors.extend(judge_at(container, &path, |container| {
-            container::one(container);
-            container
-                .at("volumeMounts")
-                .items()
-                .for_each(|mount| mount.forbid_all(&["subPath", "subPathExpr"], NOT_HERE));
-        }));
-        let name = text(container, "/name");
-        if !name.is_empty() && !names.insert(name) {
-            errors.push(FieldError::duplicate(format!("{path}.name"), name));
+/// Checks the ephemeral containers of a pod spec. The rules for mounts, resources and security cover them too.
+pub(super) fn all(spec: Cursor) {
+    let Some(list) = spec.get("ephemeralContainers") else { return };
+    let others = [spec.at("initContainers"), spec.at("containers")];
+    let targets: BTreeSet<&str> =
+        others.iter().flat_map(Cursor::items).map(|one| one.text_of("name")).collect();
+    let mut names = targets.clone();
+    for container in list.items() {
+        container::one(container, spec);
+        container::trimmed_image(container);
+        let (name, target) = (container.text_of("name"), container.at("targetContainerName"));
+        if !names.insert(name) {
+            container.at("name").duplicate(name);
         }
-        let target = text(container, "/targetContainerName");
-        if !target.is_empty() && !targets.contains(target) {
-            errors.push(FieldError::not_found(format!("{path}.targetContainerName"), target));
+        if !target.is_empty() && !targets.contains(target.text()) {
+            target.report(FieldError::not_found(target.path(), target.text()));
         }
-        for field in FORBIDDEN.iter().filter(|field| is_set(container.get(field))) {
-            errors.push(FieldError::forbidden(format!("{path}.{field}"), NOT_HERE));
+        container.forbid_all(FORBIDDEN, NOT_HERE);
+        if !container.at("resources").is_empty() {
+            container.at("resources").forbidden(NOT_HERE);
         }
-    }
-}
-
-/// Empty objects and lists are as good as absent: defaulting leaves some.
-fn is_set(value: Option<&Value>) -> bool {
-    match value {
-        None | Some(Value::Null) => false,
-        Some(Value::Object(members)) => !members.is_empty(),
-        Some(Value::Array(items)) => !items.is_empty(),
-        Some(Value::Bool(_) | Value::Number(_) | Value::String(_)) => true,
+        container
+            .at("volumeMounts")
+            .items()
+            .for_each(|mount| mount.forbid_all(&["subPath", "subPathExpr"], NOT_HERE));
     }
 }
 

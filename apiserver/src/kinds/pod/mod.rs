@@ -9,7 +9,9 @@ mod container_status;
 pub(super) mod defaults;
 mod downward;
 pub(super) mod ephemeral;
+mod image;
 mod mount;
+mod overlap;
 mod pod_level;
 mod probe;
 mod projection;
@@ -28,12 +30,12 @@ pub(super) mod warnings;
 mod windows;
 
 pub use defaults::may_lack_defaults;
-pub(crate) use update::protected_annotations;
+pub(crate) use status::set_condition;
 
 use serde_json::{Value, json};
 
 use super::Hooks;
-
+use super::check::Errors;
 use super::cursor::{Cursor, judge, judge_change};
 use super::fields::mirror;
 use super::walk::{int, items, set, text};
@@ -49,6 +51,7 @@ pub(super) const HOOKS: Hooks = Hooks {
         [update::validate_status(new, old), judge_change(new, old, status::validate)].concat()
     },
     fields,
+    warnings: warnings::of_request,
     grace_seconds,
     ..Hooks::NONE
 };
@@ -57,21 +60,28 @@ fn prepare_create(pod: &mut Value) {
     let class = qos::class(pod);
     set(pod, "status", json!({"phase": "Pending", "qosClass": class}));
     if !items(pod, "/spec/schedulingGates").is_empty() {
-        let condition = json!([{
-            "type": "PodScheduled",
-            "status": "False",
-            "reason": "SchedulingGated",
-            "message": "Scheduling is blocked due to non-empty scheduling gates",
-            "lastProbeTime": null,
-            "lastTransitionTime": null,
-        }]);
-        set(&mut pod["status"], "conditions", condition);
+        let condition = json!({
+        "type": "PodScheduled",
+        "status": "False",
+        "reason": "SchedulingGated",
+        "message": "Scheduling is blocked due to non-empty scheduling gates",
+        });
+        let now = text(pod, "/metadata/creationTimestamp").to_owned();
+        set_condition(pod, condition, &now);
     }
 }
 
 pub(super) fn finish_create(pod: &mut Value) {
     scheduling::merge_label_keys(pod);
     annotations::copy_app_armor(pod);
+}
+
+/// Checks the annotations of a pod after a binding has added its own.
+pub(crate) fn validate_annotation_change(new: &Value, old: &Value) -> Errors {
+    let meanings = judge_change(new, old, |pod, _| {
+        annotations::validate(pod.at("metadata.annotations"), pod.at("spec"))
+    });
+    [update::protected_annotations(new, old), meanings].concat()
 }
 
 /// Rules that a pod outgrows: it is bound, debugged and annotated later.

@@ -1,8 +1,9 @@
 //! Validation of how containers use volumes: `volumeMounts` and `volumeDevices`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::container;
+use super::volume::Volumes;
 use crate::error::FieldError;
 use crate::kinds::cursor::Cursor;
 use crate::kinds::names;
@@ -13,34 +14,30 @@ type Uses = (&'static str, &'static str);
 const MOUNTS: Uses = ("volumeMounts", "mountPath");
 const DEVICES: Uses = ("volumeDevices", "devicePath");
 
-pub(super) fn validate(spec: Cursor) {
-    let volumes = spec.at("volumes");
-    let volumes: BTreeMap<&str, Cursor> =
-        volumes.items().map(|volume| (volume.text_of("name"), volume)).collect();
+/// `volumes` has the valid volumes of the pod by their names.
+pub(super) fn validate(spec: Cursor, volumes: &Volumes) {
     container::visit(spec, |container| {
-        names_and_paths(container, [MOUNTS, DEVICES], &volumes);
-        names_and_paths(container, [DEVICES, MOUNTS], &volumes);
+        names_and_paths(container, [MOUNTS, DEVICES], volumes);
+        names_and_paths(container, [DEVICES, MOUNTS], volumes);
         mount_options(container);
-        devices(container, &volumes);
+        devices(container, volumes);
     });
 }
 
 /// Each use names a volume and a path of its own, and the other list has neither.
-fn names_and_paths(
-    container: Cursor,
-    [(list, member), (other, other_member)]: [Uses; 2],
-    volumes: &BTreeMap<&str, Cursor>,
-) {
+fn names_and_paths(container: Cursor, [(list, member), (other, other_member)]: [Uses; 2], volumes: &Volumes) {
     let (uses, others) = (container.at(list), container.at(other));
     let (other_names, other_paths): (BTreeSet<_>, BTreeSet<_>) =
         others.items().map(|item| (item.text_of("name"), item.text_of(other_member))).unzip();
     let mut seen = BTreeSet::new();
     for item in uses.items() {
         let (name, path) = (item.at("name"), item.at(member));
-        if name.required() && !volumes.contains_key(name.text()) {
+        name.required();
+        if !volumes.contains_key(name.text()) {
             name.report(FieldError::not_found(name.path(), name.text()));
         }
-        if path.required() && !seen.insert(item.text_of(member)) {
+        path.required();
+        if !seen.insert(item.text_of(member)) {
             path.invalid("must be unique");
         }
         if other_names.contains(name.text()) {
@@ -79,16 +76,16 @@ fn mount_options(container: Cursor) {
     }
 }
 
-fn devices(container: Cursor, volumes: &BTreeMap<&str, Cursor>) {
+fn devices(container: Cursor, volumes: &Volumes) {
     let (devices, mut seen) = (container.at("volumeDevices"), BTreeSet::new());
     for device in devices.items() {
         let (name, path) = (device.at("name"), device.at("devicePath"));
-        if !seen.insert(device.text_of("name")) {
+        if !name.is_empty() && !seen.insert(device.text_of("name")) {
             name.invalid("must be unique");
         }
         if volumes
             .get(name.text())
-            .is_some_and(|volume| !volume.has("persistentVolumeClaim") && !volume.has("ephemeral"))
+            .is_some_and(|volume| volume["persistentVolumeClaim"].is_null() && volume["ephemeral"].is_null())
         {
             name.invalid(
                 "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode",

@@ -67,7 +67,7 @@ pub(super) fn validate(spec: Cursor) {
 /// The containers together may exceed the pod's limits of cpu and memory, and nothing else.
 fn cover(list: Cursor, side: Side, of_containers: &Amounts) {
     for (name, amount) in list.entries() {
-        if !is_pod_level(name) {
+        if !is_pod_level(name) && resource_names::any(name).is_empty() {
             amount.report(FieldError::not_supported(amount.path(), name, &["cpu", HUGE_PAGES, "memory"]));
         } else if (side == Side::Requests || name.starts_with(HUGE_PAGES))
             && let (Some(own), Some(sum)) = (amount.quantity(), of_containers.get(name))

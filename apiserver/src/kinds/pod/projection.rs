@@ -31,10 +31,7 @@ pub(super) fn downward_api(source: Cursor) {
             (true, Some(_)) => item
                 .invalid_as("resource", "fieldRef and resourceFieldRef can not be specified simultaneously"),
             (false, None) => item.missing("one of fieldRef and resourceFieldRef is required"),
-            (false, Some(resource)) => {
-                resource.at("containerName").required();
-                downward::resource(resource);
-            }
+            (false, Some(resource)) => downward::resource_of_file(resource),
         }
     }
 }

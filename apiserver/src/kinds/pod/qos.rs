@@ -28,14 +28,15 @@ fn asks_nothing(container: &Value) -> bool {
 fn is_guaranteed(container: &Value) -> bool {
     ["cpu", "memory"].iter().all(|name| {
         let limit = amount(container, "limits", name);
-        let request = amount(container, "requests", name).or(limit);
+        let is_requested = !container["resources"]["requests"][name].is_null();
+        let request = if is_requested { amount(container, "requests", name) } else { limit };
         limit.is_some() && limit == request
     })
 }
 
-/// Thousandths; `None` for absent and for zero.
+/// Thousandths; `None` unless the amount is positive.
 fn amount(container: &Value, side: &str, name: &str) -> Option<i64> {
     let (_, quantity) = entries(container, &format!("/resources/{side}")).find(|(key, _)| *key == name)?;
     let parsed = parse_quantity(quantity)?;
-    (!parsed.is_zero()).then(|| parsed.milli_value())
+    (!parsed.is_zero() && !parsed.is_negative()).then(|| parsed.milli_value())
 }

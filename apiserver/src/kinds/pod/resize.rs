@@ -1,23 +1,27 @@
 //! `pods/resize`: the cpu and memory of a pod and its containers, and nothing else.
 
 use jiff::Timestamp;
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 use super::super::Part;
 use super::super::check::Errors;
-use super::super::walk::{each_mut, items, keep, text};
+use super::super::cursor::{Cursor, judge};
+use super::super::walk::{each_mut, entries, items, keep, text};
 use super::{annotations, ephemeral, qos, validate};
 use crate::error::FieldError;
 
 pub(in crate::kinds) const PART: Part = Part { prepare, validate: validate_resize };
 
 const LISTS: &[&str] = &["containers", "initContainers"];
-const POD_LEVEL: &str = "spec.resources";
+const SIDES: [&str; 2] = ["requests", "limits"];
 /// What can be changed while a container runs.
 const RESIZABLE: &[&str] = &["cpu", "memory"];
 
-/// The old pod with the new resources. A list with other containers stays as it was sent, and is refused.
+/// The old pod with the new resources. Other containers stay as they were sent, and are refused.
 fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
+    if LISTS.iter().any(|list| container_names(new, list).count() != container_names(old, list).count()) {
+        return;
+    }
     let mut pod = old.clone();
     for list in LISTS {
         if !container_names(new, list).eq(container_names(old, list)) {
@@ -39,98 +43,95 @@ fn container_names<'p>(pod: &'p Value, list: &str) -> impl Iterator<Item = &'p s
     items(pod, &format!("/spec/{list}")).iter().map(|container| text(container, "/name"))
 }
 
-/// Returns why the containers of the two pods cannot be compared, or why this pod cannot be resized at all.
-fn obstacle(new: &Value, old: &Value) -> Option<FieldError> {
+fn validate_resize(new: &Value, old: &Value) -> Errors {
     if old["metadata"]["annotations"].get(annotations::MIRROR).is_some() {
-        return Some(FieldError::forbidden("[]", "static pods cannot be resized"));
+        return vec![FieldError::forbidden("[]", "static pods cannot be resized")];
     }
     if old["spec"]["os"]["name"] == "windows" {
-        return Some(FieldError::forbidden("[]", "windows pods cannot be resized"));
+        return vec![FieldError::forbidden("[]", "windows pods cannot be resized")];
     }
-    let running =
-        items(old, "/status/containerStatuses").iter().find(|status| status["state"]["running"].is_object());
-    if running.is_some_and(|status| status["resources"].is_null()) {
-        return Some(FieldError::forbidden("spec", "Pod running on node without support for resize"));
-    }
-    LISTS.iter().find_map(|list| {
-        if container_names(new, list).count() != container_names(old, list).count() {
-            return Some(FieldError::forbidden(
-                format!("spec.{list}"),
-                format!("{list} may not be added or removed on resize"),
-            ));
+    let own = judge(new, |pod| {
+        let (spec, before) = (pod.at("spec"), &old["spec"]);
+        let class = qos::class(new);
+        if class != qos::class(old) {
+            spec.invalid_as(class, "Pod QOS Class may not change as a result of resizing");
         }
-        let index = container_names(new, list)
-            .zip(container_names(old, list))
-            .position(|(now, before)| now != before)?;
-        Some(FieldError::forbidden(
-            format!("spec.{list}[{index}].name"),
-            format!("{list} may not be renamed or reordered on resize"),
-        ))
-    })
+        let running = items(old, "/status/containerStatuses")
+            .iter()
+            .find(|status| status["state"]["running"].is_object());
+        if running.is_some_and(|status| status["resources"].is_null()) {
+            spec.forbidden("Pod running on node without support for resize");
+        }
+        pod_level(spec, before);
+        if spec.passes(|spec| LISTS.iter().for_each(|list| same_containers(spec, before, list))) {
+            containers(spec, before);
+        }
+    });
+    [own, validate::changed_spec(new, old)].concat()
 }
 
-fn validate_resize(new: &Value, old: &Value) -> Errors {
-    if let Some(error) = obstacle(new, old) {
-        return vec![error];
+fn same_containers(spec: Cursor, before: &Value, list: &str) {
+    let (now, before) = (spec.at(list), items(&before[list], ""));
+    if now.len() != before.len() {
+        return now.forbidden(&format!("{list} may not be added or removed on resize"));
     }
-    let mut errors = Vec::new();
-    let (class, before) = (qos::class(new), qos::class(old));
-    if class != before {
-        let detail = "Pod QOS Class may not change as a result of resizing";
-        errors.push(FieldError::invalid("spec", class, detail));
+    for (container, _) in now.items().zip(before).filter(|(now, before)| now.value["name"] != before["name"])
+    {
+        container.at("name").forbidden(&format!("{list} may not be renamed or reordered on resize"));
     }
-    if old["spec"]["resources"].is_object() && new["spec"]["resources"].is_null() {
-        errors.push(FieldError::forbidden(POD_LEVEL, "pod-level resources cannot be removed"));
-    } else {
-        for side in ["requests", "limits"] {
-            changes(side, &new["spec"], &old["spec"], POD_LEVEL, &mut errors);
-        }
+}
+
+fn pod_level(spec: Cursor, before: &Value) {
+    let (resources, before) = (spec.at("resources"), &before["resources"]);
+    if !resources.is_set() && before.is_object() {
+        return resources.forbidden("pod-level resources cannot be removed");
     }
+    none_removed(resources, before, "pod-level resource");
+    if fixed_part(resources.value) != fixed_part(before) {
+        spec.forbidden("only cpu and memory resources are mutable at pod-level");
+    }
+}
+
+fn containers(spec: Cursor, before: &Value) {
     for list in LISTS {
-        let pairs = items(new, &format!("/spec/{list}")).iter().zip(items(old, &format!("/spec/{list}")));
-        for (index, (now, before)) in pairs.enumerate() {
-            let path = format!("spec.{list}[{index}].resources");
-            if now["resources"]["claims"] != before["resources"]["claims"] {
-                errors.push(FieldError::forbidden("spec", "only cpu and memory resources are mutable"));
+        for (container, before) in spec.at(list).items().zip(items(&before[list], "")) {
+            let resources = container.at("resources");
+            none_removed(resources, &before["resources"], "resource");
+            if fixed_part(resources.value) == fixed_part(&before["resources"])
+                && container.value["resizePolicy"] == before["resizePolicy"]
+            {
+                continue;
             }
-            for side in ["requests", "limits"] {
-                changes(side, now, before, &path, &mut errors);
+            if *list == "containers" {
+                spec.forbidden("only cpu and memory resources are mutable");
+            } else {
+                container
+                    .forbidden("only cpu and memory resources for init or sidecar containers are mutable");
             }
         }
     }
-    errors.extend(validate::changed_spec(new, old));
-    errors
 }
 
-fn changes(side: &str, now: &Value, before: &Value, path: &str, errors: &mut Errors) {
-    let none = json!({});
-    let of = |container: &Value| -> Map<String, Value> {
-        let amounts = container.pointer(&format!("/resources/{side}")).unwrap_or(&none);
-        amounts.as_object().cloned().unwrap_or_default()
-    };
-    let (now, before) = (of(now), of(before));
-    let fixed = |amounts: &Map<String, Value>| -> Map<String, Value> {
-        amounts.iter().filter(|(name, _)| !RESIZABLE.contains(&name.as_str())).map(pair).collect()
-    };
-    let (prefix, suffix) = if path == POD_LEVEL { ("pod-level ", " at pod-level") } else { ("", "") };
-    if fixed(&now) != fixed(&before) {
-        errors.push(FieldError::forbidden(
-            "spec",
-            format!("only cpu and memory resources are mutable{suffix}"),
-        ));
-    }
-    if before.keys().any(|name| RESIZABLE.contains(&name.as_str()) && !now.contains_key(name)) {
-        let detail = format!("{prefix}resource {side} cannot be removed");
-        errors.push(FieldError::forbidden(format!("{path}.{side}"), detail));
+fn none_removed(resources: Cursor, before: &Value, noun: &str) {
+    for side in SIDES {
+        if entries(&before[side], "").any(|(name, _)| resources.value[side][name].is_null()) {
+            resources.at(side).forbidden(&format!("{noun} {side} cannot be removed"));
+        }
     }
 }
 
-fn pair((name, amount): (&String, &Value)) -> (String, Value) {
-    (name.clone(), amount.clone())
+/// Returns the claims, and the amounts that cannot be resized.
+fn fixed_part(resources: &Value) -> (&Value, [Vec<(&String, &Value)>; 2]) {
+    let fixed = |side: &str| {
+        entries(&resources[side], "").filter(|(name, _)| !RESIZABLE.contains(&name.as_str())).collect()
+    };
+    (&resources["claims"], SIDES.map(fixed))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn pod(requests: Value) -> Value {
@@ -185,7 +186,10 @@ mod tests {
         assert_eq!(complaints(bigger), Vec::<String>::new());
         assert_eq!(
             complaints(pod(json!({"cpu": "200m"}))),
-            ["spec: Forbidden: only cpu and memory resources are mutable"]
+            [
+                "spec.containers[0].resources.requests: Forbidden: resource requests cannot be removed",
+                "spec: Forbidden: only cpu and memory resources are mutable"
+            ]
         );
         assert_eq!(
             complaints(pod(json!({"ephemeral-storage": "1Gi"}))),

@@ -15,14 +15,24 @@ const LISTED_CLAIMS: usize = 32;
 
 pub(super) fn validate(spec: Cursor) {
     let claims = spec.at("resourceClaims");
-    claims.items().for_each(pod_claim);
-    claims.unique("name");
-    let known = claims.items().map(|claim| claim.text_of("name")).collect();
+    let mut known = BTreeSet::new();
+    for claim in claims.items() {
+        let name = claim.at("name");
+        if name.required() && !known.insert(claim.text_of("name")) {
+            name.duplicate(name.text());
+        } else {
+            name.optional_name(names::dns_label);
+        }
+        claim_source(claim);
+    }
     container::visit(spec, |container| {
         amounts(container.at("resources"));
         container_claims(container.at("resources.claims"), &known);
     });
     pod_level::validate(spec);
+    if spec.at("os.name").text() != "windows" {
+        container_claims(spec.at("resources.claims"), &known);
+    }
     spec.at("overhead").if_set(|overhead| amounts(overhead.holding(&json!({"limits": overhead.value}))));
 }
 
@@ -68,16 +78,17 @@ fn whole_pages(name: &str, amount: Cursor) {
     }
 }
 
-fn pod_claim(claim: Cursor) {
-    claim.at("name").required_name(names::dns_label);
-    match (claim.get("resourceClaimName"), claim.get("resourceClaimTemplateName")) {
-        (Some(name), None) | (None, Some(name)) => name.name(names::dns_subdomain),
-        (None, None) => {
+fn claim_source(claim: Cursor) {
+    let sources = [claim.get("resourceClaimName"), claim.get("resourceClaimTemplateName")];
+    match sources {
+        [None, None] => {
             claim.invalid("must specify one of: `resourceClaimName`, `resourceClaimTemplateName`")
         }
-        (Some(_), Some(_)) => claim
+        [Some(_), Some(_)] => claim
             .invalid("at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"),
+        _ => {}
     }
+    sources.iter().flatten().for_each(|name| name.name(names::dns_subdomain));
 }
 
 /// A container names a whole claim, or single requests of it, each once.
@@ -85,15 +96,19 @@ fn container_claims(claims: Cursor, known: &BTreeSet<&str>) {
     let (mut seen_names, mut seen) = (BTreeSet::new(), BTreeSet::new());
     for claim in claims.items() {
         let (name, request) = (claim.text_of("name"), claim.text_of("request"));
-        claim.at("request").optional_name(names::dns_label);
+        if name.is_empty() {
+            claim.missing("");
+            continue;
+        }
+        if !seen.contains(&(name, "")) {
+            claim.at("request").optional_name(names::dns_label);
+        }
         if !seen_names.insert(name) && (request.is_empty() || seen.contains(&(name, ""))) {
             claim.duplicate(name);
         } else if !seen.insert((name, request)) {
             claim.duplicate(format!("{name}/{request}"));
         }
-        if name.is_empty() {
-            claim.missing("");
-        } else if !known.contains(name) {
+        if !known.contains(name) {
             let listed: Vec<String> =
                 known.iter().take(LISTED_CLAIMS).map(|name| format!("{name:.63}")).collect();
             let rest = if known.is_empty() { " which is empty" } else { &format!(": {}", listed.join(", ")) };

@@ -143,8 +143,9 @@ fn label_keys(term: Cursor) {
     let repeated: BTreeSet<&str> =
         requirements.items().map(|one| one.text_of("key")).filter(|key| !used.insert(key)).collect();
     let differing: BTreeSet<&str> = differing.items().map(|key| key.text()).collect();
+    let last_indexes: BTreeMap<&str, usize> = matching.items().map(|key| key.text()).zip(0..).collect();
     for (index, key) in matching.items().enumerate() {
-        if repeated.contains(key.text()) {
+        if repeated.contains(key.text()) && last_indexes[key.text()] == index {
             term.key(&index.to_string())
                 .invalid_as(key.text(), "exists in both matchLabelKeys and labelSelector");
         }

@@ -4,7 +4,7 @@ use super::{container, windows};
 use crate::kinds::cursor::Cursor;
 use crate::kinds::names;
 
-const PROFILE_TYPES: &[&str] = &["Localhost", "RuntimeDefault", "Unconfined"];
+pub(super) const PROFILE_TYPES: &[&str] = &["Localhost", "RuntimeDefault", "Unconfined"];
 pub(super) const LARGEST_ID: i64 = i32::MAX as i64;
 /// The longest path of Linux, without its final zero.
 const APP_ARMOR_NAME_BYTES: usize = 4095;

@@ -8,9 +8,8 @@ use super::container;
 use crate::error::FieldError;
 
 pub(super) fn validate(spec: Cursor) {
-    for list in ["containers", "initContainers"] {
-        spec.at(list).items().for_each(restart_rules);
-    }
+    spec.at("containers").items().for_each(|container| restart_rules(container, false));
+    spec.at("initContainers").items().for_each(|container| restart_rules(container, true));
     let volumes = spec.at("volumes");
     let is_empty_dir =
         volumes.items().map(|volume| (volume.text_of("name"), volume.has("emptyDir"))).collect();
@@ -30,20 +29,26 @@ pub(super) fn validate(spec: Cursor) {
     });
 }
 
-fn restart_rules(container: Cursor) {
+fn restart_rules(container: Cursor, is_init: bool) {
     let (policy, rules) = (container.at("restartPolicy"), container.at("restartPolicyRules"));
     policy.optional_one_of(&["Always", "Never", "OnFailure"]);
-    if !rules.is_empty() {
-        policy.required_because("must specify restartPolicy when restart rules are used");
+    if !rules.is_empty() && !policy.is_set() {
+        policy.missing("must specify restartPolicy when restart rules are used");
+        if is_init {
+            return;
+        }
     }
-    rules.list(20, |rule| {
+    rules.at_most_items(20);
+    for rule in rules.items() {
         rule.at("action").one_of(&["Restart", "RestartAllContainers"]);
         let codes = rule.at("exitCodes");
-        if codes.required_because("must be specified") {
+        if codes.is_set() {
             codes.at("operator").one_of(&["In", "NotIn"]);
             codes.at("values").at_most_items(255);
+        } else {
+            codes.missing("must be specified");
         }
-    });
+    }
 }
 
 fn env_file(source: Cursor, is_empty_dir: &BTreeMap<&str, bool>) {

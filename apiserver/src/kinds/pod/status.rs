@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde_json::{Value, json};
 
 use super::{annotations, container_status};
+use crate::kinds::amounts::to_thousandths;
 use crate::kinds::cursor::Cursor;
 use crate::kinds::walk::{child, each_mut, int, items, keep, set, set_absent, text};
 use crate::kinds::{address, names};
@@ -35,6 +36,32 @@ pub(super) fn prepare(new: &mut Value, old: &Value) {
         }
     });
     first_address(status);
+}
+
+pub(super) fn default(status: &mut Value) {
+    const AMOUNTS: &[&str] = &["allocatedResources", "resources.limits", "resources.requests"];
+    first_address(status);
+    to_thousandths(status, AMOUNTS);
+    for list in ["containerStatuses[]", "initContainerStatuses[]", "ephemeralContainerStatuses[]"] {
+        each_mut(status, list, &mut |container| to_thousandths(container, AMOUNTS));
+    }
+}
+
+/// Replaces the condition of this type, or appends it. The time of the transition stays if the status does.
+pub(crate) fn set_condition(pod: &mut Value, mut condition: Value, now: &str) {
+    let mut conditions = items(pod, "/status/conditions").to_vec();
+    set(&mut condition, "lastProbeTime", Value::Null);
+    set(&mut condition, "lastTransitionTime", now);
+    match conditions.iter_mut().find(|known| known["type"] == condition["type"]) {
+        Some(known) => {
+            if known["status"] == condition["status"] {
+                keep(&mut condition, known, "lastTransitionTime");
+            }
+            *known = condition;
+        }
+        None => conditions.push(condition),
+    }
+    set(child(pod, "status"), "conditions", conditions);
 }
 
 /// `podIP` is the first of `podIPs`. Where they disagree it wins, since older clients know only that field.
@@ -83,11 +110,7 @@ fn generation(parent: Cursor) {
 
 fn addresses(list: Cursor) {
     list.items().for_each(|entry| entry.name_as(entry.text_of("ip"), address::ip));
-    if !address::are_distinct_families(
-        list.items().filter_map(|entry| address::parse_ip(entry.text_of("ip"))),
-    ) {
-        list.invalid("may specify no more than one IP for each IP family");
-    }
+    address::one_per_family(list, list.items().map(|entry| address::parse_ip(entry.text_of("ip"))), "IP");
 }
 
 fn claims(statuses: Cursor, claims: Cursor) {

@@ -1,10 +1,11 @@
 //! What may change in a pod once it exists: images, a shorter deadline, more tolerations, fewer gates.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
 use super::super::check::Errors;
+use super::super::names;
 use super::super::walk::{each_mut, entries, int, items, keep, remove, set, text};
 use crate::error::FieldError;
 
@@ -27,15 +28,16 @@ pub(super) fn validate(new: &Value, old: &Value) -> Errors {
             return errors;
         }
     }
-    deadline(new, old, &mut errors);
-    tolerations(new, old, &mut errors);
-    gates(new, old, &mut errors);
-    rest(new, old, &mut errors);
+    if deadline(new, old, &mut errors) {
+        tolerations(new, old, &mut errors);
+        gates(new, old, &mut errors);
+        rest(new, old, &mut errors);
+    }
     errors
 }
 
 /// Admission checks the AppArmor and mirror annotations only when a pod is created, so no later write may touch them.
-pub(crate) fn protected_annotations(new: &Value, old: &Value) -> Errors {
+pub(super) fn protected_annotations(new: &Value, old: &Value) -> Errors {
     let (now, before) = (&new["metadata"]["annotations"], &old["metadata"]["annotations"]);
     let changed = entries(before, "").filter(|(key, value)| now.get(key) != Some(*value));
     let added = entries(now, "").filter(|(key, _)| before.get(key).is_none());
@@ -51,22 +53,27 @@ pub(crate) fn protected_annotations(new: &Value, old: &Value) -> Errors {
     touched.filter_map(refusal).collect()
 }
 
-fn deadline(new: &Value, old: &Value, errors: &mut Errors) {
+/// Returns false if the deadline is out of range or has grown. Upstream then looks no further.
+fn deadline(new: &Value, old: &Value, errors: &mut Errors) -> bool {
     let path = "spec.activeDeadlineSeconds";
-    let (now, before) = (int(new, "/spec/activeDeadlineSeconds"), int(old, "/spec/activeDeadlineSeconds"));
-    match (now, before) {
+    match (int(new, "/spec/activeDeadlineSeconds"), int(old, "/spec/activeDeadlineSeconds")) {
         (None, Some(_)) => {
             errors.push(FieldError::invalid(
                 path,
                 Value::Null,
                 "must not update from a positive integer to nil value",
             ));
+            true
+        }
+        (Some(now), _) if !(0..=i32::MAX.into()).contains(&now) && new["spec"] != old["spec"] => {
+            errors.push(FieldError::invalid(path, now, names::in_range(0, i32::MAX.into())));
+            false
         }
         (Some(now), Some(before)) if now > before => {
-            let detail = "must be less than or equal to previous value";
-            errors.push(FieldError::invalid(path, now, detail));
+            errors.push(FieldError::invalid(path, now, "must be less than or equal to previous value"));
+            false
         }
-        _ => {}
+        _ => true,
     }
 }
 
@@ -88,8 +95,9 @@ fn tolerations(new: &Value, old: &Value, errors: &mut Errors) {
 fn gates(new: &Value, old: &Value, errors: &mut Errors) {
     let before: BTreeSet<&str> =
         items(old, "/spec/schedulingGates").iter().map(|gate| text(gate, "/name")).collect();
-    for (index, gate) in items(new, "/spec/schedulingGates").iter().enumerate() {
-        let name = text(gate, "/name");
+    let last_indexes: BTreeMap<&str, usize> =
+        items(new, "/spec/schedulingGates").iter().map(|gate| text(gate, "/name")).zip(0..).collect();
+    for (name, index) in last_indexes {
         if !before.contains(name) {
             let detail = format!("only deletion is allowed, but found new scheduling gate '{name}'");
             errors.push(FieldError::forbidden(format!("spec.schedulingGates[{index}].name"), detail));
@@ -140,10 +148,8 @@ fn gated_placement(masked: &mut Value, before: &Value, errors: &mut Errors) {
     }
     keep(masked, before, "nodeSelector");
     required_terms(items(masked, REQUIRED_TERMS), items(before, REQUIRED_TERMS), errors);
-    if ["podAffinity", "podAntiAffinity"]
-        .iter()
-        .all(|part| masked["affinity"][part] == before["affinity"][part])
-    {
+    let is_same = |part: &str| masked["affinity"][part] == before["affinity"][part];
+    if !is_same("nodeAffinity") && is_same("podAffinity") && is_same("podAntiAffinity") {
         keep(masked, before, "affinity");
     }
 }

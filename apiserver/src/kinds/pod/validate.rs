@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 
-use super::{annotations, container, mount, resources, scheduling, security, startup, sysctl, volume};
+use super::{
+    annotations, container, ephemeral, mount, resources, scheduling, security, startup, sysctl, volume,
+};
 use crate::kinds::check::Errors;
 use crate::kinds::cursor::{Cursor, judge_change};
 use crate::kinds::{address, lifecycle, names, pod_group, selector};
@@ -12,9 +14,11 @@ pub(in crate::kinds) const UNSELECTED: &str = "`selector` does not match templat
 pub(super) fn pod(pod: Cursor) {
     let (annotations, spec) = (pod.at("metadata.annotations"), pod.at("spec"));
     annotations::validate(annotations, spec);
-    self::spec(spec);
+    self::spec(spec, Some(pod.at("metadata.name").text()));
     volume::of_pod(pod);
-    container::visit(spec, container::trimmed_image);
+    for list in ["containers", "initContainers"] {
+        spec.at(list).items().for_each(container::trimmed_image);
+    }
     if annotations.key(annotations::MIRROR).is_set() && !spec.at("resourceClaims").is_empty() {
         pod.at("[]").forbidden("static pods do not support resource claims");
     }
@@ -35,7 +39,7 @@ pub(in crate::kinds) fn template(template: Cursor) {
         .check(|map, path, errors| lifecycle::labels(map, "", path, errors));
     annotations.check(lifecycle::annotations);
     annotations::validate(annotations, spec);
-    self::spec(spec);
+    self::spec(spec, None);
     annotations::match_fields(annotations, spec);
     spec.forbid_all(&["ephemeralContainers"], "ephemeral containers not allowed in pod template");
 }
@@ -49,9 +53,12 @@ pub(in crate::kinds) fn selected(template: Cursor, selector: &Value) {
     }
 }
 
-fn spec(spec: Cursor) {
-    volume::all(spec.at("volumes"));
+/// `pod_name` is None in a template.
+fn spec(spec: Cursor, pod_name: Option<&str>) {
+    let volumes = spec.at("volumes");
+    let volumes = volume::all(&volumes, pod_name);
     container::all(spec);
+    ephemeral::all(spec);
     spec.at("restartPolicy").optional_one_of(&["Always", "OnFailure", "Never"]);
     spec.at("dnsPolicy").optional_one_of(&["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"]);
     dns_config(spec);
@@ -64,11 +71,11 @@ fn spec(spec: Cursor) {
         alias.at("ip").name(address::ip);
         alias.at("hostnames").items().for_each(|name| name.name(names::dns_subdomain));
     }
-    mount::validate(spec);
+    mount::validate(spec, &volumes);
     resources::validate(spec);
     security::validate(spec);
     startup::validate(spec);
-    resolver(spec.at("dnsConfig"));
+
     spec.at("schedulingGroup").if_set(pod_group::membership);
     spec.at("readinessGates").items().for_each(|gate| gate.at("conditionType").name(names::qualified));
     if let Some(policy) = spec.get("preemptionPolicy").filter(Cursor::required) {
@@ -86,14 +93,13 @@ fn referenced_names(spec: Cursor) {
 }
 
 fn dns_config(spec: Cursor) {
-    if spec.text_of("dnsPolicy") != "None" {
-        return;
-    }
-    if spec.has("dnsConfig") {
-        spec.at("dnsConfig.nameservers")
-            .required_because("must provide at least one DNS nameserver when `dnsPolicy` is None");
+    let config = spec.at("dnsConfig");
+    if spec.text_of("dnsPolicy") != "None" || !config.at("nameservers").is_empty() {
+        resolver(config);
+    } else if config.is_set() {
+        config.at("nameservers").missing("must provide at least one DNS nameserver when `dnsPolicy` is None");
     } else {
-        spec.at("dnsConfig").missing("must provide `dnsConfig` when `dnsPolicy` is None");
+        config.missing("must provide `dnsConfig` when `dnsPolicy` is None");
     }
 }
 

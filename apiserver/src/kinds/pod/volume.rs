@@ -1,6 +1,8 @@
 //! Validation of the volumes of a pod. The sources that PersistentVolumes have too are in [`source`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
 
 use super::container::PULL_POLICIES;
 use super::projection;
@@ -14,31 +16,57 @@ const SOURCES: &str = "emptyDir hostPath gitRepo gcePersistentDisk awsElasticBlo
     flocker persistentVolumeClaim rbd cinder cephfs quobyte downwardAPI fc flexVolume configMap azureFile \
     vsphereVolume photonPersistentDisk portworxVolume azureDisk storageos projected scaleIO csi ephemeral image";
 
-pub(super) fn all(volumes: Cursor) {
+pub(super) type Volumes<'a> = BTreeMap<&'a str, &'a Value>;
+
+/// Returns the valid volumes: only these can be mounted. `pod_name` is None in a template, which may leave images open.
+pub(super) fn all<'a>(volumes: &'a Cursor, pod_name: Option<&str>) -> Volumes<'a> {
+    let mut valid = Volumes::new();
     for volume in volumes.items() {
-        if let Some(kind) = source::only_one(volume, SOURCES) {
-            details(volume, kind);
+        let name = volume.text_of("name");
+        let is_valid = volume.passes(|volume| {
+            one(volume, pod_name);
+            if valid.contains_key(name) {
+                volume.at("name").duplicate(name);
+            }
+        });
+        if is_valid {
+            valid.insert(name, volume.value);
         }
-        source::iscsi_interface(volume.at("iscsi"), volume.text_of("name"), volume.at("name"));
-        volume.at("name").required_name(names::dns_label);
     }
-    volumes.unique("name");
+    valid
 }
 
-/// Checks what a template may leave open: images, and the names of the claims that are made for the pod.
-pub(super) fn of_pod(pod: Cursor) {
-    let volumes = pod.at("spec.volumes");
-    let mut made = BTreeSet::new();
-    for volume in volumes.items().filter(|volume| volume.has("ephemeral")) {
-        // The name of the pod is cut to its bound, since each error repeats it.
-        let claim = format!("{:.253}-{}", pod.at("metadata.name").text(), volume.text_of("name"));
-        for why in names::dns_subdomain(&claim) {
-            volume.at("name").invalid(format!("PVC name {claim:?}: {why}"));
+fn one(volume: Cursor, pod_name: Option<&str>) {
+    let (name, kind) = (volume.at("name"), source::only_one(volume, SOURCES));
+    kind.into_iter().for_each(|kind| details(volume, kind));
+    source::iscsi_interface(volume.at("iscsi"), name.text(), name);
+    name.required_name(names::dns_label);
+    match (kind, pod_name) {
+        (Some("image"), Some(_)) => volume.at("image").require_all(&["reference"]),
+        (Some("ephemeral"), Some(pod_name)) if !pod_name.is_empty() && !name.is_empty() => {
+            let claim = claim_name(pod_name, volume);
+            names::dns_subdomain(&claim)
+                .iter()
+                .for_each(|why| name.invalid(format!("PVC name {claim:?}: {why}")));
         }
-        made.insert(claim);
+        _ => {}
     }
+}
+
+/// The name of the pod is cut to its bound, since each error repeats it.
+fn claim_name(pod_name: &str, volume: Cursor) -> String {
+    format!("{pod_name:.253}-{}", volume.text_of("name"))
+}
+
+/// Checks the volumes against the name and the service account of the pod.
+pub(super) fn of_pod(pod: Cursor) {
+    let (volumes, name) = (pod.at("spec.volumes"), pod.at("metadata.name"));
+    let made: BTreeSet<String> = volumes
+        .items()
+        .filter(|volume| volume.has("ephemeral"))
+        .map(|volume| claim_name(name.text(), volume))
+        .collect();
     for volume in volumes.items() {
-        volume.at("image").if_set(|image| image.require_all(&["reference"]));
         if pod.at("spec.serviceAccountName").is_empty() {
             for source in volume.at("projected.sources").items() {
                 source.forbid_all(

@@ -1,13 +1,14 @@
 //! PersistentVolumeClaims, and the templates from which they are made.
 
+use balsa_proto::meta::Quantity;
 use serde_json::{Value, json};
 
 use crate::error::FieldError;
 use crate::kinds::amounts::to_thousandths;
 use crate::kinds::check::IMMUTABLE;
 use crate::kinds::cursor::{Cursor, judge, judge_change};
-use crate::kinds::default_rules::{Constant::*, Rule, fill};
-use crate::kinds::walk::{child, keep, remove, set, set_absent, text};
+
+use crate::kinds::walk::{child, each_mut, keep, remove, set, set_absent, text};
 use crate::kinds::{Hooks, names, resource_names, selector};
 
 /// The older way to name a class.
@@ -24,36 +25,59 @@ const MODES: &[&str] = &["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "Read
 const SOURCES: [&str; 2] = ["dataSource", "dataSourceRef"];
 
 pub(in crate::kinds) const HOOKS: Hooks = Hooks {
-    default: |claim| {
-        fill(claim, &[Rule("spec", "volumeMode", Text("Filesystem"))]);
-        to_thousandths(claim, &["spec.resources.requests", "spec.resources.limits", "status.capacity"]);
-    },
+    default,
     prepare_create: |claim| {
         set(claim, "status", json!({"phase": "Pending"}));
-        mirror_sources(child(claim, "spec"));
+        mirror_sources(child(claim, "spec"), &Value::Null);
     },
     prepare_update: |new, old| {
         if SOURCES.iter().any(|field| new["spec"][field] != old["spec"][field]) {
-            mirror_sources(child(new, "spec"));
+            mirror_sources(child(new, "spec"), &old["spec"]);
         }
     },
-    prepare_status: |new, _| set_absent(child(new, "status"), "phase", "Pending"),
+    warnings: |claim| {
+        let warning = "spec.dataSourceRef is dropped: the feature gate CrossNamespaceVolumeDataSource is off";
+        names::complain_if(!text(claim, "/spec/dataSourceRef/namespace").is_empty(), warning)
+    },
     validate: |claim| judge(claim, |claim| spec(claim.at("spec"))),
     validate_update: |new, old| judge(new, |new| update(new, old)),
     validate_status: |new, old| judge_change(new, old, |new, _| status(new.at("status"))),
     ..Hooks::NONE
 };
 
+/// Takes a claim, or a template for claims in a StatefulSet.
+pub(in crate::kinds) fn default(claim: &mut Value) {
+    default_spec(child(claim, "spec"));
+    set_absent(child(claim, "status"), "phase", "Pending");
+    to_thousandths(claim, &["status.capacity", "status.allocatedResources"]);
+}
+
+pub(in crate::kinds) fn default_spec(spec: &mut Value) {
+    set_absent(spec, "volumeMode", "Filesystem");
+    to_thousandths(spec, &["resources.requests", "resources.limits"]);
+}
+
 /// The two fields say the same. The older one knows only claims and snapshots, and drops anything else (KEP-1495).
-fn mirror_sources(spec: &mut Value) {
+/// Sources in other namespaces are alpha, and dropped too. `before` is the stored spec, or null.
+fn mirror_sources(spec: &mut Value, before: &Value) {
+    if !text(spec, "/dataSourceRef/namespace").is_empty() && before["dataSourceRef"].is_null() {
+        remove(spec, "dataSourceRef");
+    }
     match SOURCES.map(|field| spec.get(field).cloned()) {
-        [Some(source), None] => match (text(&source, "/apiGroup"), text(&source, "/kind")) {
-            ("", "PersistentVolumeClaim") | ("snapshot.storage.k8s.io", "VolumeSnapshot") => {
-                set(spec, "dataSourceRef", source)
+        [Some(source), None] => {
+            let kind = (text(&source, "/apiGroup"), text(&source, "/kind"));
+            let is_known =
+                matches!(kind, ("", "PersistentVolumeClaim") | ("snapshot.storage.k8s.io", "VolumeSnapshot"));
+            if is_known || SOURCES.iter().any(|field| !before[field].is_null()) {
+                set(spec, "dataSourceRef", source);
+            } else {
+                remove(spec, "dataSource");
             }
-            _ => drop(remove(spec, "dataSource")),
-        },
-        [None, Some(source)] if source.get("namespace").is_none() => set(spec, "dataSource", source),
+        }
+        [None, Some(mut source)] if text(&source, "/namespace").is_empty() => {
+            remove(&mut source, "namespace");
+            set(spec, "dataSource", source);
+        }
         _ => {}
     }
 }
@@ -75,7 +99,7 @@ pub(in crate::kinds) fn spec(spec: Cursor) {
     if !namespace.is_empty() && spec.has("dataSource") {
         spec.invalid_as(json!({}), "may not be specified when dataSourceRef.namespace is specified");
     } else if let [Some(one), Some(other)] = SOURCES.map(|field| spec.get(field))
-        && ["apiGroup", "kind", "name"].iter().any(|field| one.text_of(field) != other.text_of(field))
+        && ["apiGroup", "kind", "name"].iter().any(|field| one.value[field] != other.value[field])
     {
         spec.invalid_as(json!({}), "must match dataSourceRef");
     }
@@ -111,11 +135,9 @@ fn update(new: Cursor, old: &Value) {
     }
     if old.at("status.phase").text() == "Bound" {
         keep(&mut masked, before.value, "volumeAttributesClassName");
-        keep(
-            child(child(&mut masked, "resources"), "requests"),
-            &before.value["resources"]["requests"],
-            "storage",
-        );
+        each_mut(&mut masked, "resources.requests", &mut |requests| {
+            keep(requests, &before.value["resources"]["requests"], "storage")
+        });
     }
     if masked != *before.value {
         let detail = "spec is immutable after creation except resources.requests and volumeAttributesClassName \
@@ -125,8 +147,8 @@ fn update(new: Cursor, old: &Value) {
     new.at("volumeMode").holding(&spec.value["volumeMode"]).unchanged(&before.value["volumeMode"]);
     // An expansion that failed can be taken back, but not down to the size that the volume has.
     let [size, former] = [&spec, &before].map(|spec| spec.at("resources.requests.storage"));
-    if size.quantity() < former.quantity() && size.quantity() <= old.at("status.capacity.storage").quantity()
-    {
+    let bytes = |amount: Cursor| amount.quantity().unwrap_or(Quantity::from_units(0));
+    if bytes(size) < bytes(former) && bytes(size) <= bytes(old.at("status.capacity.storage")) {
         size.forbidden("field can not be less than status.capacity");
     }
     let [class, former] = [&spec, &before].map(|spec| spec.at("volumeAttributesClassName"));
@@ -162,8 +184,9 @@ fn status(status: Cursor) {
         }
     }
     for (name, amount) in allocated.entries() {
-        resource(allocated, name);
-        size(amount);
+        if allocated.passes(|list| resource(list, name)) {
+            size(amount);
+        }
     }
 }
 

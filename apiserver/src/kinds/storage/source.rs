@@ -59,7 +59,15 @@ pub(in crate::kinds) fn only_one(volume: Cursor, kinds: &'static str) -> Option<
     if first.is_none() {
         volume.missing("must specify a volume type");
     }
-    present.for_each(|kind| volume.at(kind).forbidden("may not specify more than 1 volume type"));
+    for kind in present {
+        // Upstream's spelling in this error.
+        let reported = match kind {
+            "cephfs" => "cephFS",
+            "downwardAPI" => "downwarAPI",
+            other => other,
+        };
+        volume.at(reported).forbidden("may not specify more than 1 volume type");
+    }
     first
 }
 
@@ -70,7 +78,7 @@ pub(in crate::kinds) fn validate(volume: Cursor, kind: &str, owner: Owner) {
         source.require_all(members);
     }
     match kind {
-        "hostPath" => {
+        "hostPath" if !source.at("path").is_empty() => {
             source.at("path").name(names::no_backsteps);
             source.at("type").one_of(HOST_PATH_TYPES);
         }
@@ -175,11 +183,16 @@ fn flocker(source: Cursor) {
 fn quobyte(source: Cursor) {
     let (registry, tenant) = (source.at("registry"), source.at("tenant"));
     let detail = "must be a host:port pair or multiple pairs separated by commas";
-    if registry.required_because(detail) && !registry.text().split(',').all(|pair| pair.contains(':')) {
-        registry.invalid(detail);
-    }
-    if tenant.len() > 64 {
+    let is_pair = |pair: &str| {
+        pair.rsplit_once(':')
+            .is_some_and(|(host, _)| !host.contains(':') || host.starts_with('[') && host.ends_with(']'))
+    };
+    if registry.is_empty() {
+        registry.missing(detail);
+    } else if tenant.len() > 64 {
         tenant.missing("must be a UUID and may not exceed a length of 64 characters");
+    } else if !registry.text().split(',').all(is_pair) {
+        registry.invalid(detail);
     }
 }
 

@@ -46,6 +46,8 @@ const DEFAULTS: &[Rule] = &[
 
 pub(in crate::kinds) const HOOKS: Hooks = Hooks {
     default: |volume| {
+        child(volume, "spec");
+        set_absent(child(volume, "status"), "phase", "Pending");
         to_thousandths(volume, &["spec.capacity"]);
         fill(volume, DEFAULTS);
         each_mut(volume, "spec", &mut |spec| fill(spec, source::DEFAULTS));
@@ -54,7 +56,7 @@ pub(in crate::kinds) const HOOKS: Hooks = Hooks {
         let status = json!({"phase": "Pending", PHASE_TIME: volume["metadata"]["creationTimestamp"]});
         set(volume, "status", status);
     },
-    prepare_status: |new, _| set_absent(child(new, "status"), "phase", "Pending"),
+
     validate: |volume| judge(volume, validate),
     validate_update: |new, old| judge(new, |new| update(new, &old["spec"])),
     ..Hooks::NONE
