@@ -52,7 +52,6 @@
 - divergence: the first write that changes nothing in a new Job
   matches: 'metadata\.resourceVersion has another value \| [^|]* \| "<new>" \| "<same>"$'
   resources: [jobs, persistentvolumeclaims]
-  matches: '^any: 500 instead of .* \| apply.* cannot unmarshal number -?\d{10,} into '
 - divergence: a `nodePort` on a Service of type `ExternalName`
   matches: '^services: spec\.ports\[\]\.nodePort Forbidden is (refused|reported in excess) .* is ''ExternalName''$'
 - divergence: an invalid binding, a `resourceVersion` that is no number
