@@ -70,3 +70,6 @@
 - divergence: '`maxUnavailable` of a StatefulSet'
   matches: '^statefulsets: spec\.updateStrategy\.rollingUpdate\.maxUnavailable (is extra|Invalid is (refused|reported in excess)) '
   stops: true
+  matches: '^any: 500 instead of .* \| apply.* cannot unmarshal number -?\d{10,} into '
+- divergence: the default of a schema whose `type` is unknown
+  matches: '^customresourcedefinitions: \S+\.default TypeInvalid is not reported \| .* in body must be of type .* \| 422 '

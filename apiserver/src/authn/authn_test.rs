@@ -216,6 +216,18 @@ fn a_bearer_token_that_is_not_ascii_is_not_anonymous() {
 }
 
 #[test]
+fn a_token_request_names_no_other_account() {
+    let world = world();
+    let ask = |metadata: Value| {
+        let request = json!({"metadata": metadata, "spec": {}});
+        world.authenticator.create_token("a", "bot", request, Timestamp::now()).map_err(|error| error.code())
+    };
+    assert_eq!(ask(json!({"name": "other"})), Err(422));
+    assert_eq!(ask(json!({"uid": "of-an-earlier-account"})), Err(409));
+    assert_eq!(ask(json!({"labels": {"a": "b"}})).expect("a token")["metadata"]["labels"]["a"], "b");
+}
+
+#[test]
 fn tokens_for_others_expired_or_forged_are_refused() {
     let world = world();
     let vault = token(&world, json!({"audiences": ["vault"]})).expect("token");

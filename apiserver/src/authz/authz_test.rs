@@ -353,6 +353,9 @@ fn reviews_answer_can_i() {
     assert_eq!(yes["status"]["allowed"], true);
     let no = now(authorizer.self_subject_access_review(&jane, ask("delete"))).expect("valid");
     assert_eq!(no["status"], json!({"allowed": false}));
+    let mut named = ask("list");
+    named["metadata"] = json!({"name": "a"});
+    assert_eq!(now(authorizer.self_subject_access_review(&jane, named)).expect_err("a name").code(), 422);
     let mut about_jane = ask("list");
     about_jane["spec"]["user"] = "jane".into();
     assert_eq!(

@@ -145,10 +145,10 @@ fn stored_versions(definition: &Value, errors: &mut Errors) {
     }
     let versions = items(definition, "/spec/versions");
     let known: HashSet<&str> = versions.iter().map(|version| text(version, "/name")).collect();
-    let mut storage =
-        versions.iter().filter(|version| flag(version, "/storage")).map(|one| text(one, "/name"));
-    let listed: HashSet<&str> = stored.iter().copied().collect();
-    if let Some(storage) = storage.find(|storage| !listed.contains(storage)) {
+    // Of two versions with one name, only the first counts as stored.
+    let mut listed: HashSet<&str> = stored.iter().copied().collect();
+    let is_unlisted = |version: &&Value| !listed.remove(text(version, "/name")) && flag(version, "/storage");
+    if let Some(storage) = versions.iter().find(is_unlisted).map(|version| text(version, "/name")) {
         let detail = format!("must have the storage version {storage}");
         errors.push(FieldError::invalid(PATH, json!(stored), detail));
     }

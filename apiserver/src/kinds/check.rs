@@ -177,7 +177,7 @@ pub(super) fn all_immutable(new: &Value, old: &Value, pointers: &[&str]) -> Erro
 }
 
 /// Drops the errors that the stored object has too: a rule that is newer than an object must not block its updates.
-pub(super) fn ratchet(errors: &mut Errors, stored: &[FieldError]) {
+pub(crate) fn ratchet(errors: &mut Errors, stored: &[FieldError]) {
     let stored: HashSet<String> = stored.iter().map(ToString::to_string).collect();
     errors.retain(|error| !stored.contains(&error.to_string()));
 }

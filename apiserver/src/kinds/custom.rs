@@ -128,11 +128,16 @@ impl Custom {
         }
     }
 
-    /// `warnings` gets what is wrong and was so before.
-    pub(super) fn validate(&self, new: &Value, old: Option<&Value>, warnings: &mut Vec<String>) -> Errors {
-        let mut errors = self.schema.validate(new, old, warnings);
+    /// Adds to the errors of the metadata. `warnings` gets what is wrong and was so before.
+    pub(super) fn validate(
+        &self,
+        new: &Value,
+        old: Option<&Value>,
+        errors: &mut Errors,
+        warnings: &mut Vec<String>,
+    ) {
+        self.schema.add_errors(new, old, errors, warnings);
         errors.extend(self.scale.iter().flat_map(|scale| scale.validate(new, false)));
-        errors
     }
 
     pub(super) fn validate_status(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Errors {

@@ -176,11 +176,18 @@ fn metadata_errors(kind: &Kind, object: &Value, takes_any_prefix: bool) -> Error
     let mut errors = Vec::new();
     validate_name(kind, object, takes_any_prefix, &mut errors);
     validate_namespace(kind, object, &mut errors);
-    not_negative(&object["metadata"], "metadata", "generation", &mut errors);
-    errors.extend(validate_labels_and_annotations(object));
-    owners(object, &mut errors);
-    finalizers(kind, object, &mut errors);
+    let needs_prefix =
+        kind.custom.is_none() && !kind.is("", "events") && !ANY_FINALIZERS.contains(&&*kind.group);
+    validate_common_metadata(object, needs_prefix, &mut errors);
     errors
+}
+
+/// All of the metadata but the names. With `needs_prefix`, a finalizer needs a domain unless it is a standard one.
+pub(crate) fn validate_common_metadata(object: &Value, needs_prefix: bool, errors: &mut Errors) {
+    not_negative(&object["metadata"], "metadata", "generation", errors);
+    errors.extend(validate_labels_and_annotations(object));
+    owners(object, errors);
+    finalizers(object, needs_prefix, errors);
 }
 
 pub(crate) fn validate_labels_and_annotations(object: &Value) -> Errors {
@@ -292,10 +299,8 @@ fn owners(object: &Value, errors: &mut Errors) {
     }
 }
 
-fn finalizers(kind: &Kind, object: &Value, errors: &mut Errors) {
+fn finalizers(object: &Value, needs_prefix: bool, errors: &mut Errors) {
     let (path, all) = ("metadata.finalizers", items(object, "/metadata/finalizers"));
-    let needs_prefix =
-        kind.custom.is_none() && !kind.is("", "events") && !ANY_FINALIZERS.contains(&&*kind.group);
     for (index, name) in all.iter().filter_map(Value::as_str).enumerate() {
         value_named(name, path, names::qualified, errors);
         if needs_prefix {

@@ -86,7 +86,7 @@ pub use balsa_proto::meta::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub(crate) use gated_fields::drop_gated_fields;
 pub use index::Kinds;
-pub(crate) use lifecycle::validate_labels_and_annotations;
+pub(crate) use lifecycle::{validate_common_metadata, validate_labels_and_annotations};
 pub use lifecycle::validate_metadata;
 pub(crate) use storage_version::common_encoding;
 
@@ -408,7 +408,9 @@ impl Kind {
     pub fn validate(&self, object: &Value) -> Vec<FieldError> {
         let mut errors = validate_metadata(self, object);
         errors.extend((self.hooks.validate)(object));
-        errors.extend(self.custom.iter().flat_map(|custom| custom.validate(object, None, &mut Vec::new())));
+        if let Some(custom) = &self.custom {
+            custom.validate(object, None, &mut errors, &mut Vec::new());
+        }
         errors
     }
 
@@ -416,7 +418,9 @@ impl Kind {
     pub fn validate_update(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
         let mut errors = lifecycle::validate_metadata_update(self, new, old, false);
         errors.extend(lifecycle::validate_change(self, new, old));
-        errors.extend(self.custom.iter().flat_map(|custom| custom.validate(new, Some(old), warnings)));
+        if let Some(custom) = &self.custom {
+            custom.validate(new, Some(old), &mut errors, warnings);
+        }
         errors
     }
 

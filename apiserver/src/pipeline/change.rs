@@ -235,6 +235,11 @@ impl Change<'_> {
             meta::complete_system_fields(new, old);
             meta::drop_repeated_owners(new, &self.writer.warnings);
         }
+        // Upstream counts the generation of a slice before it drops fields.
+        if matches!(self.aspect, Aspect::Object) && hub.is("resource.k8s.io", "resourceslices") {
+            hub.prepare_update(new, old);
+            return drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
+        }
         drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
         match self.aspect {
             Aspect::Object => hub.prepare_update(new, old),

@@ -13,6 +13,7 @@ pub use super::body::Format;
 use super::measure::{aside_if_large, aside_if_long};
 use super::node::Node;
 use super::{Gvk, body, builtin, canonical, check, repeated_keys};
+use crate::custom::schema::drop_zero_fractions;
 use crate::error::{ApiError, FieldError, GroupKind};
 use crate::kinds::Custom;
 use crate::protobuf;
@@ -125,7 +126,10 @@ pub(super) fn unchecked(body: &[u8]) -> Result<(Value, Vec<String>), String> {
         let node = body::parse(body, Format::Yaml)?;
         let repeated =
             if node.duplicates().is_empty() { Vec::new() } else { repeated_keys::complaints(body) };
-        Ok((node.into_value(), repeated))
+        // Upstream turns the YAML into JSON first, which makes an integer of `1.0`.
+        let mut object = node.into_value();
+        drop_zero_fractions(&mut object);
+        Ok((object, repeated))
     })
 }
 

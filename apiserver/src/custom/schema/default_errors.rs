@@ -13,7 +13,7 @@ use crate::kinds::walk::join;
 pub(in crate::custom) struct DefaultChecks {
     /// A default has no unknown fields.
     pub pruned: bool,
-    /// A default satisfies the CEL rules of its schema.
+    /// A default satisfies the CEL rules of its schema, and that of the root has a kind and a version.
     pub rules: bool,
 }
 
@@ -25,7 +25,7 @@ pub(in crate::custom) fn default_errors(
 ) -> Vec<FieldError> {
     let compiled = compile::compile(schema);
     let budget = Some(Cost::new(limits::PER_OBJECT_COST)).filter(|_| checks.rules && compiled.has_rules());
-    let mut walk = Walk { pruned: checks.pruned, budget, errors: Vec::new(), steps: Vec::new() };
+    let mut walk = Walk { checks, budget, errors: Vec::new(), steps: Vec::new() };
     walk.visit(compiled.root(), compiled.root(), path, false);
     walk.errors
 }
@@ -36,7 +36,7 @@ enum Step {
 }
 
 struct Walk {
-    pruned: bool,
+    checks: DefaultChecks,
     /// Shared by the rules of all defaults. None if they are not run, or no longer.
     budget: Option<Cost>,
     errors: Vec<FieldError>,
@@ -88,11 +88,16 @@ impl Walk {
         } else {
             let mut pruned = default.clone();
             prune::part(place, &mut pruned);
-            if self.pruned && pruned != *default {
+            if self.checks.pruned && pruned != *default {
                 self.errors.push(FieldError::invalid(&path, default.clone(), "must not have unknown fields"));
             }
             match embedded::coerce(place, &mut pruned, &path) {
                 Err(error) => errors.push(error),
+                Ok(_) if self.checks.rules && self.steps.is_empty() => {
+                    let found = embedded::complaints(place, &pruned).into_iter();
+                    errors
+                        .extend(found.map(|error| FieldError { field: join(&path, &error.field), ..error }));
+                }
                 Ok(_) => embedded::validate(place, &pruned, &path, &mut errors),
             }
         }

@@ -5,11 +5,15 @@ use serde_json::Value;
 use super::path::keyed;
 use super::place::Place;
 use crate::error::FieldError;
-use crate::kinds::check::value_named;
-use crate::kinds::names;
-use crate::kinds::walk::{entries, items, join, text};
+use crate::kinds::check::{named, ratchet};
+use crate::kinds::walk::{items, join, text};
+use crate::kinds::{names, validate_common_metadata};
 use crate::limits;
 use crate::schema::decode;
+
+/// Upstream's bounds for an entry of `managedFields`.
+const MANAGER_BYTES: usize = 128;
+const SUBRESOURCE_BYTES: usize = 256;
 
 /// Gives the metadata of the object its typed form; gives back the paths of unknown fields.
 pub(super) fn root_metadata(object: &mut Value) -> Result<Vec<String>, String> {
@@ -58,6 +62,17 @@ pub(super) fn complaints(place: Place<'_>, object: &Value) -> Vec<FieldError> {
         resource(object, "", &mut errors);
     }
     validate(place, object, "", &mut errors);
+    errors
+}
+
+/// The errors of embedded resources, without those that the stored object has too.
+pub(super) fn changed(root: Place<'_>, new: &Value, old: Option<&Value>) -> Vec<FieldError> {
+    let (mut errors, mut stored) = (Vec::new(), Vec::new());
+    validate(root, new, "", &mut errors);
+    if let Some(old) = old.filter(|_| (1..limits::COMPLAINTS).contains(&errors.len())) {
+        validate(root, old, "", &mut stored);
+        ratchet(&mut errors, &stored);
+    }
     errors
 }
 
@@ -133,7 +148,7 @@ fn resource(resource: &Value, path: &str, errors: &mut Vec<FieldError>) {
         }
     }
     if resource.get("metadata").is_some() {
-        metadata(resource, &join(path, "metadata"), errors);
+        metadata(resource, path, errors);
     }
 }
 
@@ -146,29 +161,36 @@ pub(in crate::custom) fn kind_complaint(path: String, kind: &str) -> Option<Fiel
     })
 }
 
+/// `path` is that of the resource.
 fn metadata(resource: &Value, path: &str, errors: &mut Vec<FieldError>) {
-    let word = |name: &str| text(resource, &format!("/metadata/{name}")).to_owned();
-    for (field, complaints) in [
-        ("generateName", names::path_segment as fn(&str) -> Vec<String>),
-        ("name", names::path_segment),
-        ("namespace", names::dns_label),
-    ] {
-        let value = word(field);
-        if !value.is_empty() {
-            value_named(&value, &join(path, field), complaints, errors);
+    let mut found = Vec::new();
+    let prefix: fn(&str) -> Vec<String> = |prefix| names::path_segment(&format!("{prefix}a"));
+    for (field, rule) in
+        [("generateName", prefix), ("name", names::path_segment), ("namespace", names::dns_label)]
+    {
+        named(&resource["metadata"], "metadata", field, rule, &mut found);
+    }
+    validate_common_metadata(resource, false, &mut found);
+    for (at, entry) in items(resource, "/metadata/managedFields").iter().enumerate() {
+        let mut refuse = |field: &str, detail: &str| {
+            let path = format!("metadata.managedFields[{at}].{field}");
+            found.push(FieldError::invalid(path, entry[field].as_str().unwrap_or_default(), detail));
+        };
+        if !matches!(text(entry, "/operation"), "Apply" | "Update") {
+            refuse("operation", "must be `Apply` or `Update`");
+        }
+        if !matches!(text(entry, "/fieldsType"), "" | "FieldsV1") {
+            refuse("fieldsType", "must be `FieldsV1`");
+        }
+        if text(entry, "/manager").contains(char::is_control) {
+            refuse("manager", "must only contain printable characters");
+        }
+        for (field, limit) in [("manager", MANAGER_BYTES), ("subresource", SUBRESOURCE_BYTES)] {
+            if entry[field].as_str().is_some_and(|name| name.len() > limit) {
+                found.push(FieldError::too_long(format!("metadata.managedFields[{at}].{field}"), limit));
+            }
         }
     }
-    let labels = join(path, "labels");
-    for (key, value) in entries(resource, "/metadata/labels") {
-        value_named(key, &labels, names::qualified, errors);
-        value_named(value.as_str().unwrap_or_default(), &labels, names::label_value, errors);
-    }
-    let annotations = join(path, "annotations");
-    for (key, _) in entries(resource, "/metadata/annotations") {
-        let complaints = names::qualified(&key.to_lowercase());
-        errors.extend(complaints.into_iter().map(|why| FieldError::invalid(&annotations, key.as_str(), why)));
-    }
-    for finalizer in items(resource, "/metadata/finalizers").iter().filter_map(Value::as_str) {
-        value_named(finalizer, &join(path, "finalizers"), names::qualified, errors);
-    }
+    let found = found.into_iter().take(limits::COMPLAINTS);
+    errors.extend(found.map(|error| FieldError { field: join(path, &error.field), ..error }));
 }

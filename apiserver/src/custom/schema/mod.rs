@@ -111,14 +111,26 @@ impl Structural {
     /// Every complaint about the object. With the old one, what did not change is not complained about; what rules say of it
     /// goes to `warnings`, which are for the client.
     pub fn validate(&self, new: &Value, old: Option<&Value>, warnings: &mut Vec<String>) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        self.add_errors(new, old, &mut errors, warnings);
+        errors
+    }
+
+    /// As [`Structural::validate`]. Errors that are known already, such as a missing name, also keep CEL rules from running.
+    pub(crate) fn add_errors(
+        &self,
+        new: &Value,
+        old: Option<&Value>,
+        errors: &mut Vec<FieldError>,
+        warnings: &mut Vec<String>,
+    ) {
         let root = self.root();
         aside_if_large([Some(new), old], || {
-            let mut errors = validate::object(root, new, old);
-            embedded::validate(root, new, "", &mut errors);
+            errors.extend(validate::object(root, new, old));
+            errors.extend(embedded::changed(root, new, old));
             errors.extend(list_type::changed(root, new, old));
-            self.enforce_rules(new, old, &mut errors, warnings);
-            errors
-        })
+            self.enforce_rules(new, old, errors, warnings);
+        });
     }
 
     /// The same for a write through the status subresource: of the object only `status` is judged, but by all rules.
