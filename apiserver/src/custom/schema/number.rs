@@ -112,16 +112,11 @@ mod tests {
         assert!(is_whole(4.0) && is_whole(-4.0) && is_whole(3.000_000_000_1));
         assert!(!is_whole(4.5) && !is_whole(0.5) && !is_whole(1e300));
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
 
     #[test]
     fn whole_numbers_that_fit_become_integers() {
-        let mut value = json!({"a": [1.0, -0.0, 1.5, 1e18, 1e30]});
+        let mut value = serde_json::json!({"a": [1.0, -0.0, 1.5, 1e18, 1e30]});
         super::drop_zero_fractions(&mut value);
-        assert_eq!(value, json!({"a": [1, 0, 1.5, 1_000_000_000_000_000_000_i64, 1e30]}));
+        assert_eq!(value, serde_json::json!({"a": [1, 0, 1.5, 1_000_000_000_000_000_000_i64, 1e30]}));
     }
 }
