@@ -16,8 +16,6 @@
   matches: '^any: 422 instead of 500 .* \| 500 : unsupported role reference kind.* \| 422 .*roleRef\.kind: Unsupported'
 - divergence: an update of a role or binding that is stale
   matches: '^any: 409 instead of 40[34] .* \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting).* \| 409 Conflict: Operation cannot be fulfilled on \w*role'
-- divergence: a role or binding that is replaced by itself
-  matches: '^any: 200 instead of 40[34] [^|]* \| replace[^|]* as=update \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting)'
 - divergence: an API service for a version that the server answers itself
   matches: '^apiservices: spec\.service Forbidden is reported in excess .* this server answers the version itself$'
 - divergence: an update or apply that would create an object
@@ -70,6 +68,13 @@
 - divergence: '`maxUnavailable` of a StatefulSet'
   matches: '^statefulsets: spec\.updateStrategy\.rollingUpdate\.maxUnavailable (is extra|Invalid is (refused|reported in excess)) '
   stops: true
-  matches: '^any: 500 instead of .* \| apply.* cannot unmarshal number -?\d{10,} into '
 - divergence: the default of a schema whose `type` is unknown
   matches: '^customresourcedefinitions: \S+\.default TypeInvalid is not reported \| .* in body must be of type .* \| 422 '
+- divergence: '`managedFields` in the answer to a review'
+  matches: '^any: metadata\.managedFields is missing \| create /token[^|]* \| \{"differ Update authentication\.k8s\.io/v1 token"'
+- divergence: a TokenReview of a token that begins with a space
+  matches: '^tokenreviews: status\.(authenticated is missing \| [^|]* \| true|error is extra \| [^|]* \| absent) \| '
+- divergence: '`managedFields` of an object with a list element that lacks its key'
+  matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)[^|]* \| absent \| '
+  resources: [flowschemas, prioritylevelconfigurations, certificatesigningrequests]
+  stops: true

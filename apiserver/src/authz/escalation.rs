@@ -30,11 +30,24 @@ pub async fn check_escalation(
     new: &Value,
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
-    let is_write = matches!(request.verb.as_str(), "create" | "update" | "patch");
-    if request.api_group != GROUP || !is_write || user.in_group(GROUP_MASTERS) {
+    if request.api_group != GROUP
+        || old.is_some_and(|old| without_bookkeeping(old) == without_bookkeeping(new))
+    {
         return Ok(());
     }
-    if old.is_some_and(|old| without_bookkeeping(old) == without_bookkeeping(new)) {
+    check_grants(authorizer, user, request, new, old).await
+}
+
+/// As [`check_escalation`], even if nothing but owners and finalizers changes.
+pub(crate) async fn check_grants(
+    authorizer: &Authorizer,
+    user: &User,
+    request: &RequestInfo,
+    new: &Value,
+    old: Option<&Value>,
+) -> Result<(), ApiError> {
+    let is_write = matches!(request.verb.as_str(), "create" | "update" | "patch");
+    if request.api_group != GROUP || !is_write || user.in_group(GROUP_MASTERS) {
         return Ok(());
     }
     match request.resource.as_str() {

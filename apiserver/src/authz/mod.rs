@@ -43,6 +43,7 @@ pub(crate) use self::node_graph::names_secret;
 pub use self::rbac::service_account_user;
 pub use self::rule::Rule;
 pub use self::signer::{check_attester, check_pod_signer, check_signer};
+pub(crate) use escalation::check_grants;
 
 use self::chain::{Chain, Opinions, Progress, Step};
 use self::index::Index;

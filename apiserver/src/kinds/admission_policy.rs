@@ -172,7 +172,7 @@ fn status(status: Cursor) {
         let field = warning.text_of("fieldRef").trim();
         if field.is_empty() {
             warning.at("fieldRef").missing("");
-        } else if let Err(why) = JsonPath::parse(field) {
+        } else if let Err(why) = JsonPath::parse_reference(field) {
             warning.at("fieldRef").invalid_as(field, format!("invalid JSONPath: {why}"));
         }
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::bounds::ANNOTATIONS_BYTES;
 use super::check::{Errors, as_prefix, immutable, not_negative, ratchet, value_named};
 use super::cursor::Cursor;
-use super::walk::{entries, int, items, keep, remove, set, text};
+use super::walk::{entries, int, items, keep, remove, set, set_absent, text};
 use super::{Custom, Kind, Part, names};
 use crate::error::FieldError;
 
@@ -126,7 +126,10 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
     for (key, member) in old.as_object().into_iter().flatten().filter(|(key, _)| !mine(key)) {
         set(new, key, member.clone());
     }
-
+    // Only a ResourcePoolStatusRequest can be without a status.
+    if kind.custom.is_none() && !kind.is("resource.k8s.io", "resourcepoolstatusrequests") {
+        set_absent(new, "status", json!({}));
+    }
     if kind.custom.is_some() {
         Custom::prepare_status(new, old);
     } else if kind.is("", "pods") {

@@ -86,8 +86,8 @@ pub use balsa_proto::meta::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub(crate) use gated_fields::drop_gated_fields;
 pub use index::Kinds;
-pub(crate) use lifecycle::{validate_common_metadata, validate_labels_and_annotations};
 pub use lifecycle::validate_metadata;
+pub(crate) use lifecycle::{validate_common_metadata, validate_labels_and_annotations};
 pub(crate) use storage_version::common_encoding;
 
 /// One served resource of one version. Requests hold it by an [`Arc`]: it may go while they last.

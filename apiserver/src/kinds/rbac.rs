@@ -5,13 +5,18 @@ use serde_json::Value;
 use super::check::{self, Check, Errors, required};
 use super::cursor::{Cursor, judge};
 use super::default_rules::{Constant::*, Rule, fill_zeros};
-use super::walk::{each, each_mut, items, join, text};
+use super::walk::{each, each_mut, items, join, remove_if_empty, text};
 use super::{Hooks, names, selector};
 use crate::error::FieldError;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 
-const ROLES: Hooks = Hooks { name: names::path_segment, ..Hooks::NONE };
+const ROLES: Hooks = Hooks {
+    prepare_create: drop_empty_rules,
+    prepare_update: |role, _| drop_empty_rules(role),
+    name: names::path_segment,
+    ..Hooks::NONE
+};
 pub(super) const ROLE: Hooks = Hooks { validate: |role| rules(role, true), ..ROLES };
 pub(super) const CLUSTER_ROLE: Hooks =
     Hooks { validate: |role| [rules(role, false), judge(role, aggregation)].concat(), ..ROLES };
@@ -27,6 +32,10 @@ pub(super) const CLUSTER_ROLE_BINDING: Hooks = Hooks {
     validate_update: same_role,
     ..ROLES
 };
+
+fn drop_empty_rules(role: &mut Value) {
+    remove_if_empty(role, "rules");
+}
 
 fn rules(role: &Value, namespaced: bool) -> Errors {
     let mut errors = Vec::new();

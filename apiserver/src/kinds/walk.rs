@@ -36,6 +36,13 @@ pub(crate) fn remove(value: &mut Value, key: &str) -> Option<Value> {
     value.as_object_mut().and_then(|map| map.remove(key))
 }
 
+/// Removes a member that is an empty list. Upstream's storage cannot tell it from an absent one.
+pub(super) fn remove_if_empty(value: &mut Value, key: &str) {
+    if value[key].as_array().is_some_and(Vec::is_empty) {
+        remove(value, key);
+    }
+}
+
 /// Makes a member of `new` what it is in `old`, absence included.
 pub(crate) fn keep(new: &mut Value, old: &Value, key: &str) {
     match old.get(key) {

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::base::Base;
 use super::{Api, Target, Writer, check_nesting, meta, parameter_rights, versions};
 use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
-use crate::authz::{check_escalation, check_signer};
+use crate::authz::{check_escalation, check_grants, check_signer};
 use crate::cache::{CachedObject, encode};
 use crate::error::ApiError;
 use crate::kinds::{Part, drop_gated_fields};
@@ -143,6 +143,9 @@ impl Change<'_> {
         mut new: Value,
     ) -> Result<Prepared, ApiError> {
         let hub = self.target.kind.working();
+        let is_from_scratch = ["uid", "creationTimestamp"]
+            .iter()
+            .any(|member| new["metadata"][member] != old["metadata"][member]);
         // The writer owns what it sent, even if the server undoes it, and nothing that the server or admission adds.
         if self.ownership == Ownership::Track {
             self.track(&mut new, old);
@@ -158,7 +161,11 @@ impl Change<'_> {
             self.settle(api, &mut new, old);
         }
         let request = self.target.info("update");
-        check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
+        if is_from_scratch {
+            check_grants(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
+        } else {
+            check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
+        }
         let mut claims = match self.aspect {
             Aspect::Object => api.allocator.allocate(hub, &mut new, Some(old))?,
             Aspect::Status | Aspect::Part(_) | Aspect::Exact => Claims::default(),

@@ -58,6 +58,15 @@ fn fail<T>(why: impl Into<String>) -> Result<T, PathError> {
 
 impl JsonPath {
     pub fn parse(text: &str) -> Result<JsonPath, PathError> {
+        JsonPath::read(text, false)
+    }
+
+    /// As [`JsonPath::parse`], but a field needs no dot before it, as in `spec.validations[0]`.
+    pub(crate) fn parse_reference(text: &str) -> Result<JsonPath, PathError> {
+        JsonPath::read(text, true)
+    }
+
+    fn read(text: &str, takes_bare_names: bool) -> Result<JsonPath, PathError> {
         let mut steps = Vec::new();
         let mut rest = text;
         while let Some(first) = rest.chars().next() {
@@ -78,6 +87,9 @@ impl JsonPath {
                     '[' => parse_brackets(rest, &mut steps)?,
                     '"' | '\'' => parse_quoted(rest, first, &mut steps)?,
                     '.' => parse_field(&rest[1..], &mut steps),
+                    _ if takes_bare_names && (first == '_' || first.is_alphabetic()) => {
+                        parse_field(rest, &mut steps)
+                    }
                     _ => parse_word(rest, &mut steps)?,
                 }
             };

@@ -8,7 +8,7 @@ use crate::kinds::bounds::LABEL_BYTES;
 use crate::kinds::check::{IMMUTABLE, all_immutable};
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::default_rules::{Constant::*, Rule, fill};
-use crate::kinds::walk::{items, text};
+use crate::kinds::walk::{each_mut, items, remove_if_empty, text};
 use crate::kinds::{Hooks, names, selector};
 
 /// The bound of the CSI specification.
@@ -34,6 +34,8 @@ pub(in crate::kinds) const DRIVER: Hooks = Hooks {
     ..Hooks::NONE
 };
 pub(in crate::kinds) const NODE: Hooks = Hooks {
+    prepare_create: drop_empty_lists,
+    prepare_update: |node, _| drop_empty_lists(node),
     validate: |node| judge(node, |node| node_drivers(node.at("spec.drivers"))),
     validate_update: |new, old| judge(new, |new| update_node(new.at("spec.drivers"), old)),
     ..Hooks::NONE
@@ -79,6 +81,11 @@ fn driver(spec: Cursor) {
 fn update_driver(spec: Cursor, before: &Value) {
     spec.at("attachedRequired").holding(&spec.value["attachRequired"]).unchanged(&before["attachRequired"]);
     spec.at("volumeLifecycleModes").unchanged(&before["volumeLifecycleModes"]);
+}
+
+fn drop_empty_lists(node: &mut Value) {
+    each_mut(node, "spec.drivers[]", &mut |driver| remove_if_empty(driver, "topologyKeys"));
+    each_mut(node, "spec", &mut |spec| remove_if_empty(spec, "drivers"));
 }
 
 fn node_drivers(drivers: Cursor) {
