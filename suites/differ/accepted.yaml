@@ -21,14 +21,14 @@
 - divergence: an update or apply that would create an object
   matches: '^any: 403 instead of (4\d\d|500) [^|]* \| (apply|replace) [^|]*as=[^|]* \| .* \| 403 Forbidden: .* cannot create '
 - divergence: '`selfLink` and an invalid `resourceVersion` in the answer to a dry run'
-  matches: '^any: metadata\.(selfLink|resourceVersion) is missing \| [^|]*dryRun=All'
+  matches: '^any: metadata\.(selfLink is missing \||resourceVersion is missing \| [^|]*dryRun=All)'
 - divergence: '`deletionTimestamp` and its grace period in an update or apply that creates'
   matches: '^any: metadata\.deletion(Timestamp|GracePeriodSeconds) is missing \| (apply|replace)( [?a]| \|)'
   stops: true
 - divergence: '`resourceVersion` in the answer to the update that removes the last finalizer'
   matches: '^any: metadata\.resourceVersion has another value in a deleted object \| (update|replace|apply|\w+-patch)[^|]* \| "<same>" \| "<new>"$'
 - divergence: a quantity such as `+1`
-  matches: ' has another value \| [^|]* \| "(\+\d+|\d+\.|\d+E\d+)" \| "(\d+|\d+e\d+)"$'
+  matches: ' has another value \| [^|]* \| "([+0]\d+|\d+\.|\d+E\d+)" \| "(\d+|\d+e\d+)"$'
   stops: true
 - divergence: times before the year 0
   matches: ' \| (400|422|500) .*parsing time \\?"9999-12-31T'
@@ -78,3 +78,12 @@
   matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)[^|]* \| absent \| '
   resources: [flowschemas, prioritylevelconfigurations, certificatesigningrequests]
   stops: true
+- divergence: an empty list in a field that is always written
+  matches: ' has another value \| [^|]* \| null \| \[\]$'
+  stops: true
+- divergence: a binary quantity of `8Ei` or more
+  matches: ' has another value \| [^|]* \| "9223372036854775807" \| "\d+Ei"$'
+  stops: true
+- divergence: a custom resource with a wrong `kind`
+  matches: ' \| 4(04|09|22) .* \| (422 (Invalid: Widget\.differ\.test "" is invalid: )?kind: Invalid value: .*: must be Widget)$'
+  resources: [widgets]

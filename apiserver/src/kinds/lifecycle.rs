@@ -44,10 +44,12 @@ const ANY_PREFIX_IN_UPDATES: &[&str] = &[
     "priorityclasses",
     "replicasets",
     "resourcepoolstatusrequests",
+    "replicationcontrollers",
     "resourcequotas",
     "resourceslices",
     "servicecidrs",
     "services",
+    "statefulsets",
     "storageversions",
     "workloads",
 ];
@@ -348,11 +350,17 @@ pub(super) fn validate_change(kind: &Kind, new: &Value, old: &Value) -> Errors {
 /// `(new, old)`: identity never changes, and a deletion that began takes no new finalizers.
 pub(super) fn validate_metadata_update(kind: &Kind, new: &Value, old: &Value, is_status: bool) -> Errors {
     let takes_any_prefix = match is_status {
-        true => !kind.is("", "nodes") && !kind.is("certificates.k8s.io", "certificatesigningrequests"),
+        true => {
+            !kind.is("storage.k8s.io", "volumeattachments")
+                && !kind.is("certificates.k8s.io", "certificatesigningrequests")
+        }
         false => kind.custom.is_some() || ANY_PREFIX_IN_UPDATES.contains(&&*kind.plural),
     };
     let mut errors =
         if takes_any_prefix { metadata_errors(kind, new, true) } else { validate_metadata(kind, new) };
+    if is_status && kind.is("batch", "cronjobs") {
+        errors.retain(|error| !error.field.starts_with("metadata.finalizers["));
+    }
     if !errors.is_empty() {
         ratchet(&mut errors, &validate_metadata(kind, old));
     }

@@ -389,6 +389,15 @@ impl Kind {
         }
     }
 
+    /// Takes an object of this version to the working one, with the defaults of both.
+    pub(crate) fn default_and_convert(&self, object: &mut Value) {
+        self.default(object);
+        if !self.is_working_form() {
+            self.to_hub(object);
+            self.working().default(object);
+        }
+    }
+
     pub fn prepare_create(&self, object: &mut Value) {
         lifecycle::prepare_create(self, object);
     }

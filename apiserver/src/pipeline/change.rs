@@ -88,6 +88,25 @@ pub fn manager(target: &Target, writer: &Writer, operation: &str) -> Manager {
     }
 }
 
+/// Gives the changed fields to the writer, under the names that they have in the version of the request. Both objects are in
+/// the working version; `old` is None for a create.
+pub(super) fn track(target: &Target, writer: &Writer, new: &mut Value, old: Option<&Value>) {
+    let (kind, manager) = (&*target.kind, manager(target, writer, "Update"));
+    if kind.is_working_form() {
+        return managed_fields::update(kind, old, new, &manager);
+    }
+    let as_served = |object: &Value| {
+        let mut served = object.clone();
+        kind.from_hub(&mut served);
+        served
+    };
+    let mut served = as_served(new);
+    managed_fields::update(kind, old.map(as_served).as_ref(), &mut served, &manager);
+    let metadata = meta::metadata_mut(new);
+    metadata.remove("managedFields");
+    metadata.extend(meta::metadata_mut(&mut served).remove_entry("managedFields"));
+}
+
 impl Change<'_> {
     /// `modify` gets the present object in its working version, and returns the wanted one in the same.
     pub async fn run(
@@ -148,7 +167,7 @@ impl Change<'_> {
             .any(|member| new["metadata"][member] != old["metadata"][member]);
         // The writer owns what it sent, even if the server undoes it, and nothing that the server or admission adds.
         if self.ownership == Ownership::Track {
-            self.track(&mut new, old);
+            track(self.target, self.writer, &mut new, Some(old));
         }
         self.settle(api, &mut new, old);
         let context = api.admission_context(Operation::Update, self.target, self.writer);
@@ -218,21 +237,6 @@ impl Change<'_> {
         claims.renew.clone_from(&charge.renewals);
         let new = versions::stored(&api.cache, &self.target.kind, new).await?;
         Ok(Prepared { new, claims, charge })
-    }
-
-    /// Gives the changed fields to the writer, under the names that they have in the version of the request.
-    fn track(&self, new: &mut Value, old: &Value) {
-        let (kind, manager) = (&*self.target.kind, manager(self.target, self.writer, "Update"));
-        if kind.is_working_form() {
-            return managed_fields::update(kind, Some(old), new, &manager);
-        }
-        let (mut served, mut served_old) = (new.clone(), old.clone());
-        kind.from_hub(&mut served);
-        kind.from_hub(&mut served_old);
-        managed_fields::update(kind, Some(&served_old), &mut served, &manager);
-        let metadata = meta::metadata_mut(new);
-        metadata.remove("managedFields");
-        metadata.extend(meta::metadata_mut(&mut served).remove_entry("managedFields"));
     }
 
     /// Takes back what this sort of change may not touch.

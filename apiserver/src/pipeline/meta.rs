@@ -73,7 +73,7 @@ pub(super) fn complete_system_fields(new: &mut Value, old: &Value) {
     let time = metadata.remove_entry("deletionTimestamp").filter(|_| !is_deleting(old));
     let grace = metadata.remove_entry("deletionGracePeriodSeconds");
     keep_system_fields(new, old);
-    metadata_mut(new).extend(time.into_iter().chain(grace).filter(|(_, sent)| !sent.is_null()));
+    metadata_mut(new).extend(time.into_iter().chain(grace));
 }
 
 /// Only a delete request may begin a deletion or change its grace period.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::change::manager;
+use super::change::track;
 use super::meta::{drop_repeated_owners, format_time, metadata_mut};
 use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, Operation};
@@ -66,15 +66,14 @@ pub async fn make(
     object: &mut Value,
     applied: bool,
 ) -> Result<(), ApiError> {
-    target.kind.default(object);
+    target.kind.default_and_convert(object);
     set_system_fields(object);
     drop_repeated_owners(object, &writer.warnings);
     // The writer owns what it sent and its defaults, under the field names of its version. It does not own what admission
     // adds: its next apply would remove that.
     if !applied {
-        managed_fields::update(&*target.kind, None, object, &manager(target, writer, "Update"));
+        track(target, writer, object, None);
     }
-    target.kind.to_hub(object);
     let hub = target.kind.working();
     hub.prepare_create(object);
     drop_gated_fields(hub, api.features, object, None, &writer.warnings);

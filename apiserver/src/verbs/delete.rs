@@ -133,7 +133,8 @@ async fn step(
             api.store.delete(&guard, &api.allocator.release(target.kind.stored(), &old)).await?
         };
         // kube-apiserver marks a pod even if it removes it at once, and its answer shows that.
-        let object = if target.kind.is("", "pods") {
+        let is_marked = old["metadata"]["deletionGracePeriodSeconds"] == 0;
+        let object = if target.kind.is("", "pods") && !is_marked {
             CachedObject::with_value(target.kind.stored(), &marked, encode::stored(&marked), revision)
                 .map_err(|error| StoreError::Other(error.to_string()))?
         } else {

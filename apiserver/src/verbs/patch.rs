@@ -88,8 +88,7 @@ pub(super) fn finish(target: &Target, new: &mut Value, base: &CachedObject) -> R
     if target.kind.custom.is_none() || target.subresource.is_empty() {
         update::check_uid(target, new, base)?;
     }
-    target.kind.default(new);
-    target.kind.to_hub(new);
+    target.kind.default_and_convert(new);
     Ok(())
 }
 

@@ -22,8 +22,7 @@ pub async fn update(
     meta::drop_repeated_owners(&mut object, &writer.warnings);
     let may_create = target.kind.traits.create_on_update && target.subresource.is_empty();
     let sent = may_create.then(|| object.clone());
-    target.kind.default(&mut object);
-    target.kind.to_hub(&mut object);
+    target.kind.default_and_convert(&mut object);
     let change =
         Change { target, writer, aspect: aspect_of(target), ownership: Ownership::Track, seen: Seen::Object };
     match (change.run(api, |base, _| replacement(target, &object, base)).await, sent) {
