@@ -87,3 +87,12 @@
 - divergence: a custom resource with a wrong `kind`
   matches: ' \| 4(04|09|22) .* \| (422 (Invalid: Widget\.differ\.test "" is invalid: )?kind: Invalid value: .*: must be Widget)$'
   resources: [widgets]
+- divergence: the time `0001-01-01T00:00:00Z`
+  matches: '^\w+: metadata\.(managedFields\S* is (missing|extra)|resourceVersion has another value|deletionTimestamp Invalid is (accepted|not reported)) '
+  sent: '"0001-01-01T00:00:00Z"'
+  stops: true
+- divergence: an empty list that an update or patch adds inside an atomic value
+  matches: '^\w+: metadata\.(managedFields\S* is (missing|extra) \| (update|replace|\w+-patch)|resourceVersion has another value \| (update|replace|\w+-patch)[^|]* \| "<new>")'
+  sent: ':[]'
+  resources: [roles, clusterroles, rolebindings, clusterrolebindings, networkpolicies, ingresses, endpoints, endpointslices, flowschemas]
+  stops: true

@@ -55,7 +55,8 @@ impl<'s> Walk<'s> {
             (Type::Any, node) => Some(node.into_value()),
             (_, Node::Null) => None,
             (Type::Scalar(kind), node) => match scalar::read(node, kind) {
-                Ok(value) => Some(value),
+                // Go's zero time is no time at all.
+                Ok(value) => Some(value).filter(|value| !value.is_null()),
                 Err(refusal) => {
                     self.refuse(refusal);
                     None
@@ -98,8 +99,7 @@ impl<'s> Walk<'s> {
                         Some(alternative) => self.nested_schema(node, alternative, ty),
                         None => self.value(node, ty.with(field.ty)),
                     };
-                    // Go's zero time reads as null, which differs from no time only behind a pointer.
-                    match value.filter(|value| !value.is_null() || (field.keeps_zero && !field.required)) {
+                    match value {
                         Some(value) => object.insert(key, value),
                         None => object.remove(&key),
                     };

@@ -23,6 +23,9 @@ pub(super) struct Entry {
     /// The resources to which the entry applies; empty for all.
     #[serde(default)]
     resources: Vec<String>,
+    /// A text that the body of the request must contain.
+    #[serde(default)]
+    sent: String,
     /// The servers now hold different objects, so the rest of the script is not compared.
     #[serde(default)]
     pub stops: bool,
@@ -50,7 +53,9 @@ impl Accepted {
             |entry: &Entry| entry.resources.is_empty() || entry.resources.iter().any(|name| name == resource);
         self.0
             .iter()
-            .find(|(entry, pattern)| applies(entry) && pattern.is_match(&text))
+            .find(|(entry, pattern)| {
+                applies(entry) && pattern.is_match(&text) && step.body.to_string().contains(&entry.sent)
+            })
             .map(|(entry, _)| entry)
     }
 }

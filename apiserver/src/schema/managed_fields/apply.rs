@@ -14,7 +14,7 @@ use super::ownership::{self, Conflicts};
 use super::path::Step;
 use super::prune::prune;
 use super::set::Set;
-use super::update::record;
+use super::update::{keep_times_if_unchanged, record};
 use super::{Manager, conflict, last_applied, validate, without_bookkeeping};
 use crate::error::ApiError;
 use crate::schema::decode::{self, FieldValidation};
@@ -63,6 +63,7 @@ fn applied_object(
     let ty =
         kind.typed().ok_or_else(|| ApiError::unsupported_media_type(&["application/json-patch+json"]))?;
     check(kind, applied, ty)?;
+    let stored = live;
     let (known, live) = known(kind, live, ty, manager)?;
     let mut run = Run { kind, ty, manager, known, live: &live, applied };
     let mut outcome = run.attempt(force);
@@ -74,6 +75,9 @@ fn applied_object(
     let mut object = outcome.map_err(Failure::into_api_error)?;
     if manager.name == last_applied::KUBECTL {
         last_applied::refresh(&mut object, &live, applied);
+    }
+    if let Some(stored) = stored {
+        keep_times_if_unchanged(&mut object, stored);
     }
     Ok(object)
 }
