@@ -55,7 +55,8 @@ async fn create_applied(
 ) -> Result<Written, ApiError> {
     let mut new =
         managed_fields::apply(&*target.kind, None, object, &manager(target, writer, "Apply"), force)?;
-    update::begin_create(api, target, writer, &mut new).await?;
+    update::begin_create(target, writer, &mut new)?;
+    update::require_create(api, target, writer).await?;
     let object = create::make(api, target, writer, new, true).await?;
     Ok(Written { object, created: true })
 }

@@ -27,7 +27,8 @@ pub async fn update(
         Change { target, writer, aspect: aspect_of(target), ownership: Ownership::Track, seen: Seen::Object };
     match (change.run(api, |base, _| replacement(target, &object, base)).await, sent) {
         (Err(error), Some(mut sent)) if target.is_absent(&error) => {
-            begin_create(api, target, writer, &mut sent).await?;
+            require_create(api, target, writer).await?;
+            begin_create(target, writer, &mut sent)?;
             Ok(Written { object: Box::pin(create::create(api, target, writer, sent)).await?, created: true })
         }
         (changed, _) => changed.map(|object| Written { object, created: false }),
@@ -35,12 +36,7 @@ pub async fn update(
 }
 
 /// Checks an update or apply of an absent object, and makes its body that of a create.
-pub(super) async fn begin_create(
-    api: &Api,
-    target: &Target,
-    writer: &Writer,
-    object: &mut Value,
-) -> Result<(), ApiError> {
+pub(super) fn begin_create(target: &Target, writer: &Writer, object: &mut Value) -> Result<(), ApiError> {
     // The storage migrator of Kubernetes takes this conflict to mean that the object was deleted meanwhile.
     let uid = meta::text(object, "uid");
     if !uid.is_empty() {
@@ -53,7 +49,7 @@ pub(super) async fn begin_create(
     if !writer.dry_run {
         meta::metadata_mut(object).remove("resourceVersion");
     }
-    require_create(api, target, writer).await
+    Ok(())
 }
 
 /// The request was authorized as an update or a patch; what it makes takes the right to create as well.
