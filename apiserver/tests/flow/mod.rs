@@ -95,7 +95,7 @@ async fn what_the_server_needs_cannot_be_changed() {
     admin.patch(&path, "application/merge-patch+json", &lends).await.ok();
 
     let mut wrong = schema("wrong", "exempt", "jane");
-    wrong["spec"]["rules"][0]["subjects"] = json!([{ "kind": "Group", "user": { "name": "a" } }]);
+    wrong["spec"]["rules"][0]["subjects"] = json!([{ "kind": "Group" }]);
     let expect = "422 Invalid: FlowSchema.flowcontrol.apiserver.k8s.io \"wrong\" is invalid: \
                   spec.rules[0].subjects[0].group: Required value: group is required when subject kind is 'Group'";
     assert!(admin.post(SCHEMAS, &wrong).await.failure().starts_with(expect));

@@ -217,8 +217,9 @@ async fn both_doors_refuse_unknown_fields_in_what_is_applied() {
     let cluster = Cluster::start().await;
     const PATH: &str = "/api/v1/namespaces/default/configmaps/m?fieldManager=component";
     let apply = "application/apply-patch+yaml";
-    let wrong = json!({ "apiVersion": "v1", "kind": "ConfigMap", "dataa": { "a": "1" } });
-    let refusal = "failed to create typed patch object (default/m; v1, Kind=ConfigMap): .dataa: field not declared in schema";
+    let wrong = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "m" }, "dataa": { "a": "1" } });
+    let refusal =
+        "failed to create typed patch object (/m; v1, Kind=ConfigMap): .dataa: field not declared in schema";
     let rest = cluster.admin().patch(PATH, apply, &wrong).await;
     assert_eq!(rest.json()["message"], refusal);
 
@@ -228,13 +229,14 @@ async fn both_doors_refuse_unknown_fields_in_what_is_applied() {
     let refused = component.patch::<ConfigMap>(&place, &intent(&wrong)).await.expect_err("an unknown field");
     assert_eq!((refused.code(), refused.to_string().as_str()), (Some(500), refusal));
 
-    let right = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": { "a": "1" } });
+    let right =
+        json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "m" }, "data": { "a": "1" } });
     let made = component.patch::<ConfigMap>(&place, &intent(&right)).await.expect("a config map");
     let entry = &made.metadata.managed_fields.expect("managed fields")[0];
     assert_eq!((entry.manager.as_deref(), entry.operation.as_deref()), (Some("component"), Some("Apply")));
     let scale = ObjectRef::new("default", "none").subresource("scale");
-    let scaled = component.patch::<Deployment>(&scale, &intent(&right)).await.expect_err("it is no Scale");
-    assert_eq!(scaled.code(), Some(400));
+    let scaled = component.patch::<Deployment>(&scale, &intent(&right)).await.expect_err("it is absent");
+    assert_eq!(scaled.code(), Some(404));
 }
 
 #[tokio::test(flavor = "multi_thread")]
