@@ -1,7 +1,5 @@
 # Deliberate differences. `divergence` is the start of a row of docs/divergence.md, which a test checks.
 # `matches` is a regular expression for the text `CAUSE | REQUEST | UPSTREAM | BALSA`. REQUEST is without its body.
-- divergence: EndpointSlice ports outside
-  matches: '^(endpointslices: ports\[\]\.port|statefulsets: spec\.revisionHistoryLimit) Invalid is (refused|reported in excess) '
 - divergence: a time, list or struct without a value
   matches: ' is missing \| [^|]* \| null \| absent$'
 - divergence: a JSON patch that cannot be applied
@@ -12,3 +10,89 @@
   matches: '^any: metadata\.managedFields is missing \| create[^|]* \| \{"differ Update auth(entication|orization)\.k8s\.io/v1"'
 - divergence: an inlined struct in protobuf
   matches: '^(mutating\w+|validating\w+|pods): protobuf field [\d.\[\]]+ has another value \| get-protobuf \| \{[^|]* \| \[\{'
+- divergence: '`status` sent in a TokenReview'
+  matches: '^tokenreviews: status\.(audiences|user\.\w+) is missing \| create[^|]* \| '
+- divergence: a role binding whose `roleRef.kind`
+  matches: '^any: 422 instead of 500 .* \| 500 : unsupported role reference kind.* \| 422 .*roleRef\.kind: Unsupported'
+- divergence: an update of a role or binding that is stale
+  matches: '^any: 409 instead of 40[34] .* \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting).* \| 409 Conflict: Operation cannot be fulfilled on \w*role'
+- divergence: an API service for a version that the server answers itself
+  matches: '^apiservices: spec\.service Forbidden is reported in excess .* this server answers the version itself$'
+- divergence: an update or apply that would create an object
+  matches: '^any: 403 instead of (4\d\d|500) [^|]* \| (apply|replace) [^|]*as=[^|]* \| .* \| 403 Forbidden: .* cannot create '
+- divergence: '`selfLink` and an invalid `resourceVersion` in the answer to a dry run'
+  matches: '^any: metadata\.(selfLink is missing \||resourceVersion is missing \| [^|]*dryRun=All)'
+- divergence: '`deletionTimestamp` and its grace period in an update or apply that creates'
+  matches: '^any: metadata\.deletion(Timestamp|GracePeriodSeconds) is missing \| (apply|replace)( [?a]| \|)'
+  stops: true
+- divergence: '`resourceVersion` in the answer to the update that removes the last finalizer'
+  matches: '^any: metadata\.resourceVersion has another value in a deleted object \| (update|replace|apply|\w+-patch)[^|]* \| "<same>" \| "<new>"$'
+- divergence: a quantity such as `+1`
+  matches: ' has another value \| [^|]* \| "([+0]\d+|\d+\.|\d+E\d+)" \| "(\d+|\d+e\d+)"$'
+  stops: true
+- divergence: times before the year 0
+  matches: ' \| (400|422|500) .*parsing time \\?"9999-12-31T'
+- divergence: a request that makes kube-apiserver panic
+  matches: '^any: \d+ instead of 0 \(connection closed before message completed\)'
+  stops: true
+- divergence: a number beyond 32 bits in an apply or a strategic merge patch
+  matches: ' \| (apply|strategic-patch)[^|]* \| .* \| (422|500) .* cannot unmarshal number (-?\d{10,}|1e\+30) into Go (struct field|value)'
+- divergence: server-side apply of a custom resource's scale
+  matches: '^any: \d+ instead of 500 \(failed to create manager for existing\) \| apply /scale'
+  resources: [widgets]
+- divergence: a patch that empties
+  matches: '^any: 4(00|22) instead of 500 .* \| \w+-patch.* \| 500 InternalError: .*Object .apiVersion. is missing'
+  resources: [widgets]
+- divergence: '`managedFields` of an object with a list element that lacks its key'
+  matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)( [?a][^|]*)? \| absent \| '
+  resources: [serviceaccounts]
+  stops: true
+- divergence: the first write that changes nothing in a new Job
+  matches: 'metadata\.resourceVersion has another value \| [^|]* \| "<new>" \| "<same>"$'
+  resources: [jobs, persistentvolumeclaims]
+- divergence: a `nodePort` on a Service of type `ExternalName`
+  matches: '^services: spec\.ports\[\]\.nodePort Forbidden is (refused|reported in excess) .* is ''ExternalName''$'
+- divergence: an invalid binding, a `resourceVersion` that is no number
+  matches: '^any: 422 instead of 500 .* \| 500 : \[?metadata\.(labels|annotations): .* \| 422 Invalid: Binding '
+- divergence: a Service's `healthCheckNodePort` that is taken
+  matches: '^any: 422 instead of 500 .* \| 500 [^|]*(failed to allocate requested HealthCheck NodePort|: duplicate nodePort: )'
+- divergence: a Service's `healthCheckNodePort` that is taken
+  matches: '^any: 4(03|22) instead of 500 .* \| 500 : (resource name may not be empty|invalid resource name) ?.* \| 4\d\d \w+: (pods|Pod) '
+- divergence: a PersistentVolume with `flexVolume`
+  matches: '^persistentvolumes: spec\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
+- divergence: an empty list or map where the API tells it
+  matches: '^horizontalpodautoscalers: spec\.behavior\.scale(Up|Down)\.policies Required is accepted '
+- divergence: '`status.qosClass` of a new pod'
+  matches: '^pods: status\.qosClass has another value \| (create|apply)'
+  stops: true
+- divergence: '`maxUnavailable` of a StatefulSet'
+  matches: '^statefulsets: spec\.updateStrategy\.rollingUpdate\.maxUnavailable (is extra|Invalid is (refused|reported in excess)) '
+  stops: true
+- divergence: the default of a schema whose `type` is unknown
+  matches: '^customresourcedefinitions: \S+\.default TypeInvalid is not reported \| .* in body must be of type .* \| 422 '
+- divergence: '`managedFields` in the answer to a review'
+  matches: '^any: metadata\.managedFields is missing \| create /token[^|]* \| \{"differ Update authentication\.k8s\.io/v1 token"'
+- divergence: a TokenReview of a token that begins with a space
+  matches: '^tokenreviews: status\.(authenticated is missing \| [^|]* \| true|error is extra \| [^|]* \| absent) \| '
+- divergence: '`managedFields` of an object with a list element that lacks its key'
+  matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)[^|]* \| absent \| '
+  resources: [flowschemas, prioritylevelconfigurations, certificatesigningrequests]
+  stops: true
+- divergence: an empty list in a field that is always written
+  matches: ' has another value \| [^|]* \| null \| \[\]$'
+  stops: true
+- divergence: a binary quantity of `8Ei` or more
+  matches: ' has another value \| [^|]* \| "9223372036854775807" \| "\d+Ei"$'
+  stops: true
+- divergence: a custom resource with a wrong `kind`
+  matches: ' \| 4(04|09|22) .* \| (422 (Invalid: Widget\.differ\.test "" is invalid: )?kind: Invalid value: .*: must be Widget)$'
+  resources: [widgets]
+- divergence: the time `0001-01-01T00:00:00Z`
+  matches: '^\w+: metadata\.(managedFields\S* is (missing|extra)|resourceVersion has another value|deletionTimestamp Invalid is (accepted|not reported)) '
+  sent: '"0001-01-01T00:00:00Z"'
+  stops: true
+- divergence: an empty list that an update or patch adds inside an atomic value
+  matches: '^\w+: metadata\.(managedFields\S* is (missing|extra) \| (update|replace|\w+-patch)|resourceVersion has another value \| (update|replace|\w+-patch)[^|]* \| "<new>")'
+  sent: ':[]'
+  resources: [roles, clusterroles, rolebindings, clusterrolebindings, networkpolicies, ingresses, endpoints, endpointslices, flowschemas]
+  stops: true

@@ -6,9 +6,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::bounds::ANNOTATIONS_BYTES;
-use super::check::{Errors, as_prefix, immutable, ratchet, value_named};
+use super::check::{Errors, as_prefix, immutable, not_negative, ratchet, value_named};
 use super::cursor::Cursor;
-use super::walk::{entries, int, items, keep, remove, set, text};
+use super::walk::{entries, int, items, keep, remove, set, set_absent, text};
 use super::{Custom, Kind, Part, names};
 use crate::error::FieldError;
 
@@ -24,6 +24,35 @@ const ANY_FINALIZERS: &[&str] = &[
     "node.k8s.io",
     "policy",
 ];
+/// Resources whose `generateName` need only start a path segment in an update. The same holds for custom resources.
+const ANY_PREFIX_IN_UPDATES: &[&str] = &[
+    "cronjobs",
+    "csidrivers",
+    "customresourcedefinitions",
+    "daemonsets",
+    "deployments",
+    "devicetaintrules",
+    "events",
+    "horizontalpodautoscalers",
+    "leasecandidates",
+    "leases",
+    "networkpolicies",
+    "podcertificaterequests",
+    "poddisruptionbudgets",
+    "podgroups",
+    "podtemplates",
+    "priorityclasses",
+    "replicasets",
+    "resourcepoolstatusrequests",
+    "replicationcontrollers",
+    "resourcequotas",
+    "resourceslices",
+    "servicecidrs",
+    "services",
+    "statefulsets",
+    "storageversions",
+    "workloads",
+];
 const REVISION: &str = "deployment.kubernetes.io/revision";
 
 /// Needs `metadata.name` and `metadata.uid` set.
@@ -35,13 +64,19 @@ pub(super) fn prepare_create(kind: &Kind, object: &mut Value) {
     }
     (kind.hooks.prepare_create)(object);
     // Upstream counts the generations of a CSIDriver from its first change.
-    let generation = (kind.traits.generation && !kind.is("storage.k8s.io", "csidrivers")).then_some(1);
-    set_generation(object, generation);
+    if kind.traits.generation && !kind.is("storage.k8s.io", "csidrivers") {
+        set_generation(object, Some(1));
+    }
 }
 
 pub(super) fn prepare_update(kind: &Kind, new: &mut Value, old: &Value) {
     if kind.traits.status {
         keep(new, old, "status");
+    }
+    // Upstream counts a change of an EndpointSlice even if the hook drops it.
+    if kind.is("discovery.k8s.io", "endpointslices") {
+        count_generation(kind, new, old);
+        return (kind.hooks.prepare_update)(new, old);
     }
     (kind.hooks.prepare_update)(new, old);
     count_generation(kind, new, old);
@@ -49,7 +84,12 @@ pub(super) fn prepare_update(kind: &Kind, new: &mut Value, old: &Value) {
 
 /// All but the part is what it was.
 pub(super) fn prepare_part(kind: &Kind, part: &Part, new: &mut Value, old: &Value, now: Timestamp) {
+    let managers = remove(&mut new["metadata"], "managedFields");
     (part.prepare)(new, old, now);
+    match managers {
+        Some(managers) => set(&mut new["metadata"], "managedFields", managers),
+        None => drop(remove(&mut new["metadata"], "managedFields")),
+    }
     count_generation(kind, new, old);
 }
 
@@ -88,9 +128,14 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
     for (key, member) in old.as_object().into_iter().flatten().filter(|(key, _)| !mine(key)) {
         set(new, key, member.clone());
     }
-
+    // Only a ResourcePoolStatusRequest can be without a status.
+    if kind.custom.is_none() && !kind.is("resource.k8s.io", "resourcepoolstatusrequests") {
+        set_absent(new, "status", json!({}));
+    }
     if kind.custom.is_some() {
         Custom::prepare_status(new, old);
+    } else if kind.is("", "pods") {
+        keep(&mut new["metadata"], &old["metadata"], "deletionTimestamp");
     }
     (kind.hooks.prepare_status)(new, old);
     set_generation(new, int(old, "/metadata/generation"));
@@ -98,7 +143,7 @@ pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
 
 /// The `prepare_status` hook of kinds whose status writers may not change metadata either.
 pub(super) fn keep_metadata(new: &mut Value, old: &Value) {
-    for member in ["labels", "annotations", "finalizers", "ownerReferences"] {
+    for member in ["labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp"] {
         keep(&mut new["metadata"], &old["metadata"], member);
     }
 }
@@ -127,20 +172,49 @@ fn differs(new: &Value, old: &Value, has_status: bool) -> bool {
 
 /// Names, labels, annotations, owners and finalizers of an object that is about to be stored.
 pub fn validate_metadata(kind: &Kind, object: &Value) -> Errors {
+    let takes_any_prefix =
+        kind.is("", "replicationcontrollers") || kind.is("resource.k8s.io", "deviceclasses");
+    metadata_errors(kind, object, takes_any_prefix)
+}
+
+fn metadata_errors(kind: &Kind, object: &Value, takes_any_prefix: bool) -> Errors {
     let mut errors = Vec::new();
-    validate_name(kind, object, &mut errors);
+    validate_name(kind, object, takes_any_prefix, &mut errors);
     validate_namespace(kind, object, &mut errors);
-    labels(object, "/metadata/labels", "metadata.labels", &mut errors);
-    annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
-    owners(object, &mut errors);
-    finalizers(kind, object, &mut errors);
+    let needs_prefix =
+        kind.custom.is_none() && !kind.is("", "events") && !ANY_FINALIZERS.contains(&&*kind.group);
+    validate_common_metadata(object, needs_prefix, &mut errors);
     errors
 }
 
-fn validate_name(kind: &Kind, object: &Value, errors: &mut Errors) {
+/// All of the metadata but the names. With `needs_prefix`, a finalizer needs a domain unless it is a standard one.
+pub(crate) fn validate_common_metadata(object: &Value, needs_prefix: bool, errors: &mut Errors) {
+    not_negative(&object["metadata"], "metadata", "generation", errors);
+    errors.extend(validate_labels_and_annotations(object));
+    owners(object, errors);
+    finalizers(object, needs_prefix, errors);
+}
+
+pub(crate) fn validate_labels_and_annotations(object: &Value) -> Errors {
+    let mut errors = Vec::new();
+    labels(object, "/metadata/labels", "metadata.labels", &mut errors);
+    annotations(&object["metadata"]["annotations"], "metadata.annotations", &mut errors);
+    errors
+}
+
+fn validate_name(kind: &Kind, object: &Value, takes_any_prefix: bool, errors: &mut Errors) {
     let (name, prefix) = (text(object, "/metadata/name"), text(object, "/metadata/generateName"));
     if !prefix.is_empty() {
-        let complaints = as_prefix(prefix, kind.hooks.name);
+        // Some kinds take any path segment as a name. Dots alone are none, but can start one.
+        let whole = format!("{prefix}a");
+        let is_dots = matches!(prefix, "." | "..");
+        let mut complaints = match takes_any_prefix {
+            true => Vec::new(),
+            false => as_prefix(if is_dots { &whole } else { prefix }, kind.hooks.name),
+        };
+        if complaints.is_empty() {
+            complaints = names::path_segment(&whole);
+        }
         errors.extend(
             complaints.into_iter().map(|why| FieldError::invalid("metadata.generateName", prefix, why)),
         );
@@ -230,10 +304,8 @@ fn owners(object: &Value, errors: &mut Errors) {
     }
 }
 
-fn finalizers(kind: &Kind, object: &Value, errors: &mut Errors) {
+fn finalizers(object: &Value, needs_prefix: bool, errors: &mut Errors) {
     let (path, all) = ("metadata.finalizers", items(object, "/metadata/finalizers"));
-    let needs_prefix =
-        kind.custom.is_none() && !kind.is("", "events") && !ANY_FINALIZERS.contains(&&*kind.group);
     for (index, name) in all.iter().filter_map(Value::as_str).enumerate() {
         value_named(name, path, names::qualified, errors);
         if needs_prefix {
@@ -276,15 +348,26 @@ pub(super) fn validate_change(kind: &Kind, new: &Value, old: &Value) -> Errors {
 }
 
 /// `(new, old)`: identity never changes, and a deletion that began takes no new finalizers.
-pub(super) fn validate_metadata_update(kind: &Kind, new: &Value, old: &Value) -> Errors {
-    let mut errors = validate_metadata(kind, new);
+pub(super) fn validate_metadata_update(kind: &Kind, new: &Value, old: &Value, is_status: bool) -> Errors {
+    let takes_any_prefix = match is_status {
+        true => {
+            !kind.is("storage.k8s.io", "volumeattachments")
+                && !kind.is("certificates.k8s.io", "certificatesigningrequests")
+        }
+        false => kind.custom.is_some() || ANY_PREFIX_IN_UPDATES.contains(&&*kind.plural),
+    };
+    let mut errors =
+        if takes_any_prefix { metadata_errors(kind, new, true) } else { validate_metadata(kind, new) };
+    if is_status && kind.is("batch", "cronjobs") {
+        errors.retain(|error| !error.field.starts_with("metadata.finalizers["));
+    }
     if !errors.is_empty() {
         ratchet(&mut errors, &validate_metadata(kind, old));
     }
     for pointer in ["/metadata/name", "/metadata/namespace", "/metadata/uid", "/metadata/creationTimestamp"] {
         immutable(new, old, pointer, &mut errors);
     }
-    if old.pointer("/metadata/deletionTimestamp").is_some() {
+    if old["metadata"]["deletionTimestamp"].is_string() {
         new_finalizers(new, old, &mut errors);
     }
     errors

@@ -8,11 +8,13 @@
 //! Source: Kubernetes API level 1.36.
 
 mod address;
+mod address_warnings;
 mod admission_policy;
 mod admission_rules;
 mod admission_webhook;
 mod amounts;
 mod autoscaler;
+mod autoscaler_v1;
 mod bounds;
 mod certificate;
 pub mod check;
@@ -22,6 +24,7 @@ mod conditions;
 mod convert;
 mod cursor;
 mod custom;
+mod daemon_generation;
 mod data;
 mod default_rules;
 mod deprecated;
@@ -40,7 +43,7 @@ mod job_status;
 mod lease;
 mod lifecycle;
 mod limit_range;
-mod load_balancer;
+pub(crate) mod load_balancer;
 
 mod migration;
 mod namespace;
@@ -63,6 +66,7 @@ pub(crate) mod signing_request;
 mod storage;
 mod storage_version;
 pub mod table;
+mod tls_secret;
 pub(crate) mod walk;
 mod warnings;
 mod workload;
@@ -83,6 +87,7 @@ pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub(crate) use gated_fields::drop_gated_fields;
 pub use index::Kinds;
 pub use lifecycle::validate_metadata;
+pub(crate) use lifecycle::{validate_common_metadata, validate_labels_and_annotations};
 pub(crate) use storage_version::common_encoding;
 
 /// One served resource of one version. Requests hold it by an [`Arc`]: it may go while they last.
@@ -384,6 +389,15 @@ impl Kind {
         }
     }
 
+    /// Takes an object of this version to the working one, with the defaults of both.
+    pub(crate) fn default_and_convert(&self, object: &mut Value) {
+        self.default(object);
+        if !self.is_working_form() {
+            self.to_hub(object);
+            self.working().default(object);
+        }
+    }
+
     pub fn prepare_create(&self, object: &mut Value) {
         lifecycle::prepare_create(self, object);
     }
@@ -403,28 +417,32 @@ impl Kind {
     pub fn validate(&self, object: &Value) -> Vec<FieldError> {
         let mut errors = validate_metadata(self, object);
         errors.extend((self.hooks.validate)(object));
-        errors.extend(self.custom.iter().flat_map(|custom| custom.validate(object, None, &mut Vec::new())));
+        if let Some(custom) = &self.custom {
+            custom.validate(object, None, &mut errors, &mut Vec::new());
+        }
         errors
     }
 
     /// `warnings` gets what is wrong, and tolerated since it was so before.
     pub fn validate_update(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
-        let mut errors = lifecycle::validate_metadata_update(self, new, old);
+        let mut errors = lifecycle::validate_metadata_update(self, new, old, false);
         errors.extend(lifecycle::validate_change(self, new, old));
-        errors.extend(self.custom.iter().flat_map(|custom| custom.validate(new, Some(old), warnings)));
+        if let Some(custom) = &self.custom {
+            custom.validate(new, Some(old), &mut errors, warnings);
+        }
         errors
     }
 
     /// As for an update.
     pub fn validate_status(&self, new: &Value, old: &Value, warnings: &mut Vec<String>) -> Vec<FieldError> {
-        let mut errors = lifecycle::validate_metadata_update(self, new, old);
+        let mut errors = lifecycle::validate_metadata_update(self, new, old, true);
         errors.extend((self.hooks.validate_status)(new, old));
         errors.extend(self.custom.iter().flat_map(|custom| custom.validate_status(new, old, warnings)));
         errors
     }
 
     pub fn validate_part(&self, part: &Part, new: &Value, old: &Value) -> Vec<FieldError> {
-        let mut errors = lifecycle::validate_metadata_update(self, new, old);
+        let mut errors = lifecycle::validate_metadata_update(self, new, old, false);
         errors.extend((part.validate)(new, old));
         errors
     }

@@ -6,11 +6,12 @@ use super::bounds::USER_PRIORITY;
 use super::check::{self, Errors, count_or_percent, immutable};
 use super::cursor::judge_change;
 use super::default_rules::{Constant::*, Rule, fill};
-use super::walk::{flag, int, set, text};
+use super::walk::{flag, int, set, set_absent, text};
 use super::{Hooks, conditions, names, selector};
 use crate::error::FieldError;
 
 pub(super) const DISRUPTION_BUDGET: Hooks = Hooks {
+    default: |budget| set_absent(budget, "spec", json!({})),
     prepare_create: |budget| {
         let counts =
             json!({"currentHealthy": 0, "desiredHealthy": 0, "disruptionsAllowed": 0, "expectedPods": 0});
@@ -80,7 +81,9 @@ fn validate_priority(class: &Value) -> Errors {
         let detail = format!("maximum allowed value of a user defined priority is {USER_PRIORITY}");
         errors.push(FieldError::forbidden("value", detail));
     }
-    check::one_of(class, "", "preemptionPolicy", &["Never", "PreemptLowerPriority"], &mut errors);
+    if check::required(class, "", "preemptionPolicy", &mut errors) {
+        check::one_of(class, "", "preemptionPolicy", &["Never", "PreemptLowerPriority"], &mut errors);
+    }
     errors
 }
 

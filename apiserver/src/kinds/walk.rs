@@ -1,7 +1,8 @@
 //! Reading and addressing JSON objects: pointers for one place, patterns for many.
 //!
 //! A pattern is a dotted path whose segments may end in `[]`: `spec.containers[].ports[]` addresses every port
-//! object. What is absent, or is not of the expected shape, is skipped: types were checked at decode.
+//! object. A segment that ends in `{}` addresses every value of a map.
+//! What is absent, or is not of the expected shape, is skipped: types were checked at decode.
 
 use serde_json::{Map, Value};
 
@@ -35,6 +36,13 @@ pub(crate) fn remove(value: &mut Value, key: &str) -> Option<Value> {
     value.as_object_mut().and_then(|map| map.remove(key))
 }
 
+/// Removes a member that is an empty list. Upstream's storage cannot tell it from an absent one.
+pub(super) fn remove_if_empty(value: &mut Value, key: &str) {
+    if value[key].as_array().is_some_and(Vec::is_empty) {
+        remove(value, key);
+    }
+}
+
 /// Makes a member of `new` what it is in `old`, absence included.
 pub(crate) fn keep(new: &mut Value, old: &Value, key: &str) {
     match old.get(key) {
@@ -54,6 +62,10 @@ pub(crate) fn each_mut(value: &mut Value, pattern: &str, visit: &mut dyn FnMut(&
         return;
     }
     let (segment, rest) = pattern.split_once('.').unwrap_or((pattern, ""));
+    if let Some(key) = segment.strip_suffix("{}") {
+        let entries = value.get_mut(key).and_then(Value::as_object_mut);
+        return entries.into_iter().flatten().for_each(|(_, entry)| each_mut(entry, rest, visit));
+    }
     match segment.strip_suffix("[]") {
         Some(key) => {
             let items = value.get_mut(key).and_then(Value::as_array_mut);
@@ -80,6 +92,12 @@ fn descend<'v>(value: &'v Value, pattern: &str, path: String, visit: &mut dyn Fn
         return;
     }
     let (segment, rest) = pattern.split_once('.').unwrap_or((pattern, ""));
+    if let Some(key) = segment.strip_suffix("{}") {
+        for (name, entry) in value[key].as_object().into_iter().flatten() {
+            descend(entry, rest, format!("{}[{name}]", join(&path, key)), visit);
+        }
+        return;
+    }
     let key = segment.strip_suffix("[]").unwrap_or(segment);
     let here = join(&path, key);
     let Some(member) = value.get(key) else { return };

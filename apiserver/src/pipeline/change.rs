@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::base::Base;
 use super::{Api, Target, Writer, check_nesting, meta, parameter_rights, versions};
 use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
-use crate::authz::{check_escalation, check_signer};
+use crate::authz::{check_escalation, check_grants, check_signer};
 use crate::cache::{CachedObject, encode};
 use crate::error::ApiError;
 use crate::kinds::{Part, drop_gated_fields};
@@ -88,6 +88,25 @@ pub fn manager(target: &Target, writer: &Writer, operation: &str) -> Manager {
     }
 }
 
+/// Gives the changed fields to the writer, under the names that they have in the version of the request. Both objects are in
+/// the working version; `old` is None for a create.
+pub(super) fn track(target: &Target, writer: &Writer, new: &mut Value, old: Option<&Value>) {
+    let (kind, manager) = (&*target.kind, manager(target, writer, "Update"));
+    if kind.is_working_form() {
+        return managed_fields::update(kind, old, new, &manager);
+    }
+    let as_served = |object: &Value| {
+        let mut served = object.clone();
+        kind.from_hub(&mut served);
+        served
+    };
+    let mut served = as_served(new);
+    managed_fields::update(kind, old.map(as_served).as_ref(), &mut served, &manager);
+    let metadata = meta::metadata_mut(new);
+    metadata.remove("managedFields");
+    metadata.extend(meta::metadata_mut(&mut served).remove_entry("managedFields"));
+}
+
 impl Change<'_> {
     /// `modify` gets the present object in its working version, and returns the wanted one in the same.
     pub async fn run(
@@ -143,6 +162,13 @@ impl Change<'_> {
         mut new: Value,
     ) -> Result<Prepared, ApiError> {
         let hub = self.target.kind.working();
+        let is_from_scratch = ["uid", "creationTimestamp"]
+            .iter()
+            .any(|member| new["metadata"][member] != old["metadata"][member]);
+        // The writer owns what it sent, even if the server undoes it, and nothing that the server or admission adds.
+        if self.ownership == Ownership::Track {
+            track(self.target, self.writer, &mut new, Some(old));
+        }
         self.settle(api, &mut new, old);
         let context = api.admission_context(Operation::Update, self.target, self.writer);
         let admitted = async {
@@ -150,17 +176,14 @@ impl Change<'_> {
             self.let_change(api, &context, &mut new, old).await
         };
         if api.step(Step::Admit, &context, admitted).await? {
+            managed_fields::replace_if_malformed(&mut new, Some(old));
             self.settle(api, &mut new, old);
         }
         let request = self.target.info("update");
-        check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
-        parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
-        let decides = match self.target.subresource.as_str() {
-            "approval" => Plugin::CertificateApproval,
-            _ => Plugin::CertificateSigning,
-        };
-        if api.admission.runs(decides) {
-            check_signer(&api.authorizer, &self.writer.user, &request, &new, old).await?;
+        if is_from_scratch {
+            check_grants(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
+        } else {
+            check_escalation(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
         }
         let mut claims = match self.aspect {
             Aspect::Object => api.allocator.allocate(hub, &mut new, Some(old))?,
@@ -173,17 +196,33 @@ impl Change<'_> {
             Aspect::Part(part) => hub.validate_part(part, &new, old),
             Aspect::Exact => Vec::new(),
         };
+        if !matches!(self.aspect, Aspect::Exact) {
+            errors.extend(meta::deletion_errors(&new, old));
+        }
         self.target.kind.refine_errors(&mut errors, &new, Some(old), api.features);
+        errors.extend(admission::admin_access_errors(&context, &new, Some(old)).await?);
+        errors.extend(api.missing_claim_rights(self.target, self.writer, verb, [&new, old]).await?);
         if !errors.is_empty() {
             return Err(ApiError::invalid(&self.target.group_kind(), &self.target.name, errors));
         }
-        if matches!(self.aspect, Aspect::Object) {
-            tolerated.extend(hub.object_warnings(&new, Some(old)));
+        match self.aspect {
+            Aspect::Object => {
+                parameter_rights::check(api, self.target, &self.writer.user, &new, Some(old)).await?;
+                tolerated.extend(hub.object_warnings(&new, Some(old)));
+            }
+            Aspect::Status => tolerated.extend(hub.status_warnings(&new)),
+            Aspect::Part(_) | Aspect::Exact => {}
         }
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;
         api.require_signer_rights(&context, &new, Some(old)).await?;
-        api.require_claim_rights(self.target, self.writer, verb, [&new, old]).await?;
+        let decides = match self.target.subresource.as_str() {
+            "approval" => Plugin::CertificateApproval,
+            _ => Plugin::CertificateSigning,
+        };
+        if api.admission.runs(decides) {
+            check_signer(&api.authorizer, &self.writer.user, &request, &new, old).await?;
+        }
         match self.seen {
             Seen::Object => api.judge(&context, Some(&new), Some(old)).await?,
             Seen::Through(face) => {
@@ -192,9 +231,7 @@ impl Change<'_> {
             Seen::Body => {}
         }
         canonicalize(hub, &mut new);
-        if self.ownership == Ownership::Track {
-            self.track(&mut new, old);
-        }
+        managed_fields::keep_times_if_unchanged(&mut new, old);
         check_nesting(&new)?;
         let charge = api.charge(self.target, self.writer, &new, Some(old)).await?;
         claims.renew.clone_from(&charge.renewals);
@@ -202,24 +239,18 @@ impl Change<'_> {
         Ok(Prepared { new, claims, charge })
     }
 
-    /// Gives the changed fields to the writer, under the names that they have in the version of the request.
-    fn track(&self, new: &mut Value, old: &Value) {
-        let (kind, manager) = (&*self.target.kind, manager(self.target, self.writer, "Update"));
-        if kind.is_working_form() {
-            return managed_fields::update(kind, Some(old), new, &manager);
-        }
-        let (mut served, mut served_old) = (new.clone(), old.clone());
-        kind.from_hub(&mut served);
-        kind.from_hub(&mut served_old);
-        managed_fields::update(kind, Some(&served_old), &mut served, &manager);
-        let metadata = meta::metadata_mut(new);
-        metadata.remove("managedFields");
-        metadata.extend(meta::metadata_mut(&mut served).remove_entry("managedFields"));
-    }
-
     /// Takes back what this sort of change may not touch.
     fn settle(&self, api: &Api, new: &mut Value, old: &Value) {
         let hub = self.target.kind.working();
+        if !matches!(self.aspect, Aspect::Exact) {
+            meta::complete_system_fields(new, old);
+            meta::drop_repeated_owners(new, &self.writer.warnings);
+        }
+        // Upstream counts the generation of a slice before it drops fields.
+        if matches!(self.aspect, Aspect::Object) && hub.is("resource.k8s.io", "resourceslices") {
+            hub.prepare_update(new, old);
+            return drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
+        }
         drop_gated_fields(hub, api.features, new, Some(old), &self.writer.warnings);
         match self.aspect {
             Aspect::Object => hub.prepare_update(new, old),
@@ -297,7 +328,7 @@ pub fn nothing_left_to_wait_for(object: &Value) -> bool {
 }
 
 /// Namespaces also wait for `spec.finalizers`.
-fn namespace_holds(object: &Value) -> bool {
+pub(crate) fn namespace_holds(object: &Value) -> bool {
     object["kind"] == "Namespace"
         && object["apiVersion"] == "v1"
         && object["spec"]["finalizers"].as_array().is_some_and(|list| !list.is_empty())

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::change::manager;
-use super::meta::{format_time, metadata_mut};
+use super::change::track;
+use super::meta::{drop_repeated_owners, format_time, metadata_mut};
 use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
@@ -66,14 +66,14 @@ pub async fn make(
     object: &mut Value,
     applied: bool,
 ) -> Result<(), ApiError> {
-    target.kind.default(object);
+    target.kind.default_and_convert(object);
     set_system_fields(object);
+    drop_repeated_owners(object, &writer.warnings);
     // The writer owns what it sent and its defaults, under the field names of its version. It does not own what admission
     // adds: its next apply would remove that.
     if !applied {
-        managed_fields::update(&*target.kind, None, object, &manager(target, writer, "Update"));
+        track(target, writer, object, None);
     }
-    target.kind.to_hub(object);
     let hub = target.kind.working();
     hub.prepare_create(object);
     drop_gated_fields(hub, api.features, object, None, &writer.warnings);
@@ -83,7 +83,8 @@ pub async fn make(
         api.let_change(&context, Some(object), None).await
     };
     if api.step(Step::Admit, &context, admitted).await? {
-        managed_fields::drop_if_malformed(object);
+        managed_fields::replace_if_malformed(object, None);
+        drop_repeated_owners(object, &writer.warnings);
         set_system_fields(object);
         admission::set_requester(&context, object);
         hub.prepare_create(object);
@@ -93,7 +94,9 @@ pub async fn make(
     hub.finish_create(object);
     hub.default(object);
     let mut errors = hub.validate(object);
+    api.allocator.revise_errors(hub, object, &mut errors)?;
     target.kind.refine_errors(&mut errors, object, None, api.features);
+    errors.extend(admission::admin_access_errors(&context, object, None).await?);
     if !errors.is_empty() {
         return Err(ApiError::invalid(&target.group_kind(), &target.name, errors));
     }
@@ -108,9 +111,7 @@ pub async fn make(
 
 fn set_system_fields(object: &mut Value) {
     let metadata = metadata_mut(object);
-    for member in
-        ["selfLink", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "resourceVersion"]
-    {
+    for member in ["selfLink", "deletionTimestamp", "deletionGracePeriodSeconds", "resourceVersion"] {
         metadata.remove(member);
     }
     metadata.insert("uid".into(), uuid::Uuid::new_v4().to_string().into());

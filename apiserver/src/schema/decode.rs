@@ -13,6 +13,7 @@ pub use super::body::Format;
 use super::measure::{aside_if_large, aside_if_long};
 use super::node::Node;
 use super::{Gvk, body, builtin, canonical, check, repeated_keys};
+use crate::custom::schema::drop_zero_fractions;
 use crate::error::{ApiError, FieldError, GroupKind};
 use crate::kinds::Custom;
 use crate::protobuf;
@@ -78,6 +79,9 @@ fn decoded(
     })?;
     let node = as_object(node, body).map_err(|error| unrecognized(wanted, &no_version(&error), body))?;
     let words = type_words(&node).map_err(|error| unrecognized(wanted, &error, body))?;
+    if wanted.custom.is_some() && words.kind.is_empty() {
+        return Err(unrecognized(wanted, "Object 'Kind' is missing", body));
+    }
     let found = found_kind(wanted, &words).map_err(|error| unrecognized(wanted, &error, body))?;
     require_kind(wanted, found)?;
     checked(node, wanted, validation).map_err(|error| cannot_handle(found, wanted, &error))
@@ -122,7 +126,10 @@ pub(super) fn unchecked(body: &[u8]) -> Result<(Value, Vec<String>), String> {
         let node = body::parse(body, Format::Yaml)?;
         let repeated =
             if node.duplicates().is_empty() { Vec::new() } else { repeated_keys::complaints(body) };
-        Ok((node.into_value(), repeated))
+        // Upstream turns the YAML into JSON first, which makes an integer of `1.0`.
+        let mut object = node.into_value();
+        drop_zero_fractions(&mut object);
+        Ok((object, repeated))
     })
 }
 
@@ -139,6 +146,13 @@ fn checked(node: Node, kind: Gvk<'_>, validation: FieldValidation) -> Result<Dec
         return Err(error);
     }
     let mut object = result.value;
+    // An empty list asks to forget all managers. The canonical form would drop it, so it gets its other spelling.
+    if let Some(Value::Array(entries)) =
+        object.get_mut("metadata").and_then(|meta| meta.get_mut("managedFields"))
+        && entries.is_empty()
+    {
+        entries.push(Value::Object(serde_json::Map::new()));
+    }
     canonical::settle_object(kind, &mut object, ty);
     set_type(&mut object, kind);
     reported(object, result.strict, validation)
@@ -209,11 +223,14 @@ fn type_words(node: &Node) -> Result<TypeWords, String> {
     Ok(TypeWords { api_version: word("apiVersion")?, kind: word("kind")? })
 }
 
-/// What the body says it is; what it leaves out is what the path says.
+/// What the body says it is; what a built-in kind leaves out is what the path says.
 fn found_kind<'a>(wanted: Gvk<'a>, words: &'a TypeWords) -> Result<Gvk<'a>, String> {
     let mut found = Gvk::parse(&words.api_version, &words.kind)
         .ok_or_else(|| format!("unexpected GroupVersion string: {}", words.api_version))?;
-    if words.api_version.is_empty() {
+    if wanted.custom.is_none()
+        && found.version.is_empty()
+        && (found.group.is_empty() || found.group == wanted.group)
+    {
         (found.group, found.version) = (wanted.group, wanted.version);
     }
     if words.kind.is_empty() {

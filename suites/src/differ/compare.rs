@@ -58,23 +58,30 @@ pub(super) fn compare(
             (true, true) => successes(upstream, balsa),
             _ => failures(upstream, balsa),
         };
-        let mut found = Vec::new();
+        let (mut found, mut stops) = (Vec::new(), upstream.is_success() != balsa.is_success());
+        let mut explains_managers = false;
         for finding in findings {
             let cause = cause(script.resource(), &finding, is_protobuf);
             let difference = Difference {
                 step: at,
                 cause,
-                upstream: quote(&finding.upstream),
-                balsa: quote(&finding.balsa),
+                upstream: one_line(&finding.upstream),
+                balsa: one_line(&finding.balsa),
             };
-            match accepted.row(step, &difference) {
-                Some(row) => drop(comparison.accepted.insert(row.to_owned())),
+            match accepted.entry(script.resource(), step, &difference) {
+                Some(entry) => {
+                    comparison.accepted.insert(entry.divergence.clone());
+                    if entry.stops {
+                        stops = true;
+                        explains_managers = true;
+                    }
+                }
                 None => found.push(difference),
             }
         }
         has_object_differed |= upstream.is_success() && !found.is_empty();
-        comparison.add(found);
-        if upstream.is_success() != balsa.is_success() && !step.is_dry_run() {
+        comparison.add(found, explains_managers);
+        if stops && !step.is_dry_run() {
             break;
         }
     }
@@ -83,11 +90,11 @@ pub(super) fn compare(
 
 impl Comparison {
     /// Adds the differences of one step.
-    fn add(&mut self, mut found: Vec<Difference>) {
+    fn add(&mut self, mut found: Vec<Difference>, explains_managers: bool) {
         // Fields that differ have different managers for the same cause.
         let is_about_managers =
             |difference: &Difference| difference.cause.contains(" metadata.managedFields");
-        if !found.iter().all(is_about_managers) {
+        if explains_managers || !found.iter().all(is_about_managers) {
             found.retain(|difference| !is_about_managers(difference));
         }
         for difference in found {
@@ -100,7 +107,11 @@ impl Comparison {
 
 /// Shortens a text to one line of a report.
 pub(super) fn quote(text: &str) -> String {
-    text.chars().take(limits::QUOTED_CHARACTERS).map(|c| if c.is_control() { ' ' } else { c }).collect()
+    one_line(text).chars().take(limits::QUOTED_CHARACTERS).collect()
+}
+
+fn one_line(text: &str) -> String {
+    text.replace(char::is_control, " ")
 }
 
 fn successes(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
@@ -115,6 +126,12 @@ fn successes(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
             upstream,
             balsa,
         });
+    }
+    let metadata = &upstream.body["metadata"];
+    if metadata["deletionTimestamp"].is_string() && metadata["finalizers"].is_null() {
+        for finding in findings.iter_mut().filter(|finding| finding.field == "metadata.resourceVersion") {
+            finding.problem.push_str(" in a deleted object");
+        }
     }
     if upstream.code != balsa.code {
         findings.push(verdict(upstream, balsa));
@@ -214,12 +231,14 @@ fn cause(resource: &str, finding: &Finding, is_protobuf: bool) -> String {
     let in_template = field.split_once("template.spec.").filter(|_| resource != "resourceclaimtemplates");
     let in_pod =
         in_template.map(|(_, rest)| rest).or(field.strip_prefix("spec.").filter(|_| resource == "pods"));
+    // Each kind has its own reasons to store an unchanged object again.
+    let is_own_revision = field == "metadata.resourceVersion" && problem == "has another value";
     match in_pod {
         _ if field.is_empty() => format!("any: {problem}"),
         _ if matches!(&*field, "patch" | "dryRun" | "propagationPolicy") => format!("any: {field} {problem}"),
         _ if is_protobuf => format!("{resource}: protobuf field {field} {problem}"),
         Some(rest) if !field.starts_with("metadata") => format!("pod spec: {rest} {problem}"),
-        _ if field.starts_with("metadata") && !field.contains("fieldsV1") => {
+        _ if field.starts_with("metadata") && !field.contains("fieldsV1") && !is_own_revision => {
             format!("any: {field} {problem}")
         }
         _ => format!("{resource}: {field} {problem}"),

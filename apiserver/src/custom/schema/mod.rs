@@ -41,11 +41,12 @@ use smol_str::SmolStr;
 
 pub(in crate::custom) use compile::{below as schemas_below, below_mut as schemas_below_mut};
 pub(in crate::custom) use complaint::too_many;
-pub(in crate::custom) use default_errors::default_errors;
+pub(in crate::custom) use default_errors::{DefaultChecks, default_errors};
 pub(in crate::custom) use embedded::kind_complaint;
 pub(crate) use format::is_uri;
 pub(in crate::custom) use format::unrecognized as unrecognized_formats;
 pub use node::Rule;
+pub(crate) use number::drop_zero_fractions;
 pub(in crate::custom) use number::json_text as number_text;
 pub use rules::RuleCall;
 pub(in crate::custom) use structural::{
@@ -110,14 +111,26 @@ impl Structural {
     /// Every complaint about the object. With the old one, what did not change is not complained about; what rules say of it
     /// goes to `warnings`, which are for the client.
     pub fn validate(&self, new: &Value, old: Option<&Value>, warnings: &mut Vec<String>) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        self.add_errors(new, old, &mut errors, warnings);
+        errors
+    }
+
+    /// As [`Structural::validate`]. Errors that are known already, such as a missing name, also keep CEL rules from running.
+    pub(crate) fn add_errors(
+        &self,
+        new: &Value,
+        old: Option<&Value>,
+        errors: &mut Vec<FieldError>,
+        warnings: &mut Vec<String>,
+    ) {
         let root = self.root();
         aside_if_large([Some(new), old], || {
-            let mut errors = validate::object(root, new, old);
-            embedded::validate(root, new, "", &mut errors);
+            errors.extend(validate::object(root, new, old));
+            errors.extend(embedded::changed(root, new, old));
             errors.extend(list_type::changed(root, new, old));
-            self.enforce_rules(new, old, &mut errors, warnings);
-            errors
-        })
+            self.enforce_rules(new, old, errors, warnings);
+        });
     }
 
     /// The same for a write through the status subresource: of the object only `status` is judged, but by all rules.

@@ -32,6 +32,21 @@ impl Typed {
     }
 }
 
+/// Drops the fraction of every whole number, as Go does when it writes JSON: a typed client cannot read `1.0` as an integer.
+pub(crate) fn drop_zero_fractions(value: &mut Value) {
+    match value {
+        Value::Object(members) => members.values_mut().for_each(drop_zero_fractions),
+        Value::Array(items) => items.iter_mut().for_each(drop_zero_fractions),
+        Value::Number(number) if number.is_f64() => {
+            let whole = number.as_f64().filter(|float| float.fract() == 0.0);
+            if let Some(int) = whole.and_then(|float| float.to_string().parse::<i64>().ok()) {
+                *number = int.into();
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
 /// A whole number that JSON carries without loss, give or take a rounding error.
 pub(super) fn is_whole(float: f64) -> bool {
     const MOST: f64 = ((1_u64 << 53) - 1) as f64;
@@ -96,5 +111,12 @@ mod tests {
     fn a_rounding_error_makes_no_fraction() {
         assert!(is_whole(4.0) && is_whole(-4.0) && is_whole(3.000_000_000_1));
         assert!(!is_whole(4.5) && !is_whole(0.5) && !is_whole(1e300));
+    }
+
+    #[test]
+    fn whole_numbers_that_fit_become_integers() {
+        let mut value = serde_json::json!({"a": [1.0, -0.0, 1.5, 1e18, 1e30]});
+        super::drop_zero_fractions(&mut value);
+        assert_eq!(value, serde_json::json!({"a": [1, 0, 1.5, 1_000_000_000_000_000_000_i64, 1e30]}));
     }
 }

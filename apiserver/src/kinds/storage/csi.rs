@@ -8,7 +8,7 @@ use crate::kinds::bounds::LABEL_BYTES;
 use crate::kinds::check::{IMMUTABLE, all_immutable};
 use crate::kinds::cursor::{Cursor, judge};
 use crate::kinds::default_rules::{Constant::*, Rule, fill};
-use crate::kinds::walk::{items, text};
+use crate::kinds::walk::{each_mut, items, remove_if_empty, text};
 use crate::kinds::{Hooks, names, selector};
 
 /// The bound of the CSI specification.
@@ -34,6 +34,8 @@ pub(in crate::kinds) const DRIVER: Hooks = Hooks {
     ..Hooks::NONE
 };
 pub(in crate::kinds) const NODE: Hooks = Hooks {
+    prepare_create: drop_empty_lists,
+    prepare_update: |node, _| drop_empty_lists(node),
     validate: |node| judge(node, |node| node_drivers(node.at("spec.drivers"))),
     validate_update: |new, old| judge(new, |new| update_node(new.at("spec.drivers"), old)),
     ..Hooks::NONE
@@ -62,7 +64,10 @@ pub(in crate::kinds) fn token_life(seconds: Cursor) {
 fn driver(spec: Cursor) {
     spec.at("fsGroupPolicy").optional_one_of(&["File", "None", "ReadWriteOnceWithFSType"]);
     let (tokens, modes) = (spec.at("tokenRequests"), spec.at("volumeLifecycleModes"));
-    tokens.items().for_each(|token| token_life(token.at("expirationSeconds")));
+    let mut audiences = BTreeSet::new();
+    for token in tokens.items().filter(|token| audiences.insert(token.text_of("audience"))) {
+        token_life(token.at("expirationSeconds"));
+    }
     tokens.unique("audience");
     modes.items().for_each(|mode| modes.holding(mode.value).one_of(&["Persistent", "Ephemeral"]));
     if let Some(period) = spec.get("nodeAllocatableUpdatePeriodSeconds").filter(|period| period.int() < 10) {
@@ -78,6 +83,11 @@ fn update_driver(spec: Cursor, before: &Value) {
     spec.at("volumeLifecycleModes").unchanged(&before["volumeLifecycleModes"]);
 }
 
+fn drop_empty_lists(node: &mut Value) {
+    each_mut(node, "spec.drivers[]", &mut |driver| remove_if_empty(driver, "topologyKeys"));
+    each_mut(node, "spec", &mut |spec| remove_if_empty(spec, "drivers"));
+}
+
 fn node_drivers(drivers: Cursor) {
     for driver in drivers.items() {
         driver_name(driver.at("name"));
@@ -91,7 +101,8 @@ fn node_drivers(drivers: Cursor) {
             if !seen.insert(key.text()) {
                 driver.duplicate(key.text());
             }
-            driver.holding(key.value).required_name(names::qualified);
+            driver.holding(key.value).required();
+            driver.holding(key.value).name(names::qualified);
         }
     }
     drivers.unique("name");

@@ -90,11 +90,17 @@ impl Set {
         Set { members, children: children.filter(|(_, set)| !set.is_empty()).collect() }
     }
 
-    /// Takes out a top-level field and everything below it.
-    pub(super) fn remove_field(&mut self, name: &str) {
+    /// Takes out a field and everything below it.
+    pub(super) fn remove_below(&mut self, path: &[&str]) {
+        let Some((name, rest)) = path.split_first() else { return };
         let step = Step::field(name);
-        self.members.remove(&step);
-        self.children.remove(&step);
+        if rest.is_empty() {
+            self.members.remove(&step);
+            self.children.remove(&step);
+        } else if let Some(below) = self.children.get_mut(&step) {
+            below.remove_below(rest);
+            self.children.retain(|_, below| !below.is_empty());
+        }
     }
 
     /// The number of paths.
