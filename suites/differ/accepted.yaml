@@ -58,6 +58,13 @@
   matches: '^any: 422 instead of 500 .* \| 500 [^|]*(failed to allocate requested HealthCheck NodePort|: duplicate nodePort: )'
 - divergence: a Service's `healthCheckNodePort` that is taken
   matches: '^any: 4(03|22) instead of 500 .* \| 500 : (resource name may not be empty|invalid resource name) ?.* \| 4\d\d \w+: (pods|Pod) '
+- divergence: a write to the status of a Service that does not exist
+  matches: '^any: 404 instead of (201|403|409|422|500) [^|]* \| (apply|replace) /status'
+  resources: [services]
+  stops: true
+- divergence: '`internalTrafficPolicy` of a Service of type `ExternalName`'
+  matches: '^services: metadata\.managedFields\[\]\.fieldsV1\.spec\.internalTrafficPolicy is (extra|missing) '
+  stops: true
 - divergence: a PersistentVolume with `flexVolume`
   matches: '^persistentvolumes: spec\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
 - divergence: an empty list or map where the API tells it
