@@ -6,10 +6,23 @@ use serde_json::Value;
 
 use super::check::Errors;
 use super::cursor::judge;
+use super::walk::{child, remove};
 use super::{Kind, address, event, ingress, job, pod, storage};
 use crate::error::FieldErrorKind;
 
 impl Kind {
+    /// Whether a new object, before its defaults, is a Job that will take the labels of its template.
+    pub(crate) fn borrows_labels(&self, object: &Value) -> bool {
+        self.is("batch", "jobs") && object["metadata"]["labels"].is_null()
+    }
+
+    /// Lets the defaults fill in borrowed labels again. Upstream shares one map, so the Job gets the generated labels too.
+    pub(crate) fn return_labels(job: &mut Value) {
+        if job["metadata"]["labels"] == job["spec"]["template"]["metadata"]["labels"] {
+            remove(child(job, "metadata"), "labels");
+        }
+    }
+
     /// Derives fields from what mutating admission has left. Unlike `prepare_create`, it runs exactly once.
     pub fn finish_create(&self, object: &mut Value) {
         match (&*self.group, &*self.plural) {

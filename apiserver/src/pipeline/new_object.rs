@@ -9,7 +9,7 @@ use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
 use crate::error::ApiError;
-use crate::kinds::drop_gated_fields;
+use crate::kinds::{Kind, drop_gated_fields};
 use crate::metrics::Step;
 use crate::schema::{canonicalize, managed_fields};
 
@@ -66,6 +66,7 @@ pub async fn make(
     object: &mut Value,
     applied: bool,
 ) -> Result<(), ApiError> {
+    let borrows_labels = target.kind.borrows_labels(object);
     target.kind.default(object);
     set_system_fields(object);
     drop_repeated_owners(object, &writer.warnings);
@@ -92,6 +93,9 @@ pub async fn make(
         drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     }
     check_escalation(&api.authorizer, &writer.user, &target.info("create"), object, None).await?;
+    if borrows_labels {
+        Kind::return_labels(object);
+    }
     hub.finish_create(object);
     hub.default(object);
     let mut errors = hub.validate(object);

@@ -119,7 +119,9 @@ impl Ask {
             ("create", "eviction") => {
                 json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": self.name}})
             }
-            ("create", "binding") => json!({"target": {"kind": "Node", "name": "mine"}}),
+            ("create", "binding") => {
+                json!({"metadata": {"name": self.name}, "target": {"kind": "Node", "name": "mine"}})
+            }
             ("create", _) => json!({}),
             ("patch", _) if self.is_apply => json!({
                 "apiVersion": self.kind.api_version(), "kind": self.kind.kind,

@@ -74,9 +74,15 @@ pub(super) fn with_embedded(value: Value, ty: Typed<'_>) -> Value {
     }
 }
 
+/// Go writes null for the `apiGroup` of these if it is unset.
+const TYPED_REFERENCES: [&str; 2] = ["core.v1.TypedLocalObjectReference", "core.v1.TypedObjectReference"];
+
 fn add_embedded(object: &mut Map<String, Value>, ty: Typed<'_>) {
-    for field in ty.as_struct().into_iter().flat_map(|shape| &shape.fields) {
+    let Some(shape) = ty.as_struct() else { return };
+    let is_typed_reference = TYPED_REFERENCES.iter().any(|name| shape.name.ends_with(name));
+    for field in &shape.fields {
         let present = match field.ty {
+            Type::Scalar(_) if is_typed_reference && field.name == "apiGroup" => Value::Null,
             Type::Struct(_) if field.embedded => Value::Object(Map::new()),
             Type::List(_) | Type::Map(_) if field.keeps_zero => Value::Null,
             // Go writes null for a time that is unset and no pointer.
