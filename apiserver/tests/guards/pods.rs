@@ -46,6 +46,7 @@ async fn app_armor_and_mirror_annotations_are_fixed_at_creation() {
             }
         }
         let mut binding = annotated(json!("unconfined"));
+        binding["metadata"]["name"] = json!("plain");
         binding["target"] = json!({ "name": "n1" });
         assert_refused(&admin.post(&format!("{PODS}/plain/binding"), &binding).await, 422, what);
     }

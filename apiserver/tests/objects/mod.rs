@@ -157,7 +157,8 @@ async fn evictions_keep_to_the_disruption_budget() {
     assert_eq!(evict(&admin, "a", "?dryRun=All").await.code, 201);
     assert_eq!(admin.get(&format!("{BUDGETS}/web")).await.ok()["status"]["disruptionsAllowed"], 1);
     // The same wish in the options of the body, through the other door.
-    let options = json!({ "deleteOptions": { "dryRun": ["All"] } }).to_string().into();
+    let options =
+        json!({ "metadata": { "name": "a" }, "deleteOptions": { "dryRun": ["All"] } }).to_string().into();
     let target = Some(pb::Target { subresource: "eviction".into(), ..pod("a") });
     cluster
         .resources()
