@@ -210,19 +210,24 @@ impl World {
         keys.filter(|(key, _)| (!kind.namespaced || is_ours(key)) && !is_held(key)).collect()
     }
 
-    /// The server writes the status of definitions by itself. What it has written once it leaves alone.
+    /// The server writes the status of definitions and flow schemas by itself. What it has written once it leaves alone.
     async fn settle(&mut self) {
-        loop {
-            let request = etcd::RangeRequest {
-                key: format!("/registry/apiextensions.k8s.io/{DEFINITIONS}/").into(),
-                range_end: format!("/registry/apiextensions.k8s.io/{DEFINITIONS}0").into(),
-                ..Default::default()
-            };
-            let found = self.store.range(request).await.expect("a range").into_inner().kvs;
-            if found.iter().all(|kv| String::from_utf8_lossy(&kv.value).contains("NamesAccepted")) {
-                return;
-            }
-        }
+        self.wait_for_condition(&format!("apiextensions.k8s.io/{DEFINITIONS}"), "NamesAccepted").await;
+        self.wait_for_condition("flowschemas", "Dangling").await;
+    }
+
+    async fn wait_for_condition(&mut self, prefix: &str, condition: &str) {
+        let request = etcd::RangeRequest {
+            key: format!("/registry/{prefix}/").into(),
+            range_end: format!("/registry/{prefix}0").into(),
+            ..Default::default()
+        };
+        crate::harness::until(condition, async || {
+            let found = self.store.range(request.clone()).await.expect("a range").into_inner().kvs;
+            let has_it = found.iter().all(|kv| String::from_utf8_lossy(&kv.value).contains(condition));
+            (has_it && !found.is_empty()).then_some(())
+        })
+        .await;
     }
 
     async fn put(&mut self, puts: Vec<(String, Value)>) {
