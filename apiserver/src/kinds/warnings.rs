@@ -119,13 +119,15 @@ fn on_change(plural: &str, object: Cursor, old: &Value) {
                 "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets";
             object.at("metadata.annotations").key(MOUNTABLE).if_set(|annotation| annotation.warn(advice));
         }
-        "csidrivers" if spec.value["tokenRequests"] != old["spec"]["tokenRequests"] => {
-            if !spec.at("tokenRequests").is_empty() && !spec.has("serviceAccountTokenInSecrets") {
-                object.warn(
-                    "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent \
-                     possible logging of tokens in volume attributes",
-                );
-            }
+        "csidrivers"
+            if spec.value["tokenRequests"] != old["spec"]["tokenRequests"]
+                && !spec.at("tokenRequests").is_empty()
+                && !spec.has("serviceAccountTokenInSecrets") =>
+        {
+            object.warn(
+                "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent \
+                 possible logging of tokens in volume attributes",
+            );
         }
         "jobs" if *spec.value != old["spec"] => large_job(spec),
         "cronjobs" if *spec.value != old["spec"] => large_job(spec.at("jobTemplate.spec")),

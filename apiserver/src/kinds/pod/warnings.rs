@@ -161,12 +161,15 @@ fn hidden_variables(variables: Cursor) {
 }
 
 /// The ports of a pod that have been looked at.
+/// The path, host address and host port of a container port.
+type PortDefinition = (String, String, i64);
+
 #[derive(Default)]
 struct Ports {
     /// The path of the first port with each name.
     names: BTreeMap<String, String>,
-    /// By number and protocol: the path, host address and host port of the first [`COMPARED_PORTS`].
-    definitions: BTreeMap<(i64, String), Vec<(String, String, i64)>>,
+    /// By number and protocol: the first [`COMPARED_PORTS`].
+    definitions: BTreeMap<(i64, String), Vec<PortDefinition>>,
 }
 
 impl Ports {
