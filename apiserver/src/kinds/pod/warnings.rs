@@ -160,10 +160,10 @@ fn hidden_variables(variables: Cursor) {
     }
 }
 
-/// The ports of a pod that have been looked at.
 /// The path, host address and host port of a container port.
 type PortDefinition = (String, String, i64);
 
+/// The ports of a pod that have been looked at.
 #[derive(Default)]
 struct Ports {
     /// The path of the first port with each name.
