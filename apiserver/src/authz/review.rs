@@ -93,7 +93,7 @@ impl Authorizer {
         Ok(review)
     }
 
-    /// What all authorizers can tell about the rights of a user, their errors, and whether one cannot list its rules.
+    /// Returns the rules of a user from all authorizers, their errors, and whether one of them cannot list its rules.
     fn resolved_rules(&self, user: &User, namespace: &str) -> (Vec<Rule>, Vec<String>, bool) {
         let (mut rules, mut errors, mut is_incomplete) = (Vec::new(), Vec::new(), false);
         for step in self.chain.load().iter() {

@@ -2,7 +2,7 @@
 //!
 //! A pattern is a dotted path whose segments may end in `[]`: `spec.containers[].ports[]` addresses every port
 //! object. A segment that ends in `{}` addresses every value of a map.
-//! What is absent, or is not of the expected shape, is skipped: types were checked at decode.
+//! Absent values and values of another shape are skipped: types were checked at decode.
 
 use serde_json::{Map, Value};
 

@@ -223,7 +223,7 @@ fn type_words(node: &Node) -> Result<TypeWords, String> {
     Ok(TypeWords { api_version: word("apiVersion")?, kind: word("kind")? })
 }
 
-/// What the body says it is; what a built-in kind leaves out is what the path says.
+/// Returns the type that the body names. For a built-in kind, the path supplies the missing parts.
 fn found_kind<'a>(wanted: Gvk<'a>, words: &'a TypeWords) -> Result<Gvk<'a>, String> {
     let mut found = Gvk::parse(&words.api_version, &words.kind)
         .ok_or_else(|| format!("unexpected GroupVersion string: {}", words.api_version))?;

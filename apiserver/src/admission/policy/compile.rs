@@ -136,7 +136,7 @@ pub fn complaints(written: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// What is wrong with the match conditions of a webhook or a policy.
+/// Validates the match conditions of a webhook or a policy.
 pub fn condition_complaints(conditions: &[Value], path: &str, has_params: bool) -> Vec<FieldError> {
     const MOST: usize = 64;
     let mut errors = Vec::new();
