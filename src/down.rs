@@ -87,7 +87,15 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
 
 /// Removes what `balsa up` makes in its directory, and the directory if nothing else is in it.
 fn wipe(layout: &Layout) -> Result<()> {
-    for folder in [layout.node_dir(), layout.store_dir(), layout.pki_dir(), layout.manifests_dir()] {
+    let folders = [layout.node_dir(), layout.store_dir(), layout.pki_dir(), layout.manifests_dir()];
+    if let Some(link) = folders.iter().find(|folder| folder.is_symlink()) {
+        bail!(
+            "{} is a link, and --wipe follows none: no data was removed. Remove the link and, if you wish, its target; \
+             then run balsa down --wipe again",
+            link.display()
+        );
+    }
+    for folder in folders {
         remove_tree(&folder).with_context(|| format!("remove {}", folder.display()))?;
     }
     crate::upgrade::Programs::of(layout).wipe().context("remove the kept programs")?;
@@ -222,5 +230,15 @@ mod tests {
         fs::remove_file(&theirs).expect("removes");
         wipe(&layout).expect("wipes again");
         assert!(!layout.data_dir.exists());
+    }
+
+    #[test]
+    fn a_linked_folder_stops_the_wipe_before_anything_is_removed() {
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let layout = Layout::under(&folder.path().join("data")).expect("a short path");
+        fs::create_dir_all(layout.node_dir()).expect("creates");
+        std::os::unix::fs::symlink(folder.path(), layout.store_dir()).expect("links");
+        let refusal = wipe(&layout).expect_err("a link").to_string();
+        assert!(refusal.contains("is a link") && layout.node_dir().exists(), "{refusal}");
     }
 }
