@@ -226,6 +226,24 @@ fn zeros_that_say_something_and_lengths_of_any_size_are_written() {
 }
 
 #[test]
+fn a_map_entry_without_a_value_is_the_zero_of_its_type() {
+    let definition = |schema: Value| {
+        json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": { "labels": { "a": null } },
+            "spec": { "versions": [{ "schema": { "openAPIV3Schema": schema } }] },
+        })
+    };
+    let sent = definition(json!({ "dependencies": { "a": null }, "properties": { "a": null } }));
+    let mut out = BytesMut::new();
+    let form = Form::of("apiextensions.k8s.io/v1", "CustomResourceDefinition").expect("a known kind");
+    form.write(sent.to_string().as_bytes(), &mut out).expect("it can be written");
+    let mut expected = definition(json!({ "dependencies": { "a": null }, "properties": { "a": {} } }));
+    expected["metadata"]["labels"]["a"] = json!("");
+    assert_eq!(to_value(&out), Ok(expected));
+}
+
+#[test]
 fn broken_bytes_are_refused() {
     for body in [&b""[..], b"k8s\0", b"k8s\0\x0a\xff", b"{}"] {
         assert_eq!(to_value(body), Err(ProtobufError::Envelope));

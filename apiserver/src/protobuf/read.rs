@@ -61,10 +61,16 @@ fn take_field(field: &Field, wire: Wire<'_>, members: &mut Map<String, Value>, d
                 }
             }
             let map = members.entry(field.name).or_insert_with(|| json!({})).as_object_mut()?;
-            map.insert(key, value.unwrap_or_else(|| json!("")));
+            map.insert(key, value.or_else(|| zero(field.ty, depth))?);
         }
     }
     Some(())
+}
+
+/// The value of a map entry that has only a key.
+fn zero(ty: Type, depth: usize) -> Option<Value> {
+    let is_number = matches!(ty, Type::Bool | Type::Int | Type::Double);
+    value_of(ty, if is_number { Wire::Number(0) } else { Wire::Bytes(&[]) }, depth)
 }
 
 /// Zero values that Go writes although nobody set them. An empty message is one only if it is a time.
