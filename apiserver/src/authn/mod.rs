@@ -28,6 +28,7 @@ mod webhook;
 mod websocket_token;
 mod x509;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -130,6 +131,17 @@ impl Authenticator {
         headers: &HeaderMap,
         path: &str,
     ) -> Result<User, ApiError> {
+        self.authenticate_from(None, peer, headers, path).await
+    }
+
+    /// The tokens from one `address` cannot take all connections to the token webhook.
+    pub(crate) async fn authenticate_from(
+        &self,
+        address: Option<IpAddr>,
+        peer: &[CertificateDer<'static>],
+        headers: &HeaderMap,
+        path: &str,
+    ) -> Result<User, ApiError> {
         if let Some(proxies) = &self.inner.proxies
             && let Some(user) = proxies.user_of(peer, headers)?
         {
@@ -139,10 +151,10 @@ impl Authenticator {
             return Ok(user);
         }
         if let Some(token) = bearer_token(headers)? {
-            return self.user_of(token).await;
+            return self.user_of(token, address).await;
         }
         if let Some(token) = websocket_token::of(headers) {
-            return self.user_of(&token).await;
+            return self.user_of(&token, address).await;
         }
         if peer.is_empty() && self.inner.anonymous.admits(path) {
             return Ok(User::anonymous());
@@ -150,8 +162,8 @@ impl Authenticator {
         Err(ApiError::unauthorized())
     }
 
-    async fn user_of(&self, token: &str) -> Result<User, ApiError> {
-        let identity = self.identify(token, &self.inner.tokens.api_audiences).await;
+    async fn user_of(&self, token: &str, address: Option<IpAddr>) -> Result<User, ApiError> {
+        let identity = self.identify(token, &self.inner.tokens.api_audiences, address).await;
         identity.map(|identity| identity.user).map_err(|why| {
             tracing::debug!(why, "a token is refused");
             ApiError::unauthorized()
@@ -159,7 +171,12 @@ impl Authenticator {
     }
 
     /// Whose token it is, if it is for one of the audiences; the error is for people.
-    async fn identify(&self, token: &str, audiences: &[String]) -> Result<Identity, String> {
+    async fn identify(
+        &self,
+        token: &str,
+        audiences: &[String],
+        address: Option<IpAddr>,
+    ) -> Result<Identity, String> {
         let inner = &self.inner;
         if let Some(tokens) = inner.static_tokens.load().as_deref()
             && let Some(user) = tokens.user_of(token)
@@ -182,10 +199,15 @@ impl Authenticator {
         {
             return Ok(identity);
         }
-        Box::pin(self.identify_elsewhere(token, audiences)).await
+        Box::pin(self.identify_elsewhere(token, audiences, address)).await
     }
 
-    async fn identify_elsewhere(&self, token: &str, audiences: &[String]) -> Result<Identity, String> {
+    async fn identify_elsewhere(
+        &self,
+        token: &str,
+        audiences: &[String],
+        address: Option<IpAddr>,
+    ) -> Result<Identity, String> {
         let mut errors = Vec::new();
         for issuer in self.inner.issuers.load_full().iter() {
             match issuer.authenticate(token).await {
@@ -204,7 +226,7 @@ impl Authenticator {
             }
         }
         if let Some(webhook) = &self.inner.webhook {
-            match webhook.authenticate(token, audiences, &self.inner.tokens.api_audiences).await {
+            match webhook.authenticate(token, audiences, &self.inner.tokens.api_audiences, address).await {
                 Ok(Some(identity)) => return Ok(identity),
                 Ok(None) => {}
                 Err(why) => errors.push(why),

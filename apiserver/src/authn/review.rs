@@ -22,7 +22,7 @@ impl Authenticator {
             .map(str::to_owned)
             .collect();
         let audiences = if asked.is_empty() { &self.inner.tokens.api_audiences } else { &asked };
-        review["status"] = match self.identify(&token, audiences).await {
+        review["status"] = match self.identify(&token, audiences, None).await {
             Ok(Identity { user, audiences }) => {
                 json!({"authenticated": true, "audiences": audiences, "user": user_info(&user)})
             }

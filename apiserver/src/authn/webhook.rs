@@ -2,6 +2,7 @@
 //!
 //! Source: k8s.io/apiserver `plugin/pkg/authenticator/token/webhook` (behaviour).
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -10,6 +11,7 @@ use serde_json::json;
 use super::{Identity, add_authenticated};
 use crate::remote::{Answers, RemoteWebhook};
 use crate::request::User;
+use crate::sharing::Consumer;
 
 pub struct TokenWebhook {
     pub remote: RemoteWebhook,
@@ -48,12 +50,13 @@ struct UserInfo {
 }
 
 impl TokenWebhook {
-    /// `audiences` are those that the token may be for; `own` are the ones of this server.
+    /// `audiences` are those that the token may be for; `own` are the ones of this server. A TokenReview has no `address`.
     pub async fn authenticate(
         &self,
         token: &str,
         audiences: &[String],
         own: &[String],
+        address: Option<IpAddr>,
     ) -> Result<Answered, String> {
         let question = json!({"token": token, "audiences": audiences});
         let key = Answers::<Answered>::key(question.to_string().as_bytes());
@@ -64,7 +67,11 @@ impl TokenWebhook {
             "apiVersion": format!("authentication.k8s.io/{}", self.version), "kind": "TokenReview", "metadata": {},
             "spec": question, "status": {"user": {}},
         });
-        let answer = self.remote.ask(&review).await.map_err(|why| {
+        let answer = match address {
+            Some(address) => self.remote.ask_for(&Consumer::at(address), &review).await,
+            None => self.remote.ask(&review).await,
+        };
+        let answer = answer.map_err(|why| {
             tracing::warn!(error = %why, "a token webhook gave no answer");
             why.to_string()
         })?;

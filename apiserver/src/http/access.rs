@@ -2,6 +2,7 @@
 //!
 //! Order: authentication, the first audit event, impersonation, withdrawn credentials, authorization.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use balsa_proto::flags::kubernetes::Feature;
@@ -23,6 +24,7 @@ pub(super) const STARTING: &str = "the API server has not loaded its state from 
 #[derive(Clone, Default)]
 pub(crate) struct Access {
     pub peer: PeerCertificates,
+    pub address: Option<IpAddr>,
     pub extension: Option<Arc<dyn Extension>>,
 }
 
@@ -35,10 +37,11 @@ impl Access {
         info: &RequestInfo,
         arrival: Option<&Arc<Arrival>>,
     ) -> Result<User, ApiError> {
-        let error = match api.authenticator.authenticate(&self.peer, headers, &info.path).await {
-            Ok(caller) => return Ok(caller),
-            Err(error) => error,
-        };
+        let error =
+            match api.authenticator.authenticate_from(self.address, &self.peer, headers, &info.path).await {
+                Ok(caller) => return Ok(caller),
+                Err(error) => error,
+            };
         if let Some(arrival) = arrival {
             Box::pin(audited::failed_authentication(&api.auditor, info, arrival, headers, &self.peer)).await;
         }

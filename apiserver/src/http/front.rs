@@ -99,7 +99,8 @@ impl Front {
             audited::arrived(&mut request, client, &audit_id);
         }
         let (class, audit) = (OnceLock::new(), Begun::new());
-        let routed = self.route(request, peer, &info, query, (&class, &audit));
+        let access = Access { peer, address: Some(client.ip()), extension: self.extension.clone() };
+        let routed = self.route(request, access, &info, query, (&class, &audit));
         let routed = routed.instrument(span.clone()).await;
         if let (Some(audit), Err(error)) = (audit.get(), &routed) {
             audit.answers_status(error.status());
@@ -132,12 +133,11 @@ impl Front {
     async fn route(
         &self,
         mut request: Request<Incoming>,
-        peer: PeerCertificates,
+        access: Access,
         info: &RequestInfo,
         query: Query,
         (class, audit): (&OnceLock<Arc<Class>>, &Begun),
     ) -> Result<Answer, ApiError> {
-        let access = Access { peer, extension: self.extension.clone() };
         let user = match self.admit(&request, &access, info, audit).await {
             Ok(user) => user,
             Err(error) => {

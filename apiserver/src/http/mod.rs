@@ -20,6 +20,7 @@ pub mod render;
 pub mod resource;
 pub mod serve;
 pub mod tls;
+mod unsent;
 pub mod watching;
 pub(crate) mod weight;
 pub mod writing;

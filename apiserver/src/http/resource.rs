@@ -11,7 +11,7 @@ use super::access::starting;
 use super::body::Answer;
 use super::negotiate::Wanted;
 use super::query::Query;
-use super::{audited, reading, writing};
+use super::{audited, reading, unsent, writing};
 use crate::audit::AuditContext;
 use crate::error::ApiError;
 use crate::flowcontrol::Place;
@@ -118,7 +118,12 @@ pub async fn serve(api: &Api, kind: Arc<Kind>, request: &Request) -> Result<Answ
     let mut answer = dispatch(api, &target, request).await?;
     let of_kind = kind_warnings(&target, &request.info.verb, &request.audit);
     request.warnings.take().iter().chain(&of_kind).for_each(|text| writing::warn(&mut answer, text));
-    Ok(answer)
+    let is_read = matches!(request.info.verb.as_str(), "get" | "list" | "watch");
+    // Clients repeat a request after a 429, and a write has happened by now.
+    let after_write =
+        |error| ApiError::internal(format!("the write is done, but its response was dropped: {error}"));
+    unsent::charged(answer, &api.flow.capacity().responses, &request.user)
+        .map_err(|error| if is_read { error } else { after_write(error) })
 }
 
 /// Warns about a kind that is deprecated or that nothing acts on. A deprecation is also noted for the audit log.

@@ -62,7 +62,7 @@ impl RemoteWebhook {
         self.ask_for(&Consumer::of(&User::anonymous()), body).await
     }
 
-    /// As `ask`, for a known user, whose questions cannot take all connections.
+    /// As `ask`, for one user or address, whose questions cannot take all connections.
     pub(crate) async fn ask_for(&self, consumer: &Consumer, body: &Value) -> Result<Value, CallError> {
         let body = Bytes::from(body.to_string());
         let attempts = async {

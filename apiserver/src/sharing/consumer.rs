@@ -1,5 +1,7 @@
 //! The identity that a shared resource is charged to.
 
+use std::net::{IpAddr, Ipv6Addr};
+
 use smol_str::{SmolStr, format_smolstr};
 
 use crate::request::{GROUP_MASTERS, User};
@@ -36,6 +38,15 @@ impl Consumer {
             }
             None => named(Rank::Tenant),
         }
+    }
+
+    /// A client that is not authenticated yet. One host can have a whole IPv6 /64.
+    pub fn at(address: IpAddr) -> Consumer {
+        let host = match address.to_canonical() {
+            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+            address @ IpAddr::V4(_) => address,
+        };
+        Consumer { name: format_smolstr!("{host}"), rank: Rank::Tenant }
     }
 
     #[cfg(test)]

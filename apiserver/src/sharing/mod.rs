@@ -5,6 +5,7 @@
 
 mod budget;
 mod consumer;
+mod memory;
 mod offload;
 mod single_flight;
 mod slots;
@@ -25,6 +26,8 @@ pub(crate) struct Capacity {
     pub upstreams: Budget,
     /// Bytes of proxied pages whose links are rewritten.
     pub pages: Budget,
+    /// Bytes of open REST responses and watches that their clients have not read yet.
+    pub responses: Budget,
     pub large_work: Offload,
     /// Whether the store answers within the timeouts of the checks `etcd` and `etcd-readiness`.
     pub store_health: SingleFlight<(bool, bool)>,
@@ -32,10 +35,12 @@ pub(crate) struct Capacity {
 
 impl Default for Capacity {
     fn default() -> Capacity {
+        let response_bytes = (memory::usable_bytes().unwrap_or(0) / 2).max(limits::MIN_RESPONSES_BYTES);
         Capacity {
             grpc: Budget::for_each("memory for gRPC calls and watches", limits::GRPC_CONSUMER_BYTES),
             upstreams: Budget::shared("connections to nodes and pods", limits::UPSTREAM_CONNECTIONS),
             pages: Budget::shared("memory for proxied pages", limits::PROXIED_PAGES_BYTES),
+            responses: Budget::shared("memory for watches and unread responses", response_bytes),
             large_work: Offload::default(),
             store_health: SingleFlight::default(),
         }

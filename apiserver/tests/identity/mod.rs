@@ -3,13 +3,16 @@
 mod legacy_tokens;
 mod remote;
 
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
+use balsa_apiserver::limits::WEBHOOK_CALLS;
 use balsa_apiserver::pki::Pki;
 use http::Method;
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 use crate::harness::{Client, Cluster, NEEDS_KUBECTL, until};
 use remote::{Remote, Signer};
@@ -132,6 +135,33 @@ async fn tokens_of_every_sort_name_their_users() {
     })
     .await;
     assert_eq!(whoami(&client, "other").await, "stan system:authenticated");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn junk_tokens_from_one_address_leave_the_webhook_to_others() {
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let mut remote = None;
+    let cluster = Cluster::start_with(async |pki, directory| {
+        let known =
+            json!({"kind": "TokenReview", "status": {"authenticated": true, "user": {"username": "wendy"}}});
+        let server =
+            Remote::start(pki, move |_, body| (body["spec"]["token"] == "good").then(|| known.clone())).await;
+        let webhook = server.kubeconfig(directory, "/tokens");
+        remote = Some(server);
+        vec![format!("--authentication-token-webhook-config-file={}", webhook.display())]
+    });
+    let cluster = cluster.await;
+    let (remote, share) = (remote.expect("started"), WEBHOOK_CALLS / 2);
+    let mut junk = JoinSet::new();
+    for number in 0..=share {
+        let client = cluster.nobody();
+        junk.spawn(async move { whoami(&client, &format!("junk-{number}")).await });
+    }
+    let asked = || remote.asked.lock().expect("no panic").len();
+    until("the junk fills its share", async || (asked() >= share).then_some(())).await;
+    let other = cluster.nobody().at(Ipv4Addr::new(127, 0, 0, 2));
+    assert_eq!(whoami(&other, "good").await, "wendy system:authenticated");
+    assert!(junk.try_join_next().is_none(), "the good token waited until junk had timed out");
 }
 
 fn kubectl_knows(cluster: &Cluster, token: &str, name: &str) {
