@@ -1,5 +1,5 @@
 # Deliberate differences. `divergence` is the start of a row of docs/divergence.md, which a test checks.
-# `matches` is a regular expression for the text `CAUSE | REQUEST | UPSTREAM | BALSA`. REQUEST is without its body.
+# `matches` is a regular expression for the text `CAUSE | REQUEST | UPSTREAM | BALSA`. REQUEST is without its body; `sent` is one for the body.
 - divergence: a time, list or struct without a value
   matches: ' is missing \| [^|]* \| null \| absent$'
 - divergence: a JSON patch that cannot be applied
@@ -38,18 +38,17 @@
 - divergence: a number beyond 32 bits in an apply or a strategic merge patch
   matches: ' \| (apply|strategic-patch)[^|]* \| .* \| (422|500) .* cannot unmarshal number (-?\d{10,}|1e\+30) into Go (struct field|value)'
 - divergence: server-side apply of a custom resource's scale
-  matches: '^any: \d+ instead of 500 \(failed to create manager for existing\) \| apply /scale'
+  matches: '^any: \d+ instead of 500 \(failed to (create manager for existing|convert new object \w+)\) \| apply /scale'
   resources: [widgets]
 - divergence: a patch that empties
   matches: '^any: 4(00|22) instead of 500 .* \| \w+-patch.* \| 500 InternalError: .*Object .apiVersion. is missing'
   resources: [widgets]
-- divergence: '`managedFields` of an object with a list element that lacks its key'
+- divergence: '`managedFields` of an object that does not fit its schema'
   matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)( [?a][^|]*)? \| absent \| '
   resources: [serviceaccounts]
   stops: true
-- divergence: the first write that changes nothing in a new Job
+- divergence: a write that changes nothing
   matches: 'metadata\.resourceVersion has another value \| [^|]* \| "<new>" \| "<same>"$'
-  resources: [jobs, persistentvolumeclaims]
 - divergence: a `nodePort` on a Service of type `ExternalName`
   matches: '^services: spec\.ports\[\]\.nodePort Forbidden is (refused|reported in excess) .* is ''ExternalName''$'
 - divergence: an invalid binding, a `resourceVersion` that is no number
@@ -58,9 +57,9 @@
   matches: '^any: 422 instead of 500 .* \| 500 [^|]*(failed to allocate requested HealthCheck NodePort|: duplicate nodePort: )'
 - divergence: a Service's `healthCheckNodePort` that is taken
   matches: '^any: 4(03|22) instead of 500 .* \| 500 : (resource name may not be empty|invalid resource name) ?.* \| 4\d\d \w+: (pods|Pod) '
-- divergence: a write to the status of a Service that does not exist
+- divergence: a write to the status of an object that does not exist
   matches: '^any: 404 instead of (201|403|409|422|500) [^|]* \| (apply|replace) /status'
-  resources: [services]
+  resources: [services, validatingadmissionpolicies]
   stops: true
 - divergence: '`internalTrafficPolicy` of a Service of type `ExternalName`'
   matches: '^services: metadata\.managedFields\[\]\.fieldsV1\.spec\.internalTrafficPolicy is (extra|missing) '
@@ -81,9 +80,9 @@
   matches: '^any: metadata\.managedFields is missing \| create /token[^|]* \| \{"differ Update authentication\.k8s\.io/v1 token"'
 - divergence: a TokenReview of a token that begins with a space
   matches: '^tokenreviews: status\.(authenticated is missing \| [^|]* \| true|error is extra \| [^|]* \| absent) \| '
-- divergence: '`managedFields` of an object with a list element that lacks its key'
+- divergence: '`managedFields` of an object that does not fit its schema'
   matches: '^any: metadata\.managedFields is extra \| (create|update|replace|\w+-patch)[^|]* \| absent \| '
-  resources: [flowschemas, prioritylevelconfigurations, certificatesigningrequests]
+  resources: [flowschemas, prioritylevelconfigurations, certificatesigningrequests, widgets]
   stops: true
 - divergence: an empty list in a field that is always written
   matches: ' has another value \| [^|]* \| null \| \[\]$'
@@ -95,11 +94,75 @@
   matches: ' \| 4(04|09|22) .* \| (422 (Invalid: Widget\.differ\.test "" is invalid: )?kind: Invalid value: .*: must be Widget)$'
   resources: [widgets]
 - divergence: the time `0001-01-01T00:00:00Z`
-  matches: '^\w+: metadata\.(managedFields\S* is (missing|extra)|resourceVersion has another value|deletionTimestamp Invalid is (accepted|not reported)) '
+  matches: '^\w+: (metadata\.(managedFields\S* is (missing|extra)|resourceVersion has another value|deletionTimestamp Invalid is (accepted|not reported))|status\.lastPhaseTransitionTime has another value) '
   sent: '"0001-01-01T00:00:00Z"'
   stops: true
 - divergence: an empty list that an update or patch adds inside an atomic value
-  matches: '^\w+: metadata\.(managedFields\S* is (missing|extra) \| (update|replace|\w+-patch)|resourceVersion has another value \| (update|replace|\w+-patch)[^|]* \| "<new>")'
-  sent: ':[]'
-  resources: [roles, clusterroles, rolebindings, clusterrolebindings, networkpolicies, ingresses, endpoints, endpointslices, flowschemas]
+  matches: '^\w+: metadata\.managedFields\S* is (missing|extra) \| (update|replace|\w+-patch)'
+  sent: ':\[\]'
   stops: true
+- divergence: '`null` in a field of an applied custom resource'
+  matches: '^widgets: (\S+ TypeInvalid|<nil> Invalid) is (accepted|not reported) \| apply[^|]* \| 422 .*"?null"?: '
+  stops: true
+- divergence: malformed metadata in an applied custom resource
+  matches: ' \| apply[^|]* \| .* \| 500 : failed to convert new object to proper version: parsing time '
+  resources: [widgets]
+- divergence: a patch that changes `apiVersion`
+  matches: ' \| \w+-patch[^|]* \| 422 .* \| 422 .*: (apiVersion|kind) must remain '
+  resources: [widgets, events]
+- divergence: a dry run with a node port
+  matches: '^services: [^|]* \| [^|]*dryRun=All[^|]* \| .* \| 422 .*[nN]odePort: Invalid value: -?\d+: provided port is '
+- divergence: a Service whose name is missing
+  matches: ' \| 422 .*failed to allocate IP: IPAddress.* spec\.parentRef\.name: .* \| 422 .*metadata\.name: '
+  resources: [services]
+- divergence: a LimitRange without a name
+  matches: '^any: metadata\.name Required is (refused|reported in excess) \| create'
+  resources: [limitranges]
+- divergence: '`null` as a value in a Secret'
+  matches: '^(secrets: data|configmaps: binaryData)\S* has another value \| [^|]* \| null \| ""$'
+  stops: true
+- divergence: the labels of a Job in the answer
+  matches: '^any: metadata\.labels is extra \| (replace|update|\w+-patch) /status'
+  resources: [jobs]
+- divergence: an empty or ignored value in a webhook configuration
+  matches: '^any: metadata\.generation has another value \| [^|]* \| (2 \| 1|3 \| 2|4 \| 3|5 \| 4|6 \| 5)$'
+  sent: ':(""|\[\]|\{\})|"\$patch"|"items":[^{]'
+  resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations, networkpolicies, customresourcedefinitions]
+  stops: true
+- divergence: an update of an object that breaks a rule already
+  # A binding may name any node.
+  matches: '^pod spec: nodeName Invalid is (accepted|not reported) \| (update|replace|apply|\w+-patch)'
+  resources: [pods]
+- divergence: a quantity such as `+1`
+  matches: '^pod spec: \S+\.divisor Invalid is (accepted|not reported) '
+  sent: '"divisor":"([+0]\d+|\d+\.)"'
+- divergence: further errors of a refused write
+  # An invalid name is copied into the labels that a Job takes from its template.
+  matches: '^any: metadata\.labels Invalid is reported in excess \| [^|]* \| 422 Invalid: Job'
+  resources: [jobs]
+- divergence: further errors of a refused write
+  # Upstream checks the selector of a Job against the UID that was sent.
+  matches: '^jobs: spec\.(selector|template\.metadata\.labels\[\]) Invalid is not reported .* \| 422 Invalid: Job.batch "sample" is invalid: metadata\.uid: '
+- divergence: further errors of a refused write
+  # Upstream checks the addresses against the stored type.
+  matches: '^endpointslices: endpoints\[\]\.addresses\S* Invalid is (reported in excess|not reported) \| (update|replace|apply|\w+-patch)'
+  sent: '"addressType":(null|"(?:[^I]|IPv6|"))|"path":"/addressType"'
+- divergence: further errors of a refused write
+  # Upstream sees no change in a label key that becomes empty.
+  matches: '^persistentvolumes: nodeAffinity Invalid is reported in excess \| [^|]* \| 422 .*\.key: Invalid value: ""'
+- divergence: further errors of a refused write
+  # Upstream tells an emptied map of requests from none.
+  matches: '^persistentvolumeclaims: spec Forbidden is reported in excess \| [^|]* \| 422 .*spec\.resources\[storage\]: Required value'
+- divergence: further errors of a refused write
+  # Upstream spells this field with a capital.
+  matches: '^resourceclaimtemplates: spec\.metadata\.(uID Forbidden is not reported|uid Forbidden is reported in excess) '
+- divergence: further errors of a refused write
+  # Upstream numbers the volumes of claim templates in the order of a Go map.
+  matches: '^pod spec: volumes\[\]\.(name|persistentVolumeClaim\.claimName) \w+ is (not reported|reported in excess) '
+  resources: [statefulsets]
+  sent: volumeClaimTemplates
+- divergence: an update of a role or binding that is stale
+  matches: '^any: 422 instead of 40[34] .* \| \w+-patch[^|]*as=.* \| 422 Invalid: \w*Role\w*\.rbac\S+ "sample" is invalid: metadata\.uid: '
+- divergence: an empty list or map where the API tells it
+  matches: '^resourceslices: spec Invalid is accepted .* only one of `sharedCounters` or `devices`'
+  sent: ':\[\]'

@@ -112,6 +112,9 @@ async fn check_binding(
     if may(authorizer, user, request, "bind", resource, role).await {
         return Ok(());
     }
+    if role.is_empty() {
+        return Err(ApiError::bad_request("Name parameter required."));
+    }
     let name = name_of(request, new);
     let rules = authorizer
         .index

@@ -70,7 +70,7 @@ pub fn listing(info: &RequestInfo, query: &Query) -> Listing {
     }
 }
 
-fn list_options(query: &Query) -> Result<ListOptions, ApiError> {
+pub(super) fn list_options(query: &Query) -> Result<ListOptions, ApiError> {
     if query.find("sendInitialEvents").is_some() {
         let detail = "sendInitialEvents is forbidden for list";
         return Err(invalid_options(FieldError::forbidden("sendInitialEvents", detail)));

@@ -18,10 +18,10 @@ use crate::pipeline::body::{Decoded, of_subresource};
 use crate::pipeline::{Api, Target, Writer, reviews};
 use crate::schema::FieldValidation;
 use crate::schema::managed_fields::apply_body;
-use crate::verbs::delete::DeleteOptions;
+use crate::verbs::delete::{DeleteOptions, Preconditions};
 use crate::verbs::patch::{Patch, PatchType};
 use crate::verbs::{
-    apply, binding, create, delete, delete_collection, eviction, finalize, patch, scale, update,
+    apply, binding, create, delete, delete_collection, eviction, finalize, list, patch, scale, update,
 };
 use crate::warnings::fitting;
 
@@ -240,7 +240,10 @@ pub async fn delete_collection(api: &Api, target: &Target, request: &Request) ->
     let mut writer = writer(request)?;
     writer.dry_run |= !options.dry_run.is_empty();
     let selection = reading::selection(target, &request.query)?;
-    let listed = delete_collection::delete_collection(api, target, &writer, &selection, &options).await?;
+    let page = reading::list_options(&request.query)?;
+    options.check()?;
+    let listed = list::list(api, target, &selection, &page).await?;
+    let listed = delete_collection::delete_listed(api, target, &writer, listed, &options).await?;
     lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))
 }
 
@@ -250,7 +253,9 @@ fn delete_options(request: &Request) -> Result<DeleteOptions, ApiError> {
     if !request.body.is_empty() {
         return DeleteOptions::parse(&crate::pipeline::body::as_json(&request.body, content_type(request))?);
     }
+    let given = |name| query.find(name).filter(|value| !value.is_empty()).map(str::to_owned);
     Ok(DeleteOptions {
+        preconditions: Preconditions { uid: given("uid"), resource_version: given("resourceVersion") },
         grace_period_seconds: query.number("gracePeriodSeconds")?,
         orphan_dependents: query.optional_flag("orphanDependents"),
         propagation_policy: query.find("propagationPolicy").map(str::to_owned),

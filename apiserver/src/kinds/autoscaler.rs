@@ -22,6 +22,7 @@ const PERIOD_SECONDS: i64 = 1800;
 pub(super) const HOOKS: Hooks = Hooks {
     default,
     prepare_create: |scaler| set(scaler, "status", json!({"currentMetrics": null, "desiredReplicas": 0})),
+    prepare_status: |scaler, _| set_absent(child(scaler, "status"), "currentMetrics", Value::Null),
     validate: |scaler| judge(scaler, |scaler| spec(scaler.at("spec"))),
     validate_status: |new, _| {
         judge(new, |new| {

@@ -63,9 +63,11 @@ fn rule(rule: Cursor) {
     if rule.has("http") {
         paths.required();
     }
-    for entry in
-        paths.items().filter(|entry| entry.at("pathType").required_because("pathType must be specified"))
-    {
+    for entry in paths.items() {
+        if !entry.has("pathType") {
+            entry.at("pathType").missing("pathType must be specified");
+            continue;
+        }
         url_path(entry);
         backend(entry.at("backend"));
     }

@@ -6,11 +6,16 @@ use serde_json::Value;
 
 use super::amounts::to_thousandths;
 use super::cursor::{Cursor, judge};
-use super::walk::{child, each_mut, entries, set_absent, text};
+use super::walk::{child, each_mut, entries, remove_if_empty, set_absent, text};
 use super::{Hooks, names, resource_names};
 
-pub(super) const HOOKS: Hooks =
-    Hooks { default: default_limit_range, validate: |range| judge(range, validate), ..Hooks::NONE };
+pub(super) const HOOKS: Hooks = Hooks {
+    default: default_limit_range,
+    prepare_create: drop_empty_limits,
+    prepare_update: |range, _| drop_empty_limits(range),
+    validate: |range| judge(range, validate),
+    ..Hooks::NONE
+};
 
 const LIMIT_LISTS: &[&str] = &[
     "spec.limits[].max",
@@ -19,6 +24,10 @@ const LIMIT_LISTS: &[&str] = &[
     "spec.limits[].defaultRequest",
     "spec.limits[].maxLimitRequestRatio",
 ];
+
+fn drop_empty_limits(range: &mut Value) {
+    remove_if_empty(child(range, "spec"), "limits");
+}
 
 /// Limits of containers without a default are their maximum; requests follow the limits, or the minimum.
 fn default_limit_range(range: &mut Value) {

@@ -171,10 +171,15 @@ fn default_daemon_set(set: &mut Value) {
             &[
                 Rule("spec.updateStrategy", "rollingUpdate", Object),
                 Rule("spec.updateStrategy.rollingUpdate", "maxUnavailable", Number(1)),
-                Rule("spec.updateStrategy.rollingUpdate", "maxSurge", Number(0)),
             ],
         );
     }
+    // `OnDelete` may keep a `rollingUpdate`, whose members cannot be unset.
+    fill(
+        set,
+        &["maxUnavailable", "maxSurge"]
+            .map(|member| Rule("spec.updateStrategy.rollingUpdate", member, Number(0))),
+    );
 }
 
 /// The selector and the labels follow the template's labels when they are left out.

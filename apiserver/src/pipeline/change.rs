@@ -162,7 +162,7 @@ impl Change<'_> {
         mut new: Value,
     ) -> Result<Prepared, ApiError> {
         let hub = self.target.kind.working();
-        let is_from_scratch = ["uid", "creationTimestamp"]
+        let is_from_scratch = ["uid", "creationTimestamp", "generation", "resourceVersion"]
             .iter()
             .any(|member| new["metadata"][member] != old["metadata"][member]);
         // The writer owns what it sent, even if the server undoes it, and nothing that the server or admission adds.
@@ -175,11 +175,16 @@ impl Change<'_> {
             admission::admit(&context, &mut new, Some(old)).await?;
             self.let_change(api, &context, &mut new, old).await
         };
-        if api.step(Step::Admit, &context, admitted).await? {
+        let is_mutated = api.step(Step::Admit, &context, admitted).await?;
+        if is_mutated {
             managed_fields::replace_if_malformed(&mut new, Some(old));
+        }
+        // Built-in plugins put back fields that an update of a pod has left out, and then its generation must stay.
+        if is_mutated || (hub.is("", "pods") && matches!(self.aspect, Aspect::Object)) {
             self.settle(api, &mut new, old);
         }
         let request = self.target.info("update");
+        api.catch_up_for_rbac(self.target, self.writer).await?;
         if is_from_scratch {
             check_grants(&api.authorizer, &self.writer.user, &request, &new, Some(old)).await?;
         } else {

@@ -36,7 +36,7 @@ use crate::limits;
 use crate::metrics::Metrics;
 use crate::proxy::Kubelets;
 use crate::registry;
-use crate::request::{RequestInfo, User};
+use crate::request::{GROUP_MASTERS, RequestInfo, User};
 use crate::schema::measure;
 use crate::storage::Store;
 use crate::trace::Tracer;
@@ -249,6 +249,23 @@ impl Api {
             Some(object) => Ok(Some(object)),
             None => self.find(target).await,
         }
+    }
+
+    /// Waits until the cache has everything that the store has now, and returns that revision.
+    pub(crate) async fn catch_up(&self, target: &Target) -> Result<u64, ApiError> {
+        let seen = self.cache.revision();
+        let current = self.store.current_revision().await;
+        let current = current.map_err(|error| error.into_api(&target.group_resource(), ""))?;
+        self.cache.follow(seen, current).await?;
+        Ok(current)
+    }
+
+    /// The escalation check reads the cache, and a client often binds a role right after it has created it.
+    async fn catch_up_for_rbac(&self, target: &Target, writer: &Writer) -> Result<(), ApiError> {
+        if target.kind.group == "rbac.authorization.k8s.io" && !writer.user.in_group(GROUP_MASTERS) {
+            self.catch_up(target).await?;
+        }
+        Ok(())
     }
 
     fn cached(&self, target: &Target) -> Option<Arc<CachedObject>> {

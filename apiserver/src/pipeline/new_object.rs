@@ -91,6 +91,7 @@ pub async fn make(
         hub.prepare_create(object);
         drop_gated_fields(hub, api.features, object, None, &writer.warnings);
     }
+    api.catch_up_for_rbac(target, writer).await?;
     check_escalation(&api.authorizer, &writer.user, &target.info("create"), object, None).await?;
     if borrows_labels {
         Kind::return_labels(object);

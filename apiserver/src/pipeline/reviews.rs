@@ -75,6 +75,8 @@ pub async fn token(
     mut request: Value,
 ) -> Result<Value, ApiError> {
     new_object::settle_namespace(target, &mut request)?;
+    // The account and the bound object are read from the cache, and may have been created a moment ago.
+    api.catch_up(target).await?;
     let context = api.admission_context(Operation::Create, target, writer);
     admission::admit_token(&context, &api.authorizer, &request).await?;
     let request = api.admit_body(&context, &request).await?;

@@ -10,9 +10,10 @@ use crate::kinds::pod::{set_condition, validate_annotation_change};
 use crate::kinds::walk::{child, entries, set};
 use crate::kinds::{names, validate_labels_and_annotations};
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, meta};
+use crate::pipeline::{Api, Target, Writer, meta, new_object};
 
 pub async fn bind(api: &Api, target: &Target, writer: &Writer, binding: &Value) -> Result<(), ApiError> {
+    new_object::settle_namespace(target, &mut binding.clone())?;
     if meta::text(binding, "name") != target.name {
         return Err(ApiError::bad_request("name in URL does not match name in Binding object"));
     }

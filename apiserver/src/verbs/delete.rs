@@ -178,6 +178,8 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
     }
     let requested = deletion_requested(old, current).unwrap_or(now);
     let at = requested.checked_add(SignedDuration::from_secs(grace_seconds)).unwrap_or(now);
+    // A shortened period that is over already ends now. It does not become zero, which would remove a pod that still runs.
+    let (at, grace_seconds) = if at < now { (now, grace_seconds.min(1)) } else { (at, grace_seconds) };
     let metadata = meta::metadata_mut(&mut new);
     metadata.insert("deletionTimestamp".into(), meta::format_time(at).into());
     if !is_definition && !hub.is("", "namespaces") {
@@ -271,7 +273,7 @@ impl DeleteOptions {
         }
     }
 
-    pub(super) fn check(&self) -> Result<(), ApiError> {
+    pub(crate) fn check(&self) -> Result<(), ApiError> {
         let mut errors = Vec::new();
         if let Some(policy) = &self.propagation_policy {
             if self.orphan_dependents.is_some() {
@@ -315,5 +317,27 @@ impl Preconditions {
             )));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kinds;
+
+    #[test]
+    fn a_shortened_grace_period_does_not_end_in_the_past() {
+        let kind = kinds::lookup("", "v1", "pods").expect("a kind").clone();
+        let target = Target { kind, namespace: "n".into(), name: "p".into(), subresource: String::new() };
+        let pod = json!({
+            "metadata": { "deletionTimestamp": "2026-01-01T00:10:00Z", "deletionGracePeriodSeconds": 600 },
+            "spec": { "nodeName": "a" },
+        });
+        let now = "2026-01-01T00:01:00Z".parse().expect("a time");
+        for (asked, end, left) in [(120, "00:02", 120), (30, "00:01", 1), (0, "00:01", 0)] {
+            let options = DeleteOptions { grace_period_seconds: Some(asked), ..DeleteOptions::default() };
+            let expected = json!({ "deletionTimestamp": format!("2026-01-01T{end}:00Z"), "deletionGracePeriodSeconds": left });
+            assert_eq!(marked(&target, &options, &pod, now)["metadata"], expected);
+        }
     }
 }

@@ -8,7 +8,7 @@ use super::select::Selection;
 use crate::error::ApiError;
 use crate::pipeline::{Api, Target, Writer};
 
-/// Returns what was selected, as the stock server does.
+/// Deletes every selected object. Returns what was selected, as kube-apiserver does.
 pub async fn delete_collection(
     api: &Api,
     target: &Target,
@@ -16,7 +16,18 @@ pub async fn delete_collection(
     selection: &Selection,
     options: &DeleteOptions,
 ) -> Result<Listed, ApiError> {
-    let mut listed = list(api, target, selection, &ListOptions::default()).await?;
+    let listed = list(api, target, selection, &ListOptions::default()).await?;
+    delete_listed(api, target, writer, listed, options).await
+}
+
+/// Deletes the objects of one page of a list.
+pub(crate) async fn delete_listed(
+    api: &Api,
+    target: &Target,
+    writer: &Writer,
+    mut listed: Listed,
+    options: &DeleteOptions,
+) -> Result<Listed, ApiError> {
     for item in &mut listed.items {
         let one = target.named(&item.namespace, &item.name);
         match delete(api, &one, writer, options).await {

@@ -21,11 +21,12 @@ use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
 use crate::kinds;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, meta};
+use crate::pipeline::{Api, Target, Writer, meta, new_object};
 
 const UNSAFE_DELETION: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
 
 pub async fn evict(api: &Api, target: &Target, writer: &Writer, eviction: &Value) -> Result<(), ApiError> {
+    new_object::settle_namespace(target, &mut eviction.clone())?;
     if meta::text(eviction, "name") != target.name {
         return Err(ApiError::bad_request("name in URL does not match name in Eviction object"));
     }

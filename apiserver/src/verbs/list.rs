@@ -136,11 +136,7 @@ async fn newest(
 
 /// The store's newest revision, once the cache holds all up to it.
 pub async fn caught_up(api: &Api, target: &Target) -> Result<u64, ApiError> {
-    let seen = api.cache.revision();
-    let current = api.store.current_revision().await;
-    let current = current.map_err(|error| error.into_api(&target.group_resource(), ""))?;
-    api.cache.follow(seen, current).await?;
-    Ok(current)
+    api.catch_up(target).await
 }
 
 /// A snapshot and the revision at which it is exact. The cache's revision is read first: every event up to it is

@@ -321,3 +321,15 @@ async fn doubles_keep_every_digit_through_every_kind_of_write() {
     admin.send(Method::PATCH, &apply, &[("content-type", APPLY)], yaml).await.ok();
     assert_stored(3).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_finalizer_without_a_domain_gets_a_warning_when_it_is_added() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    establish(&admin, &definition()).await;
+    admin.post(WIDGETS, &widget("w", json!({ "size": 1 }))).await.ok();
+    let (path, patch) = (format!("{WIDGETS}/w"), json!({ "metadata": { "finalizers": ["bare"] } }));
+    let added = admin.patch(&path, MERGE, &patch).await;
+    assert!(added.headers["warning"].to_str().expect("text").contains("prefer a domain-qualified finalizer"));
+    assert!(!admin.patch(&path, MERGE, &patch).await.headers.contains_key("warning"));
+}

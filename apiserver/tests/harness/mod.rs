@@ -258,6 +258,7 @@ fn reserve_port() -> TcpSocket {
 #[derive(Clone)]
 pub struct Client {
     port: u16,
+    source: Ipv4Addr,
     tls: tokio_rustls::TlsConnector,
 }
 
@@ -305,7 +306,18 @@ impl Client {
                 builder.with_client_auth_cert(chain, key).expect("a pair")
             }
         };
-        Client { port, tls: tokio_rustls::TlsConnector::from(Arc::new(config)) }
+        Client { port, source: Ipv4Addr::LOCALHOST, tls: tokio_rustls::TlsConnector::from(Arc::new(config)) }
+    }
+
+    /// Connects from another loopback address.
+    pub fn at(self, source: Ipv4Addr) -> Client {
+        Client { source, ..self }
+    }
+
+    async fn dial(&self) -> TcpStream {
+        let socket = TcpSocket::new_v4().expect("a socket");
+        socket.bind((self.source, 0).into()).expect("a loopback address");
+        socket.connect((Ipv4Addr::LOCALHOST, self.port).into()).await.expect("a connection")
     }
 
     pub async fn open(&self, request: Request<Full<Bytes>>) -> http::Response<Incoming> {
@@ -314,7 +326,7 @@ impl Client {
 
     /// A connection for many requests.
     pub async fn connect(&self) -> SendRequest<Full<Bytes>> {
-        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.expect("a connection");
+        let stream = self.dial().await;
         let name = ServerName::try_from("localhost").expect("a name");
         let stream = self.tls.connect(name, stream).await.expect("a TLS session");
         let (sender, connection) =
@@ -365,7 +377,7 @@ impl Client {
     pub async fn stall(&self, path: &str, count: usize) -> JoinSet<()> {
         let mut config = rustls::ClientConfig::clone(self.tls.config());
         config.alpn_protocols = vec![b"h2".to_vec()];
-        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.expect("a connection");
+        let stream = self.dial().await;
         let name = ServerName::try_from("localhost").expect("a name");
         let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
         let stream = connector.connect(name, stream).await.expect("a TLS session");

@@ -121,6 +121,37 @@ async fn a_namespace_that_the_cache_lacks_is_not_reported_absent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_account_or_role_that_the_cache_lacks_is_not_reported_absent() {
+    const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
+    const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+    let binding = |name: &str| json!({ "metadata": { "name": name }, "roleRef": { "kind": "Role", "name": name }, "subjects": [{ "kind": "User", "name": "jane" }] });
+    let mut cluster = Cluster::start().await;
+    let held = hold_events(&mut cluster).await;
+    let (admin, jane, bindings) =
+        (cluster.admin(), cluster.user("jane", &[]), format!("{RBAC}/rolebindings"));
+    let rule = json!({ "apiGroups": ["*"], "resources": ["rolebindings"], "verbs": ["create", "list"] });
+    admin
+        .post(&format!("{RBAC}/roles"), &json!({ "metadata": { "name": "binder" }, "rules": [rule] }))
+        .await
+        .ok();
+    admin.post(&bindings, &binding("binder")).await.ok();
+    until("the binding counts", async || (jane.get(&bindings).await.code == 200).then_some(())).await;
+
+    held.send_replace(true);
+    let new = json!({ "metadata": { "name": "new" } });
+    admin.post(ACCOUNTS, &new).await.ok();
+    admin.post(&format!("{RBAC}/roles"), &new).await.ok();
+    let (token, request, binding) = (format!("{ACCOUNTS}/new/token"), json!({ "spec": {} }), binding("new"));
+    let codes = async || {
+        let (token, binding) = tokio::join!(admin.post(&token, &request), jane.post(&bindings, &binding));
+        (token.code, binding.code)
+    };
+    assert_eq!(codes().await, (504, 504));
+    held.send_replace(false);
+    assert_eq!(codes().await, (201, 201));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn patches_of_one_object_in_parallel_all_come_through() {
     const WRITERS: usize = 40;
     let cluster = Cluster::start().await;

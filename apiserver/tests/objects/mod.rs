@@ -1,5 +1,6 @@
 //! What becomes of objects on their way in: zeros, defaults, budgets, warnings; and clients that never finish.
 
+mod deletes;
 mod writes;
 
 use balsa_proto::resources as pb;

@@ -11,7 +11,12 @@ use super::data;
 use super::script::Step;
 
 #[derive(Default)]
-pub(super) struct Accepted(Vec<(Entry, Regex)>);
+pub(super) struct Accepted(Vec<(Entry, Patterns)>);
+
+struct Patterns {
+    matches: Regex,
+    sent: Regex,
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -23,7 +28,7 @@ pub(super) struct Entry {
     /// The resources to which the entry applies; empty for all.
     #[serde(default)]
     resources: Vec<String>,
-    /// A text that the body of the request must contain.
+    /// A pattern that the body of the request must match.
     #[serde(default)]
     sent: String,
     /// The servers now hold different objects, so the rest of the script is not compared.
@@ -34,8 +39,9 @@ pub(super) struct Entry {
 impl Accepted {
     pub fn read(folder: &Path) -> Result<Self> {
         let entries = data::read::<Vec<Entry>>(folder, "accepted.yaml")?.into_iter().map(|entry| {
-            let pattern = Regex::new(&entry.matches).context("a pattern in accepted.yaml")?;
-            Ok((entry, pattern))
+            let compiled = |pattern| Regex::new(pattern).context("a pattern in accepted.yaml");
+            let patterns = Patterns { matches: compiled(&entry.matches)?, sent: compiled(&entry.sent)? };
+            Ok((entry, patterns))
         });
         entries.collect::<Result<_>>().map(Self)
     }
@@ -53,8 +59,10 @@ impl Accepted {
             |entry: &Entry| entry.resources.is_empty() || entry.resources.iter().any(|name| name == resource);
         self.0
             .iter()
-            .find(|(entry, pattern)| {
-                applies(entry) && pattern.is_match(&text) && step.body.to_string().contains(&entry.sent)
+            .find(|(entry, patterns)| {
+                applies(entry)
+                    && patterns.matches.is_match(&text)
+                    && patterns.sent.is_match(&step.body.to_string())
             })
             .map(|(entry, _)| entry)
     }

@@ -64,6 +64,13 @@ impl<'a> Generator<'a> {
             script.steps.push(Step { query: query.into(), ..Step::new(verb, sample.clone()) });
             for _ in 0..self.mutator.random.random_range(1..=limits::SEQUENCE_STEPS) {
                 let step = self.later_step(resource);
+                // The result of this merge depends on whether a controller has written the status yet.
+                if step.verb == Verb::StrategicPatch
+                    && step.body["status"].is_object()
+                    && mask::is_controlled(&script)
+                {
+                    continue;
+                }
                 let is_delete = step.verb == Verb::Delete;
                 script.steps.push(step);
                 // A controller finishes this deletion at its own pace.

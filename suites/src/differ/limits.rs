@@ -28,3 +28,5 @@ pub(super) const ESTABLISH_INTERVAL: Duration = Duration::from_millis(10);
 pub(super) const QUOTED_CHARACTERS: usize = 240;
 /// Plays of a script that differs while a second ends.
 pub(super) const PLAY_ATTEMPTS: usize = 3;
+/// Differing scripts that a run writes out whole.
+pub(super) const KEPT_SCRIPTS: usize = 1000;

@@ -125,7 +125,10 @@ impl Mask {
 
     fn replace(&self, value: &mut Value) {
         let (text, seconds) = match value {
-            Value::Object(members) => return members.values_mut().for_each(|member| self.replace(member)),
+            Value::Object(members) => {
+                members.values_mut().for_each(|member| self.replace(member));
+                return self.replace_keys(members);
+            }
             Value::Array(items) => return items.iter_mut().for_each(|item| self.replace(item)),
             Value::String(text) => (text.clone(), text.parse().ok().map(Timestamp::as_second)),
             Value::Number(number) => (number.to_string(), number.as_i64()),
@@ -137,6 +140,16 @@ impl Mask {
             && !self.requests.contains(&text)
         {
             *value = "<time>".into();
+        }
+    }
+
+    /// `managedFields` names a volume in a key.
+    fn replace_keys(&self, members: &mut Map<String, Value>) {
+        let key = |name: &str| format!("k:{}", json!({ "name": name }));
+        for (name, placeholder) in self.chosen.iter().filter(|(_, placeholder)| **placeholder == "<volume>") {
+            if let Some(member) = members.remove(&key(name)) {
+                members.insert(key(placeholder), member);
+            }
         }
     }
 }

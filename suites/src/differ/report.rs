@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::compare::{Comparison, Difference, quote};
+use super::limits;
 use super::script::Script;
 
 #[derive(Default)]
@@ -11,6 +12,8 @@ pub(super) struct Report {
     scripts: usize,
     /// Scripts with at least one difference that is not accepted.
     differing_scripts: usize,
+    /// The first [`limits::KEPT_SCRIPTS`] of them, whole.
+    pub kept: Vec<Script>,
     /// Scripts, by the row of `docs/divergence.md`.
     accepted: BTreeMap<String, usize>,
     causes: BTreeMap<String, Cause>,
@@ -29,6 +32,9 @@ impl Report {
         self.requests += comparison.steps;
         self.scripts += 1;
         self.differing_scripts += usize::from(!comparison.differences.is_empty());
+        if !comparison.differences.is_empty() && self.kept.len() < limits::KEPT_SCRIPTS {
+            self.kept.push(script.clone());
+        }
         for row in comparison.accepted {
             *self.accepted.entry(row).or_default() += 1;
         }

@@ -35,6 +35,9 @@ pub async fn run(options: &Options) -> Result<usize> {
         script.write(&path)?;
         println!("{}\n  REPLAY    ./dev differ --replay {}", cause.describe(), path.display());
     }
+    for (script, number) in report.kept.iter().zip(1..) {
+        script.write(&folder.join(format!("whole-{number}.txt")))?;
+    }
     println!("seed {}\n{}", options.seed, report.summary());
     Ok(causes.len())
 }

@@ -93,7 +93,7 @@ impl Walk {
             }
             match embedded::coerce(place, &mut pruned, &path) {
                 Err(error) => errors.push(error),
-                Ok(_) if self.checks.rules && self.steps.is_empty() => {
+                Ok(_) if self.checks.rules && self.steps.is_empty() && pruned.is_object() => {
                     let found = embedded::complaints(place, &pruned).into_iter();
                     errors
                         .extend(found.map(|error| FieldError { field: join(&path, &error.field), ..error }));

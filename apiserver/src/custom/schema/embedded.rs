@@ -1,6 +1,6 @@
 //! Type and metadata of an object, and of the resources embedded in it: typed, whatever the schema says.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::path::keyed;
 use super::place::Place;
@@ -45,6 +45,9 @@ pub(super) fn coerce(place: Place<'_>, value: &mut Value, path: &str) -> Result<
         }
         if let Some(metadata) = resource.get_mut("metadata") {
             let at = join(path, "metadata");
+            if metadata.is_null() {
+                *metadata = json!({});
+            }
             match typed_metadata(metadata, &at) {
                 Ok(names) if unknown.len() < limits::COMPLAINTS => unknown.extend(names),
                 Ok(_) => {}

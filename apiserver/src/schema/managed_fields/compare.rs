@@ -115,6 +115,7 @@ impl Found {
 
 fn visit(old: Option<&Value>, new: Option<&Value>, ty: Typed<'_>) -> Found {
     let mut found = match shape(ty, old, new) {
+        Shape::Leaf if is_free_map(ty, old) || is_free_map(ty, new) => of_changed_type(old, new, ty),
         Shape::Leaf => leaf(old, new),
         Shape::Members => of_members(old, new, ty),
         Shape::Elements(list) => of_elements(old, new, ty, list),
@@ -131,6 +132,17 @@ fn leaf(old: Option<&Value>, new: Option<&Value>) -> Found {
         (_, None) => found.removed.itself = true,
         (Some(old), Some(new)) => found.modified.itself = old != new,
     }
+    found
+}
+
+fn is_free_map(ty: Typed<'_>, value: Option<&Value>) -> bool {
+    !ty.is_atomic() && ty.as_list().is_none() && value.is_some_and(Value::is_object)
+}
+
+/// A free-form value became a map, or stopped being one: it is modified, and its members are added or removed.
+fn of_changed_type(old: Option<&Value>, new: Option<&Value>, ty: Typed<'_>) -> Found {
+    let mut found = of_members(old, new, ty);
+    found.modified.itself = true;
     found
 }
 

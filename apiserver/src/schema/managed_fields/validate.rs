@@ -98,7 +98,10 @@ impl Walk {
             Scalar::Int32 | Scalar::Int64 | Scalar::Double if !value.is_number() => {
                 self.complain(&format!("expected numeric (int or float), got {}", go_type(value)));
             }
-            // Quantities, times and int-or-string are checked when the merged object is decoded.
+            _ if value.is_object() || value.is_array() => {
+                self.complain(&format!("expected any scalar, got &{{{}}}", go(value)));
+            }
+            // The rest is checked when the merged object is decoded.
             _ => {}
         }
     }
