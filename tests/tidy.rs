@@ -12,7 +12,8 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 /// Crate folder, and the crates of ours that it may depend on.
 const ARROWS: &[(&str, &[&str])] = &[
-    ("proto", &[]),
+    ("proto/features", &[]),
+    ("proto", &["balsa-features"]),
     ("cel", &["balsa-proto"]),
     ("store", &["balsa-proto"]),
     ("balsactl", &["balsa-proto", "balsa-store"]),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use futures::future::BoxFuture;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs;
 use tokio::sync::{oneshot, watch};
@@ -56,7 +57,18 @@ pub enum Error {
 }
 
 /// Serves until `--shutdown-delay-duration` after `signal`; `ready` fires when requests are answered and the first objects exist.
-pub async fn run(
+///
+/// The future is boxed so that this crate compiles it, and not every caller.
+#[inline(never)]
+pub fn run(
+    config: Config,
+    ready: oneshot::Sender<()>,
+    signal: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(run_server(config, ready, signal))
+}
+
+async fn run_server(
     mut config: Config,
     ready: oneshot::Sender<()>,
     signal: CancellationToken,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use balsa_proto::client::{Client, ClientConfig, LeaseLock, LeaseTiming};
+use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ObjectReference;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -70,7 +71,18 @@ impl LeaderElection {
 
 /// Runs until `shutdown`. `ready` fires when the World is complete; with leader election the work begins when the
 /// lease is held.
-pub async fn run_controllers(
+///
+/// The future is boxed so that this crate compiles it, and not every caller.
+#[inline(never)]
+pub fn run_controllers(
+    config: ControllersConfig,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(connect_and_run(config, ready, shutdown))
+}
+
+async fn connect_and_run(
     config: ControllersConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,

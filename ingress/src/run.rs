@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_proto::client::{self, Client, ClientConfig, ConfigError, ObjectKey};
+use futures::future::BoxFuture;
 use k8s_openapi::api::networking::v1::Ingress;
 use serde_json::json;
 use tokio::sync::{oneshot, watch};
@@ -31,7 +32,22 @@ pub enum Error {
 }
 
 /// Runs until shutdown. Only wrong flags are an error: the objects of a cluster and taken ports never are.
-pub async fn run(args: Args, ready: oneshot::Sender<()>, shutdown: CancellationToken) -> Result<(), Error> {
+///
+/// The future is boxed so that this crate compiles it, and not every caller.
+#[inline(never)]
+pub fn run(
+    args: Args,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(run_controller(args, ready, shutdown))
+}
+
+async fn run_controller(
+    args: Args,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> Result<(), Error> {
     if args.http_port == args.https_port {
         return Err(Error::SamePort(args.http_port));
     }

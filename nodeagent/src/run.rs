@@ -18,6 +18,7 @@
 use std::sync::Arc;
 
 use balsa_proto::client::Client;
+use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -53,7 +54,18 @@ use crate::{limits, services};
 
 /// Runs the node agent until `shutdown`. `ready` fires when the node is Ready (or, without a control plane, when pods can
 /// run). Containers are left running.
-pub async fn run(
+///
+/// The future is boxed so that this crate compiles it, and not every caller.
+#[inline(never)]
+pub fn run(
+    config: Config,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(run_agent(config, ready, shutdown))
+}
+
+async fn run_agent(
     config: Config,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,

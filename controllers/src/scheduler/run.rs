@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use balsa_proto::client::Client;
+use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -20,7 +21,18 @@ use crate::recorder::Recorder;
 use crate::run::{lead, open};
 
 /// Runs until `shutdown`. `ready` fires when all nodes and pods are known.
-pub async fn run_scheduler(
+///
+/// The future is boxed so that this crate compiles it, and not every caller.
+#[inline(never)]
+pub fn run_scheduler(
+    config: SchedulerConfig,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(connect_and_run(config, ready, shutdown))
+}
+
+async fn connect_and_run(
     config: SchedulerConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
