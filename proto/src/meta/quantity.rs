@@ -74,6 +74,11 @@ impl Quantity {
         saturate(div_ceil(self.nanos, NANOS_PER_UNIT))
     }
 
+    /// The next whole number of units, in the same format.
+    pub(crate) fn rounded_up(self) -> Self {
+        Self { nanos: div_ceil(self.nanos, NANOS_PER_UNIT).saturating_mul(NANOS_PER_UNIT), ..self }
+    }
+
     /// Thousandths, rounded up.
     pub fn milli_value(&self) -> i64 {
         saturate(div_ceil(self.nanos, NANOS_PER_MILLI))

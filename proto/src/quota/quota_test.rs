@@ -60,6 +60,11 @@ fn services_and_claims_have_amounts_besides() {
         "gold.storageclass.storage.k8s.io/persistentvolumeclaims=1 gold.storageclass.storage.k8s.io/requests.storage=2Gi \
          persistentvolumeclaims=1 requests.storage=2Gi "
     );
+    let fraction = json!({"spec": {"resources": {"requests": {"storage": "1.1Gi"}}}});
+    assert_eq!(
+        used(GroupResource { group: "", plural: "persistentvolumeclaims" }, &fraction),
+        "persistentvolumeclaims=1 requests.storage=1181116007 "
+    );
 }
 
 #[test]

@@ -212,6 +212,8 @@ fn of_claim(claim: &Value) -> Amounts {
     let mut usage = Amounts::from([("persistentvolumeclaims".to_owned(), Quantity::from_units(1))]);
     let sizes = ["/spec/resources/requests", "/status/allocatedResources"];
     let size = sizes.iter().filter_map(|list| amounts(claim, list).remove("storage")).max();
+    // 1.1Gi is no whole number of bytes.
+    let size = size.map(Quantity::rounded_up);
     usage.extend(size.map(|size| ("requests.storage".to_owned(), size)));
     let class = storage_class(claim);
     if !class.is_empty() {

@@ -108,13 +108,18 @@ impl Review {
         if !flag(response, "/allowed") {
             return Ok(None);
         }
-        if let Some(other) = patch_type.filter(|named| is_strict && *named != "JSONPatch") {
-            return Err(format!("unsupported patch type {other:?}"));
-        }
         // Go writes `null` for a nil slice.
         let operations: Option<Vec<Map<String, Value>>> =
             serde_json::from_slice(&patch).map_err(|why| undecodable(why.to_string()))?;
-        Ok(operations.is_some_and(|operations| !operations.is_empty()).then_some(patch))
+        if operations.is_none_or(|operations| operations.is_empty()) {
+            return Ok(None);
+        }
+        match patch_type {
+            Some(other) if is_strict && other != "JSONPatch" => {
+                Err(format!("unsupported patch type {other:?}"))
+            }
+            _ => Ok(Some(patch)),
+        }
     }
 }
 

@@ -34,6 +34,11 @@ fn an_answer_is_taken_at_its_word_or_not_at_all() {
             said(json!({"uid": "u", "status": {"code": 200, "reason": "Because"}})),
             format!("400 \"Because\" {denied}: Because"),
         ),
+        (
+            true,
+            said(json!({"uid": "u", "allowed": true, "patch": "W10=", "patchType": "Other"})),
+            "allowed".to_owned(),
+        ),
         (false, json!({}), "webhook response was absent".to_owned()),
         (
             false,
