@@ -55,6 +55,7 @@ pub use environment::{Environment, Variable};
 pub use error::EvalError;
 pub use escape::escape;
 pub use library::authz::{Answer, Asked, Authorizer, Question};
+pub use library::url::is_request_uri;
 pub use message::{object_type, patches_type, to_json};
 pub use shape::{Shape, is_embedded};
 pub use types::Type;

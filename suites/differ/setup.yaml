@@ -22,6 +22,7 @@
           openAPIV3Schema:
             type: object
             properties:
+              extras: {type: object, x-kubernetes-preserve-unknown-fields: true}
               spec:
                 type: object
                 required: [size]

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::check::Errors;
 use super::names;
 use super::walk::{int, text};
-use crate::custom::schema::is_uri;
+use crate::cel::is_request_uri;
 use crate::error::FieldError;
 
 /// `path` is where the `clientConfig` is.
@@ -25,7 +25,7 @@ fn url_of(url: &str, path: &str, errors: &mut Errors) {
     const FORM: &str = "; desired format: https://host[/path]";
     let path = format!("{path}.url");
     let (rest, fragment) = url.split_once('#').unwrap_or((url, ""));
-    if !is_reference(rest) || !is_uri(&format!("/{fragment}")) {
+    if !is_reference(rest) || !is_request_uri(&format!("/{fragment}")) {
         let detail = format!("url must be a valid URL: parse {url:?}: invalid URI{FORM}");
         return errors.push(FieldError::required(path, detail));
     }
@@ -55,7 +55,7 @@ fn url_of(url: &str, path: &str, errors: &mut Errors) {
 /// Whether this is a URL or a relative path. A colon in the first segment always ends a scheme.
 fn is_reference(text: &str) -> bool {
     let has_scheme = text.split(['/', '?']).next().is_some_and(|first| first.contains(':'));
-    if has_scheme { is_uri(text) } else { is_uri(&format!("/{text}")) }
+    if has_scheme { is_request_uri(text) } else { is_request_uri(&format!("/{text}")) }
 }
 
 fn service_of(service: &Value, path: &str, errors: &mut Errors) {

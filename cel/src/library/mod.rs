@@ -16,7 +16,7 @@ pub mod regex;
 mod semver;
 mod strings;
 pub mod time;
-mod url;
+pub mod url;
 
 use std::sync::Arc;
 

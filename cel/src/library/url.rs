@@ -1,6 +1,7 @@
 //! Addresses of the web, as Go's `net/url` takes them apart.
 
 use std::collections::BTreeMap;
+use std::net::Ipv6Addr;
 use std::sync::Arc;
 
 use super::super::cost::Meter;
@@ -56,6 +57,17 @@ fn of<'a>(args: &[Value<'a>], meter: &mut Meter, part: fn(&Url) -> String) -> Ou
 
 /// An absolute address or an absolute path. The error is Go's.
 pub fn parse(text: &str) -> Result<Url, String> {
+    let whole = parse_request_uri(text)?;
+    text.split_once('#').map_or(Ok(whole), |(before, _)| parse_request_uri(before))
+}
+
+/// Whether Go's `url.ParseRequestURI` accepts the text: an absolute URI, a path, or `*`.
+pub fn is_request_uri(text: &str) -> bool {
+    parse_request_uri(text).is_ok()
+}
+
+/// A request has no fragment, so `#` is an ordinary character here.
+fn parse_request_uri(text: &str) -> Result<Url, String> {
     if text.bytes().any(|byte| byte < b' ' || byte == 0x7f) {
         return Err("net/url: invalid control character in URL".into());
     }
@@ -63,10 +75,9 @@ pub fn parse(text: &str) -> Result<Url, String> {
         return Err("empty url".into());
     }
     let (scheme, rest) = split_scheme(text)?;
-    let rest = rest.split('#').next().unwrap_or_default();
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let scheme = scheme.to_ascii_lowercase();
-    if !rest.starts_with('/') {
+    if !rest.starts_with('/') && text != "*" {
         if scheme.is_empty() {
             return Err("invalid URI for request".into());
         }
@@ -76,8 +87,12 @@ pub fn parse(text: &str) -> Result<Url, String> {
         Some(rest) => rest.split_at(rest.find('/').unwrap_or(rest.len())),
         None => ("", rest),
     };
-    let host = host.rsplit_once('@').map_or(host, |(_, host)| host);
-    check_host(host)?;
+    let (user, host) = host.rsplit_once('@').unwrap_or(("", host));
+    check_host(&scheme, host)?;
+    if !user.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:~!$&'()*+,;=%@".contains(&byte)) {
+        return Err("net/url: invalid userinfo".into());
+    }
+    unescape(user, false)?;
     unescape(path, false)?;
     let path = path.chars().map(|char| {
         if char.is_ascii_graphic() && !"\"<>\\^`{|}".contains(char) { char.to_string() } else { escape(char) }
@@ -97,11 +112,28 @@ fn split_scheme(text: &str) -> Result<(&str, &str), String> {
     }
 }
 
-fn check_host(host: &str) -> Result<(), String> {
-    let after = match host.strip_prefix('[') {
-        Some(inner) => inner.split_once(']').ok_or("missing ']' in host")?.1,
-        None => host.find(':').map_or("", |colon| &host[colon..]),
+fn check_host(scheme: &str, host: &str) -> Result<(), String> {
+    let after = match host.rfind('[') {
+        Some(0) => {
+            let (literal, after) = host[1..].rsplit_once(']').ok_or("missing ']' in host")?;
+            let (address, zone) = literal.split_once("%25").unzip();
+            if address.unwrap_or(literal).parse::<Ipv6Addr>().is_err() || zone == Some("") {
+                return Err("invalid IP-literal".into());
+            }
+            after
+        }
+        Some(_) => return Err("invalid IP-literal".into()),
+        // Other schemes may list several hosts, as in `postgres://a:1,b:2`.
+        None if matches!(scheme, "http" | "https") => host.find(':').map_or("", |colon| &host[colon..]),
+        None => host.rfind(':').map_or("", |colon| &host[colon..]),
     };
+    unescape(host, false)?;
+    // Only bytes beyond ASCII, and the percent sign, may be escaped in a name.
+    let mut escapes = host.match_indices('%').map(|(at, _)| &host[at..at + 3]);
+    if let Some(escape) = escapes.find(|escape| !host.starts_with('[') && *escape < "%80" && *escape != "%25")
+    {
+        return Err(format!("invalid URL escape {escape:?}"));
+    }
     let valid = after.is_empty()
         || after.strip_prefix(':').is_some_and(|port| port.bytes().all(|byte| byte.is_ascii_digit()));
     if !valid {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Errors;
-use crate::custom::schema::is_uri;
+use crate::cel::is_request_uri;
 use crate::error::FieldError;
 use crate::kinds::walk::text;
 
@@ -37,7 +37,7 @@ fn state(definition: &Value) -> (Approval, String) {
         (Approval::Missing, format!("{needed}, see {PROPOSAL}"))
     } else if said.starts_with("unapproved") {
         (Approval::Bypassed, format!("not approved: {said:?}"))
-    } else if has_host && is_uri(said) {
+    } else if has_host && is_request_uri(said) {
         (Approval::Given, format!("approved in {said}"))
     } else {
         let choice = "with either a URL or a reason starting with \"unapproved\"";

@@ -7,8 +7,6 @@ mod time;
 
 use serde_json::Value;
 
-pub(crate) use address::uri as is_uri;
-
 use crate::kinds::walk::{flag, text};
 
 /// A known format.
@@ -26,7 +24,7 @@ type TextFormat = (&'static str, fn(&str) -> bool);
 /// What a text must be like.
 const TEXT: &[TextFormat] = &[
     ("bsonobjectid", code::object_id),
-    ("uri", address::uri),
+    ("uri", balsa_cel::is_request_uri),
     ("email", address::email),
     ("hostname", address::host_name),
     ("ipv4", address::ipv4),

@@ -43,7 +43,6 @@ pub(in crate::custom) use compile::{below as schemas_below, below_mut as schemas
 pub(in crate::custom) use complaint::too_many;
 pub(in crate::custom) use default_errors::{DefaultChecks, default_errors};
 pub(in crate::custom) use embedded::kind_complaint;
-pub(crate) use format::is_uri;
 pub(in crate::custom) use format::unrecognized as unrecognized_formats;
 pub use node::Rule;
 pub(crate) use number::drop_zero_fractions;

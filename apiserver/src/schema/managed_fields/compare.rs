@@ -49,8 +49,8 @@ pub(super) fn compare_as_written(old: &Value, new: &Value, ty: Typed<'_>) -> Com
 pub(super) fn with_embedded(value: Value, ty: Typed<'_>) -> Value {
     match value {
         Value::Object(mut object) => {
-            // The nameless structs of custom kinds have no such fields, and may have thousands of others.
-            if ty.as_struct().is_some_and(|shape| !shape.name.is_empty()) {
+            // Only Go's types have such fields, and only their names have a package.
+            if ty.as_struct().is_some_and(|shape| shape.name.contains('.')) {
                 add_embedded(&mut object, ty);
                 crate::schema::canonical::add_zeros(&mut object, ty);
             }
