@@ -96,6 +96,8 @@ fn main() -> ExitCode {
         shared.trial("node_refuses_pods_that_do_not_fit", resources::pods_that_do_not_fit_are_refused),
         shared.trial("node_resizes_containers_in_place", resources::containers_are_resized_in_place),
         shared.trial("node_pods_harm_only_themselves", pod_bounds::pods_harm_only_themselves),
+        shared
+            .trial("the_largest_numbers_overflow_nothing", pod_bounds::the_largest_numbers_overflow_nothing),
         shared.trial("components_are_healthy", workloads::components_are_healthy),
         shared.trial("one_of_two_controllers_leads", workloads::one_of_two_controllers_leads),
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),

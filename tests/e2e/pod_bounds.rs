@@ -1,11 +1,12 @@
-//! Pods that replace or enlarge the agent's files, or whose variables multiply, harm only themselves.
+//! Pods that replace or enlarge the agent's files, whose variables multiply, or whose numbers are huge, harm only themselves.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use balsa_chaos_tests::lab::Cluster;
 
 use super::config::PATIENCE;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/pod-bounds.yaml");
+const LARGEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/largest-numbers.yaml");
 
 pub fn pods_harm_only_themselves(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
@@ -26,4 +27,25 @@ pub fn pods_harm_only_themselves(cluster: &mut Cluster) -> Result<()> {
         cluster.kubectl_until(expected, PATIENCE, &asked, |shown| shown.starts_with(expected))?;
     }
     cluster.kubectl_ok(&["delete", "-f", MANIFEST]).map(drop)
+}
+
+pub fn the_largest_numbers_overflow_nothing(cluster: &mut Cluster) -> Result<()> {
+    cluster.kubectl_ok(&["create", "-f", LARGEST])?;
+    for (objects, field, expected) in [
+        ("pod/waits", "{.status.phase}", "Running"),
+        ("pod/restarts", "{.status.containerStatuses[0].lastState}", "terminated"),
+        ("pod/requests", "{.status.conditions[0].reason}", "Unschedulable"),
+        ("pod/bound", "{.status.phase}", "Failed"),
+        ("replicasets", "{.items[*].status.conditions[*].reason}", "FailedCreate"),
+    ] {
+        let asked = ["-n", "largest", "get", objects, "-o", &format!("jsonpath={field}")];
+        cluster.kubectl_until(expected, PATIENCE, &asked, |shown| shown.contains(expected))?;
+    }
+    cluster.kubectl_ok(&["delete", "namespace", "largest", "--wait=false"])?;
+    let asked = ["get", "namespace", "largest", "--ignore-not-found"];
+    cluster.kubectl_until("the end of the namespace", PATIENCE, &asked, |shown| shown.trim().is_empty())?;
+    let log = cluster.process().log();
+    let panics: Vec<_> = log.lines().filter(|line| line.contains("panicked at")).collect();
+    ensure!(panics.is_empty(), "{panics:#?}");
+    Ok(())
 }

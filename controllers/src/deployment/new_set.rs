@@ -65,7 +65,7 @@ pub fn collision_count(deployment: &Deployment) -> i32 {
 pub fn size_annotations(replicas: i32, max_surge: i32) -> BTreeMap<String, String> {
     BTreeMap::from([
         (DESIRED_REPLICAS.to_owned(), replicas.to_string()),
-        (MAX_REPLICAS.to_owned(), (replicas + max_surge).to_string()),
+        (MAX_REPLICAS.to_owned(), replicas.saturating_add(max_surge).to_string()),
     ])
 }
 

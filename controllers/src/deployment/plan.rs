@@ -119,7 +119,8 @@ fn clash(deployment: &Deployment, other: &ReplicaSet) -> Vec<Action> {
         return Vec::new();
     }
     let status = deployment.status.clone().unwrap_or_default();
-    let status = DeploymentStatus { collision_count: Some(collision_count(deployment) + 1), ..status };
+    let status =
+        DeploymentStatus { collision_count: Some(collision_count(deployment).saturating_add(1)), ..status };
     vec![Action::update_status(Deployment { status: Some(status), ..deployment.clone() })]
 }
 

@@ -44,7 +44,7 @@ fn is_saturated(new: Option<&SizedSet>, wanted: i32) -> bool {
 
 fn share(deployment: &Deployment, replica_sets: &mut ReplicaSets) {
     let wanted = replicas(deployment);
-    let allowed = if wanted > 0 { wanted + max_surge(deployment) } else { 0 };
+    let allowed = if wanted > 0 { wanted.saturating_add(max_surge(deployment)) } else { 0 };
     let to_add = allowed - replica_sets.total_size();
     let mut active: Vec<&mut SizedSet> = replica_sets.all_mut().filter(|sized| sized.size > 0).collect();
     // The larger set takes the rounding error; among equals the newer grows, the older shrinks.
@@ -81,7 +81,8 @@ fn fraction(deployment: &Deployment, sized: &SizedSet) -> i32 {
         .or_else(|| deployment.status.as_ref().and_then(|status| status.replicas))
         .filter(|before| *before > 0)
         .unwrap_or(wanted);
-    let after = f64::from(sized.size) * f64::from(wanted + max_surge(deployment)) / f64::from(before);
+    let after =
+        f64::from(sized.size) * f64::from(wanted.saturating_add(max_surge(deployment))) / f64::from(before);
     after.round() as i32 - sized.size
 }
 

@@ -62,15 +62,15 @@ impl ReplicaSets {
     }
 
     pub fn total_size(&self) -> i32 {
-        self.all().map(|sized| sized.size).sum()
+        self.all().map(|sized| sized.size).fold(0, i32::saturating_add)
     }
 
     pub fn old_size(&self) -> i32 {
-        self.old.iter().map(|sized| sized.size).sum()
+        self.old.iter().map(|sized| sized.size).fold(0, i32::saturating_add)
     }
 
     pub fn total_available(&self) -> i32 {
-        self.all().map(SizedSet::available).sum()
+        self.all().map(SizedSet::available).fold(0, i32::saturating_add)
     }
 
     pub fn is_resized(&self) -> bool {

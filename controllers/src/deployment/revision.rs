@@ -17,7 +17,7 @@ pub fn revision_of(set: &ReplicaSet) -> i64 {
 
 /// The number that the new set must have: one more than any old set.
 pub fn next(replica_sets: &ReplicaSets) -> i64 {
-    replica_sets.old.iter().map(|sized| revision_of(&sized.set)).max().unwrap_or(0) + 1
+    replica_sets.old.iter().map(|sized| revision_of(&sized.set)).max().unwrap_or(0).saturating_add(1)
 }
 
 /// Brings the new set's annotations and minReadySeconds up to date, then the deployment's own revision.

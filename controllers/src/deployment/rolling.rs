@@ -24,7 +24,7 @@ pub fn new_size(deployment: &Deployment, replica_sets: &ReplicaSets) -> i32 {
     if have >= wanted {
         return wanted;
     }
-    let room = wanted + max_surge(deployment) - replica_sets.total_size();
+    let room = wanted.saturating_add(max_surge(deployment)) - replica_sets.total_size();
     have + room.clamp(0, wanted - have)
 }
 
@@ -34,12 +34,12 @@ fn shrink_old(deployment: &Deployment, replica_sets: &mut ReplicaSets) {
     }
     let min_available = replicas(deployment) - max_unavailable(deployment);
     let new_unavailable = replica_sets.new.as_ref().map_or(0, |new| new.size - new.available());
-    let may_go = replica_sets.total_size() - min_available - new_unavailable;
+    let may_go = replica_sets.total_size().saturating_sub(min_available).saturating_sub(new_unavailable);
     if may_go <= 0 {
         return;
     }
     shrink_unhealthy(&mut replica_sets.old, may_go);
-    let healthy_may_go = replica_sets.total_available() - min_available;
+    let healthy_may_go = replica_sets.total_available().saturating_sub(min_available);
     shrink_healthy(&mut replica_sets.old, healthy_may_go);
 }
 

@@ -69,10 +69,13 @@ pub fn plan(
 /// The counts as the sets report them; conditions as they were.
 pub fn counts(deployment: &Deployment, replica_sets: &ReplicaSets) -> DeploymentStatus {
     let sum = |count: fn(&ReplicaSetStatus) -> i32| -> i32 {
-        replica_sets.all().map(|sized| sized.set.status.as_ref().map_or(0, count)).sum()
+        replica_sets
+            .all()
+            .map(|sized| sized.set.status.as_ref().map_or(0, count))
+            .fold(0, i32::saturating_add)
     };
     let available = sum(|status| status.available_replicas.unwrap_or(0));
-    let wanted: i32 = replica_sets.all().map(|sized| spec_replicas(&sized.set)).sum();
+    let wanted: i32 = replica_sets.all().map(|sized| spec_replicas(&sized.set)).fold(0, i32::saturating_add);
     let updated =
         replica_sets.new.as_ref().and_then(|new| new.set.status.as_ref()).map_or(0, |status| status.replicas);
     DeploymentStatus {

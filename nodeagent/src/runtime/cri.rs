@@ -96,9 +96,12 @@ pub(crate) fn channel(socket: PathBuf) -> Channel {
     }))
 }
 
+/// 136 years. A pod may ask for more, but gRPC cannot encode every deadline, and a runtime in Go overflows at 292 years.
+const LONGEST_WAIT: Duration = Duration::from_secs(1 << 32);
+
 pub(crate) fn request<T>(message: T, deadline: Duration) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
-    request.set_timeout(deadline);
+    request.set_timeout(deadline.min(LONGEST_WAIT));
     request
 }
 
@@ -219,6 +222,7 @@ impl Runtime for Cri {
     }
 
     async fn stop_container(&self, id: &str, grace: Duration) -> Result<()> {
+        let grace = grace.min(LONGEST_WAIT);
         let message =
             api::StopContainerRequest { container_id: id.to_owned(), timeout: whole_seconds(grace) };
         let answer = self.runtime.clone().stop_container(request(message, grace + CALL)).await;
