@@ -67,7 +67,7 @@
 - divergence: a PersistentVolume with `flexVolume`
   matches: '^persistentvolumes: spec\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
 - divergence: an empty list or map where the API tells it
-  matches: '^horizontalpodautoscalers: spec\.behavior\.scale(Up|Down)\.policies Required is accepted '
+  matches: '^horizontalpodautoscalers: spec\.behavior\.scale(Up|Down)\.policies Required is (accepted|not reported) '
 - divergence: '`status.qosClass` of a new pod'
   matches: '^pods: status\.qosClass has another value \| (create|apply)'
   stops: true
@@ -166,3 +166,45 @@
 - divergence: an empty list or map where the API tells it
   matches: '^resourceslices: spec Invalid is accepted .* only one of `sharedCounters` or `devices`'
   sent: ':\[\]'
+- divergence: an empty list or map where the API tells it
+  matches: '^\w+: (\S+\.(dependencies|ownerReferences) Forbidden is (accepted|not reported)|metadata\.managedFields\[\]\.fieldsV1\.status\.allocatable is extra) '
+  sent: '(dependencies|ownerReferences|allocatable)"(,"value")?:(\{\}|\[\])'
+  resources: [customresourcedefinitions, resourceclaimtemplates, nodes]
+  stops: true
+- divergence: '`items: []` in the schema of a definition'
+  matches: '^customresourcedefinitions: \S+\.items Forbidden is (refused|reported in excess) '
+  sent: 'items"(,"value")?:\[\]'
+- divergence: malformed `managedFields` in an apply
+  matches: '^any: 400 instead of [^|]* \| apply.* \| 400 BadRequest: metadata\.managedFields must be nil$'
+  sent: '"managedFields":'
+- divergence: an update of a role or binding that is stale
+  matches: '^any: 400 instead of 40[34] .* \| 400 BadRequest: resourceVersion: Invalid value'
+  resources: [roles, rolebindings, clusterroles, clusterrolebindings]
+- divergence: further errors of a refused write
+  # Upstream checks the right to read parameters even if the metadata is invalid.
+  matches: '^\w+policybindings: spec\.paramRef Forbidden is not reported .* \| 422 .* is invalid: \[?metadata\.'
+- divergence: an update of an object that breaks a rule already
+  matches: '^any: 403 instead of 422 [^|]* \| \S+ /resize.* spec\.nodeName: Invalid value.* \| 403 .* node ".*" not found$'
+- divergence: a write that changes nothing
+  matches: '^any: metadata\.managedFields\[\] is (extra|missing) '
+  sent: '"1000m"'
+  stops: true
+- divergence: a write that changes nothing
+  matches: '^any: metadata\.managedFields\[\]\.time is missing \| apply'
+  sent: '"selfLink":'
+  stops: true
+- divergence: a write that changes nothing
+  # Both servers give a manager a second entry when it patches a Scale. Upstream drops that entry at the next write.
+  matches: '^\w+: protobuf field 2\.1\.17 has another value .*\{"1":"differ","2":"Update","3":"[a-z/]*v1","6":"FieldsV1","7":\{"1":\{"json":\{"f:spec":\{"f:replicas":\{\}\}\}'
+  sent_before: '"kind":"Scale"'
+- divergence: the time `0001-01-01T00:00:00Z`
+  matches: '^jobs: status\.startTime Invalid is (accepted|not reported) '
+  sent_before: '"0001-01-01T00:00:00Z"'
+- divergence: a number beyond 32 bits in an apply or a strategic merge patch
+  matches: '\.replicas FieldManagerConflict is reported in excess \| apply'
+  sent: '"replicas":(-?\d{10,}|1e\+30)'
+- divergence: '`null` in a field of an applied custom resource'
+  matches: '^widgets: \S+ Required is reported in excess \| apply[^|]* \| 422 .*"null": '
+- divergence: a `generation` of 9223372036854775807
+  matches: '^any: metadata\.generation [^|]* \| [^|]* \| [^|]*-9223372036854775808'
+  stops: true

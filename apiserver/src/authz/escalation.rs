@@ -17,6 +17,7 @@ use super::coverage::{TooLarge, missing};
 use super::rule::quoted_list;
 use super::{Authorizer, Rule};
 use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
+use crate::kinds::names;
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -114,6 +115,9 @@ async fn check_binding(
     }
     if role.is_empty() {
         return Err(ApiError::bad_request("Name parameter required."));
+    }
+    if let Some(why) = names::path_segment(role).first() {
+        return Err(ApiError::bad_request(format!("Name parameter invalid: {role:?}: {why}")));
     }
     let name = name_of(request, new);
     let rules = authorizer

@@ -48,7 +48,10 @@ pub(super) fn to_v2(scaler: &mut Value) {
 fn status_to_v2(scaler: &mut Value) {
     let listed = take_annotation(scaler, CURRENT_METRICS).and_then(|list| metrics_to_v2(list, "current"));
     let conditions = checked("status", "conditions", take_annotation(scaler, CONDITIONS));
-    let Some(status) = scaler.get_mut("status") else { return };
+    if scaler.get("status").is_none() && listed.is_none() && conditions.is_none() {
+        return;
+    }
+    let status = child(scaler, "status");
     let share = remove(status, "currentCPUUtilizationPercentage");
     let of_cpu = share.map(|share| json!([cpu_metric("current", json!({"averageUtilization": share}))]));
     if let Some(metrics) = checked("status", "currentMetrics", listed).or(of_cpu) {

@@ -96,7 +96,7 @@ pub(super) fn prepare_part(kind: &Kind, part: &Part, new: &mut Value, old: &Valu
 fn count_generation(kind: &Kind, new: &mut Value, old: &Value) {
     let before = int(old, "/metadata/generation");
     let grown = kind.traits.generation && is_new_generation(kind, new, old);
-    set_generation(new, if grown { Some(before.unwrap_or(0) + 1) } else { before });
+    set_generation(new, if grown { Some(before.unwrap_or(0).saturating_add(1)) } else { before });
 }
 
 fn is_new_generation(kind: &Kind, new: &Value, old: &Value) -> bool {
@@ -205,9 +205,9 @@ pub(crate) fn validate_labels_and_annotations(object: &Value) -> Errors {
 fn validate_name(kind: &Kind, object: &Value, takes_any_prefix: bool, errors: &mut Errors) {
     let (name, prefix) = (text(object, "/metadata/name"), text(object, "/metadata/generateName"));
     if !prefix.is_empty() {
-        // Some kinds take any path segment as a name. Dots alone are none, but can start one.
+        // Some kinds take any path segment as a name. Dots alone are none, but can start one, except in RBAC.
         let whole = format!("{prefix}a");
-        let is_dots = matches!(prefix, "." | "..");
+        let is_dots = matches!(prefix, "." | "..") && kind.group != "rbac.authorization.k8s.io";
         let mut complaints = match takes_any_prefix {
             true => Vec::new(),
             false => as_prefix(if is_dots { &whole } else { prefix }, kind.hooks.name),

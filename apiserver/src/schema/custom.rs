@@ -82,7 +82,8 @@ impl Reader {
             return self.map(Map { element, atomic: is_atomic(schema), free: false });
         }
         if entries(schema, "/properties").next().is_none() && is_open(schema) && !is_atomic(schema) {
-            return self.free();
+            let element = self.free();
+            return self.map(Map { element, atomic: false, free: false });
         }
         let fields = self.fields(schema);
         self.structure("", fields, schema)

@@ -186,7 +186,7 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
         metadata.insert("deletionGracePeriodSeconds".into(), grace_seconds.into());
         let generation = metadata.get("generation").and_then(Value::as_i64);
         if let Some(generation) = generation.filter(|number| *number > 0 && !is_deleting) {
-            metadata.insert("generation".into(), (generation + 1).into());
+            metadata.insert("generation".into(), generation.saturating_add(1).into());
         }
     }
     if hub.is("", "namespaces") {

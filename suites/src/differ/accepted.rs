@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::compare::Difference;
 use super::data;
-use super::script::Step;
+use super::script::Script;
 
 #[derive(Default)]
 pub(super) struct Accepted(Vec<(Entry, Patterns)>);
@@ -16,6 +16,7 @@ pub(super) struct Accepted(Vec<(Entry, Patterns)>);
 struct Patterns {
     matches: Regex,
     sent: Regex,
+    sent_before: Option<Regex>,
 }
 
 #[derive(Deserialize)]
@@ -31,6 +32,8 @@ pub(super) struct Entry {
     /// A pattern that the body of the request must match.
     #[serde(default)]
     sent: String,
+    /// A pattern that the body of an earlier request must match.
+    sent_before: Option<String>,
     /// The servers now hold different objects, so the rest of the script is not compared.
     #[serde(default)]
     pub stops: bool,
@@ -40,14 +43,22 @@ impl Accepted {
     pub fn read(folder: &Path) -> Result<Self> {
         let entries = data::read::<Vec<Entry>>(folder, "accepted.yaml")?.into_iter().map(|entry| {
             let compiled = |pattern| Regex::new(pattern).context("a pattern in accepted.yaml");
-            let patterns = Patterns { matches: compiled(&entry.matches)?, sent: compiled(&entry.sent)? };
+            let patterns = Patterns {
+                matches: compiled(&entry.matches)?,
+                sent: compiled(&entry.sent)?,
+                sent_before: entry.sent_before.as_deref().map(compiled).transpose()?,
+            };
             Ok((entry, patterns))
         });
         entries.collect::<Result<_>>().map(Self)
     }
 
     /// The entry that explains the difference.
-    pub fn entry(&self, resource: &str, step: &Step, difference: &Difference) -> Option<&Entry> {
+    pub fn entry(&self, script: &Script, difference: &Difference) -> Option<&Entry> {
+        let (resource, step) = (script.resource(), &script.steps[difference.step]);
+        let was_sent = |pattern: &Regex| {
+            script.steps[..difference.step].iter().any(|step| pattern.is_match(&step.body.to_string()))
+        };
         let text = format!(
             "{} | {} | {} | {}",
             difference.cause,
@@ -63,6 +74,7 @@ impl Accepted {
                 applies(entry)
                     && patterns.matches.is_match(&text)
                     && patterns.sent.is_match(&step.body.to_string())
+                    && patterns.sent_before.as_ref().is_none_or(was_sent)
             })
             .map(|(entry, _)| entry)
     }

@@ -68,7 +68,7 @@ pub(super) fn compare(
                 upstream: one_line(&finding.upstream),
                 balsa: one_line(&finding.balsa),
             };
-            match accepted.entry(script.resource(), step, &difference) {
+            match accepted.entry(script, &difference) {
                 Some(entry) => {
                     comparison.accepted.insert(entry.divergence.clone());
                     if entry.stops {

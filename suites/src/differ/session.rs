@@ -37,6 +37,10 @@ pub(super) async fn play(server: &mut Server, script: &Script) -> Result<Vec<Ans
     }
     if let Err(error) = session.clean_up().await {
         eprintln!("restarting a server ({error:#}) after this script:\n{script}");
+        // An object that cannot be deleted, or a crash, must show as a difference.
+        if let Some(last) = answers.last_mut() {
+            *last = Answer { code: 0, body: json!({ "message": format!("the clean-up failed: {error:#}") }) };
+        }
         server.reset().await?;
     }
     Ok(answers)

@@ -36,7 +36,7 @@ pub(in crate::custom) fn unreadable(schema: &Value) -> Option<String> {
     let is_set = |word: &str| match schema.get(word) {
         None | Some(Value::Null) => false,
         Some(Value::String(text)) => !text.is_empty(),
-        Some(Value::Object(members)) => !members.is_empty(),
+        Some(Value::Object(members)) => !members.is_empty() || word == "additionalItems",
         Some(_) => true,
     };
     if let Some((_, word)) = UNSUPPORTED.into_iter().find(|(word, _)| is_set(word)) {

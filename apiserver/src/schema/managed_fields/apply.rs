@@ -90,10 +90,10 @@ fn check(kind: Gvk<'_>, applied: &Value, ty: Typed<'_>) -> Result<(), ApiError> 
         let group = if version.contains('/') { "" } else { "/" };
         return Err(ApiError::bad_request(format!("invalid object type: {group}{version}, Kind={kind}")));
     }
+    if entries::of(applied).is_some_and(|list| !list.is_null()) {
+        return Err(ApiError::bad_request("metadata.managedFields must be nil"));
+    }
     match validate::complaints(applied, ty) {
-        None if entries::of(applied).is_some_and(|list| !list.is_null()) => {
-            Err(ApiError::bad_request("metadata.managedFields must be nil"))
-        }
         None => Ok(()),
         Some(complaints) => {
             let metadata = |name: &str| applied.pointer(&format!("/metadata/{name}")).and_then(Value::as_str);
