@@ -208,3 +208,11 @@
 - divergence: a `generation` of 9223372036854775807
   matches: '^any: metadata\.generation [^|]* \| [^|]* \| [^|]*-9223372036854775808'
   stops: true
+- divergence: '`internalTrafficPolicy` of a Service of type `ExternalName`'
+  matches: '^any: metadata\.managedFields\[\] is (extra|missing) .*"fieldsV1":\{"f:spec":\{"f:internalTrafficPolicy":\{\}\}\},'
+  sent_before: '"type":"ExternalName"'
+  stops: true
+- divergence: an update of an object that breaks a rule already
+  # Both servers let a write to the status store any prefix.
+  matches: '^any: metadata\.generateName Invalid is (accepted|not reported) \| (update|\w+-patch)'
+  sent_before: '"generateName":.*"status":'
