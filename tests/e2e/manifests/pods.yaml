@@ -128,7 +128,8 @@ spec:
   containers:
     - {name: custom, image: "balsa.local/busybox:1", command: [sh, -c, "echo in a file > /tmp/why; exit 3"], terminationMessagePath: /tmp/why}
     - {name: last-words, image: "balsa.local/busybox:1", command: [sh, -c, "echo last words; exit 4"], terminationMessagePolicy: FallbackToLogsOnError}
-    - {name: memory, image: "balsa.local/busybox:1", command: [tail, /dev/zero], resources: {limits: {memory: 16Mi}}}
+    # containerd misses an OOM kill on cgroup v1 if the container is gone before it reads the event, so the shell outlives its child.
+    - {name: memory, image: "balsa.local/busybox:1", command: [sh, -c, "tail /dev/zero; code=$?; sleep 2; exit $code"], resources: {limits: {memory: 16Mi}}}
     - {name: well, image: "balsa.local/busybox:1", command: ["true"]}
 ---
 apiVersion: v1
