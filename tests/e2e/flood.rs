@@ -109,7 +109,11 @@ async fn write_until(cluster: &Cluster, done: &CancellationToken) -> Result<Dura
         object = tokio::time::timeout(PATIENCE, client.update(&object))
             .await?
             .context("the administrator's write")?;
-        slowest = slowest.max(began.elapsed());
+        let took = began.elapsed();
+        if took > WRITE_AIM {
+            eprintln!("a write took {took:.0?}");
+        }
+        slowest = slowest.max(took);
     }
     Ok(slowest)
 }

@@ -90,7 +90,11 @@ impl Session {
     ) -> Result<(), Status> {
         while let Some(message) = requests.next().await {
             match message?.request {
-                Some(Asked::Create(create)) => self.create(create).await,
+                Some(Asked::Create(create)) => {
+                    self.create(create).await;
+                    // Each one scans the subscriptions and may start a task, so other clients get a turn in between.
+                    tokio::task::yield_now().await;
+                }
                 Some(Asked::Cancel(cancel)) => self.cancel(cancel.watch_id).await,
                 Some(Asked::Progress(_)) => self.progress.request(),
                 None => {}
