@@ -29,7 +29,7 @@ pub(crate) const FIELD_MANAGER_BYTES: usize = 128;
 pub const ARRIVING_BODIES_BYTES: usize = 64 * REQUEST_BODY_BYTES;
 /// Open REST responses and watches may hold half of the memory, and at least this much. One tenant gets a quarter.
 pub(crate) const MIN_RESPONSES_BYTES: usize = 1024 * 1024 * 1024;
-/// What an open response or watch is charged for its task, its state and one small chunk.
+/// Each open response or watch is charged this much for its task, its state and one small chunk.
 pub(crate) const OPEN_RESPONSE_BYTES: usize = 8 * 1024;
 /// What is read of the body of a refused request, so that the refusal arrives: twice the largest body.
 pub const DRAINED_BODY_BYTES: usize = 2 * REQUEST_BODY_BYTES;
