@@ -35,6 +35,8 @@ pub(crate) const OPEN_RESPONSE_BYTES: usize = 8 * 1024;
 pub const DRAINED_BODY_BYTES: usize = 2 * REQUEST_BODY_BYTES;
 /// How long that may take.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// Refused requests whose bodies are read at one time. An honest client's body arrives within milliseconds.
+pub(crate) const DRAINED_BODIES: usize = 128;
 /// Objects and arrays inside each other: as deep as the JSON decoder reads (127), so that whatever is stored can be read
 /// again, and no walk over a value uses up the stack.
 pub const NESTING: usize = 127;

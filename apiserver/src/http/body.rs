@@ -13,6 +13,7 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, 
 use http::{Response, StatusCode};
 use http_body::{Frame, SizeHint};
 use http_body_util::{BodyExt, Full, Limited, StreamBody, combinators::UnsyncBoxBody};
+use tokio::sync::Semaphore;
 
 use crate::error::ApiError;
 use crate::limits;
@@ -190,11 +191,16 @@ pub(crate) fn timed_out() -> ApiError {
 
 /// Reads and forgets what a client still sends, within bounds. An answer that overtakes an unread body resets the
 /// HTTP/2 stream, and clients such as curl then report the reset in place of the answer.
+///
+/// Refused callers pay for nothing, so under a flood they get the reset: thousands of waiting requests would hold memory, and
+/// delay everybody when they end together.
 pub async fn drain<B>(body: B)
 where
     B: http_body::Body<Data = Bytes>,
     B::Error: Into<BoxError>,
 {
+    static DRAINING: Semaphore = Semaphore::const_new(limits::DRAINED_BODIES);
+    let Ok(_permit) = DRAINING.try_acquire() else { return };
     let mut body = std::pin::pin!(Limited::new(body, limits::DRAINED_BODY_BYTES));
     let rest = async { while let Some(Ok(_)) = body.frame().await {} };
     // Out of patience is as good as read: the client is told in either case.
