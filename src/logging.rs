@@ -8,7 +8,7 @@ use std::io::IsTerminal;
 use std::sync::{Arc, Mutex};
 
 use anyhow::Context;
-use balsa_proto::flags::kubernetes::LogFlags;
+use balsa_base::flags::kubernetes::LogFlags;
 use balsa_store::flags::{LogFormat, LogOutput, LogSettings};
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};

@@ -28,9 +28,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Result;
+use balsa_base::flags::complaints;
+use balsa_base::flags::spelling::with_dashes;
 use balsa_nodeagent::image_archive::ImageArchiveArgs;
-use balsa_proto::flags::complaints;
-use balsa_proto::flags::spelling::with_dashes;
 use balsa_store::flags::{environment, spelling};
 use clap::{CommandFactory, Parser, Subcommand};
 use tokio_util::sync::CancellationToken;

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 
 pub fn exists(path: &Path) -> Result<bool> {
     in_place(|| path.try_exists()).with_context(|| format!("look for {}", path.display()))

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use balsa_proto::flags::kubernetes::{LogFlags, ServingFlags, gates};
-use balsa_proto::flags::value;
+use balsa_base::flags::kubernetes::{LogFlags, ServingFlags, gates};
+use balsa_base::flags::value;
 
 use crate::admission::TolerationSeconds;
 use crate::aggregation::AggregationArgs;

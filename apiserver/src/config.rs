@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::flags::kubernetes::{Features, ServingFlags};
+use balsa_base::flags::kubernetes::{Features, ServingFlags};
 use http::uri::Authority;
 use ipnet::IpNet;
 use tokio::sync::watch;

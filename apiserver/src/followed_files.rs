@@ -4,7 +4,7 @@
 
 use std::path::PathBuf;
 
-use balsa_proto::reloading_cert::{Stamp, stamp};
+use balsa_base::reloading_cert::{Stamp, stamp};
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::field_selector::FieldSelector;
+use balsa_machinery::field_selector::FieldSelector;
 
 use crate::error::GroupResource;
 use crate::http::query::Query;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::reloading_cert::{CertError, ReloadingCert};
 use futures::future::BoxFuture;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs;

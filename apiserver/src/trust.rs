@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::server_cert;
+use balsa_base::server_cert;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::RootCertStore;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use balsa_apiserver::authn::request_client_certificate;
 use balsa_apiserver::pki::{Authority, Kubeconfig, Usage};
-use balsa_proto::client::{Client, ClientConfig, Credential};
+use balsa_client::{Client, ClientConfig, Credential};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::server::conn::http2;

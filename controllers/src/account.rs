@@ -3,7 +3,7 @@
 //! The account is created, and its token requested, when the controller first needs them. Watches and events use the identity
 //! of `--kubeconfig`.
 
-use balsa_proto::client::{Client, ClientConfig, Credential, Error, ObjectKey};
+use balsa_client::{Client, ClientConfig, Credential, Error, ObjectKey};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;

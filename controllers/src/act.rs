@@ -13,7 +13,7 @@ use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{Client, ClientConfig};
+use balsa_client::{Client, ClientConfig};
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
@@ -63,11 +63,11 @@ pub struct Outcome {
 pub struct ActError {
     action: String,
     #[source]
-    source: balsa_proto::client::Error,
+    source: balsa_client::Error,
 }
 
 impl ActError {
-    pub(crate) fn new(action: impl Into<String>, source: balsa_proto::client::Error) -> Self {
+    pub(crate) fn new(action: impl Into<String>, source: balsa_client::Error) -> Self {
         Self { action: action.into(), source }
     }
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ObjectKey};
+use balsa_client::{Client, ObjectKey};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;

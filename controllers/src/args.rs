@@ -14,9 +14,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ClientConfig;
-use balsa_proto::flags::kubernetes::{Features, LogFlags, gates};
-use balsa_proto::flags::{Refused, duration, value};
+use balsa_base::flags::kubernetes::{Features, LogFlags, gates};
+use balsa_base::flags::{Refused, duration, value};
+use balsa_client::ClientConfig;
 use clap::{ArgAction, Args};
 use ipnet::IpNet;
 use tracing::warn;

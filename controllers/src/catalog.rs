@@ -1,6 +1,6 @@
 //! The controllers that kube-controller-manager 1.36 names, and which of them `--controllers` and `--feature-gates` select.
 
-use balsa_proto::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{Feature, Features};
 
 use crate::driver::Controller;
 use crate::world::Source::{self, *};

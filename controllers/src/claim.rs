@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Resource};
+use balsa_client::{ObjectKey, Resource};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::json;
 

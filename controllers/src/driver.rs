@@ -15,7 +15,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{ObjectKey, WorkQueue};
+use balsa_client::{ObjectKey, WorkQueue};
 use futures::FutureExt;
 use jiff::Timestamp;
 use parking_lot::Mutex;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use balsa_proto::client::{Client, ObjectKey};
+use balsa_client::{Client, ObjectKey};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use parking_lot::Mutex;

@@ -11,14 +11,14 @@ pub enum Error {
     Kubeconfig {
         path: PathBuf,
         #[source]
-        source: balsa_proto::client::ConfigError,
+        source: balsa_client::ConfigError,
     },
     #[error("--{flag}: {problem}")]
     Flag { flag: &'static str, problem: String },
     #[error("read the certificate of the secure port")]
     ServingCertificate {
         #[source]
-        source: balsa_proto::reloading_cert::CertError,
+        source: balsa_base::reloading_cert::CertError,
     },
     #[error("--allocate-node-cidrs needs --cluster-cidr, which says what to allocate from")]
     NoClusterCidr,
@@ -43,7 +43,7 @@ pub enum Error {
     #[error("connect to the apiserver")]
     Client {
         #[source]
-        source: balsa_proto::client::Error,
+        source: balsa_client::Error,
     },
 }
 

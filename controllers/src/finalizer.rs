@@ -1,6 +1,6 @@
 //! Adds and removes the finalizer of a controller.
 
-use balsa_proto::client::Resource;
+use balsa_client::Resource;
 
 use crate::action::Action;
 use crate::object::{has_finalizer, is_deleting};

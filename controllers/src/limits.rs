@@ -111,7 +111,7 @@ pub const SELINUX_CONFLICTS_OF_POD: usize = 16;
 /// A client of the health port that has sent no request by then is dropped.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub use balsa_proto::listener::ACCEPT_RETRY;
+pub use balsa_base::listener::ACCEPT_RETRY;
 
 /// Shortest pause before a key is looked at again because its plan asked for it. A plan that always asks for no pause
 /// would keep a processor busy.

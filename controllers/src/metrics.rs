@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use balsa_proto::client::QueueEvent;
+use balsa_client::QueueEvent;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

@@ -2,7 +2,7 @@
 //!
 //! Source: `ObjectMeta` of the Kubernetes API conventions; owner rules of the garbage collector (KEP-1790 list).
 
-use balsa_proto::client::{ObjectKey, Resource};
+use balsa_client::{ObjectKey, Resource};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};

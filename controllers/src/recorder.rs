@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ObjectRef, Patch};
+use balsa_client::{Client, ObjectRef, Patch};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -90,7 +90,7 @@ impl Scribe {
         }
     }
 
-    async fn write(&mut self, component: &'static str, note: Note) -> Result<(), balsa_proto::client::Error> {
+    async fn write(&mut self, component: &'static str, note: Note) -> Result<(), balsa_client::Error> {
         let identity = identity_of(component, &note);
         if let Some(known) = self.known.get_mut(&identity) {
             known.count += 1;
@@ -111,7 +111,7 @@ impl Scribe {
     }
 }
 
-async fn count_up(client: &Client, known: &Known) -> Result<(), balsa_proto::client::Error> {
+async fn count_up(client: &Client, known: &Known) -> Result<(), balsa_client::Error> {
     let patch = json!({ "count": known.count, "lastTimestamp": api_time(Timestamp::now()) });
     let ty = resource_type(&KindRef {
         group: String::new(),

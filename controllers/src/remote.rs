@@ -1,6 +1,6 @@
 //! Our words for kinds and deletions in the client's types.
 
-use balsa_proto::client::{DeleteOptions, ResourceType, SubresourceRef};
+use balsa_client::{DeleteOptions, ResourceType, SubresourceRef};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 
 use crate::action::{Deletion, KindRef, Target};

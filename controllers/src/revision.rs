@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::Resource;
+use balsa_client::Resource;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ClientConfig, LeaseLock, LeaseTiming};
+use balsa_client::{Client, ClientConfig, LeaseLock, LeaseTiming};
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ObjectReference;
 use tokio::sync::{mpsc, oneshot};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::flags::kubernetes::Features;
+use balsa_base::flags::kubernetes::Features;
 use ipnet::IpNet;
 
 use crate::autoscaler::AutoscalerFlags;

@@ -1,6 +1,6 @@
 //! A pod from a pod template, as every workload controller makes it.
 
-use balsa_proto::client::Resource;
+use balsa_client::Resource;
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 

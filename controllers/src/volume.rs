@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::meta::Quantity as Amount;
+use balsa_client::ObjectKey;
+use balsa_machinery::Quantity as Amount;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 

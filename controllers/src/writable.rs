@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use balsa_proto::client::{Client, Error, ObjectKey, Resource};
+use balsa_client::{Client, Error, ObjectKey, Resource};
 use futures::future::BoxFuture;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ClientConfig, Credential};
+use balsa_client::{Client, ClientConfig, Credential};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{from_value, json};
 use tokio::sync::mpsc;

@@ -12,11 +12,11 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::client::{
+use balsa_client::{
     Client, DeleteOptions, Error, Event as Seen, ListOptions, ObjectKey, ObjectRef, Patch, Reflector,
     Resource, Scope, Store, SubresourceRef,
 };
-use balsa_proto::meta::field_selector;
+use balsa_machinery::field_selector;
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use balsa_proto::client::ClientConfig;
+use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::config::{Config, RuntimeChoice};

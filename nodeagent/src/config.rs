@@ -6,7 +6,7 @@ use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use balsa_proto::client::ClientConfig;
+use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::node::capacity::Reserved;

@@ -33,9 +33,9 @@ pub enum Error {
     )]
     CgroupDriverChanged,
     #[error("kubeconfig")]
-    Kubeconfig(#[from] balsa_proto::client::ConfigError),
+    Kubeconfig(#[from] balsa_client::ConfigError),
     #[error("client of the API server")]
-    Client(#[from] balsa_proto::client::Error),
+    Client(#[from] balsa_client::Error),
     #[error("containerd")]
     Containerd(#[from] crate::runtime::containerd::Error),
     #[error("no container runtime answers at {}", endpoint.display())]

@@ -6,7 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use serde_json::Value;
 
 use crate::args::read;

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use balsa_proto::cri::{Container, ContainerState, PodSandbox, PodSandboxState};
+use balsa_wire::cri::{Container, ContainerState, PodSandbox, PodSandboxState};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use balsa_proto::client::ClientConfig;
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
+use balsa_client::ClientConfig;
 use serde_json::Value;
 
 use crate::config::Config;

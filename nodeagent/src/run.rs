@@ -17,7 +17,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::Client;
+use balsa_client::Client;
 use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};

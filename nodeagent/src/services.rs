@@ -7,7 +7,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
-use balsa_proto::client::Client;
+use balsa_client::Client;
 use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -89,7 +89,7 @@ pub enum Error {
     #[error("the service proxy cannot start")]
     Proxy(#[from] proxy::Error),
     #[error("the kubeconfig of the service proxy cannot be used")]
-    Client(#[from] balsa_proto::client::Error),
+    Client(#[from] balsa_client::Error),
     #[error("cluster DNS cannot start")]
     Dns(#[from] dns::Error),
     #[error("the pod network cannot start")]

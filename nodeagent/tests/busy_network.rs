@@ -10,7 +10,7 @@ use std::path::Path;
 
 use balsa_nodeagent::runtime::containerd::{Config, Containerd};
 use balsa_nodeagent::runtime::{Runtime, cri::Cri};
-use balsa_proto::cri::{PodSandboxConfig, PodSandboxMetadata};
+use balsa_wire::cri::{PodSandboxConfig, PodSandboxMetadata};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use serde_json::json;

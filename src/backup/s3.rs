@@ -183,7 +183,7 @@ fn client(ca_file: Option<String>) -> Result<HttpsClient> {
     let roots = roots(ca_file.map(|path| crate::presence::read(path.as_ref())).transpose()?.as_deref())?;
     let tls = rustls::ClientConfig::builder()
         .dangerous()
-        .with_custom_certificate_verifier(balsa_proto::server_cert::verifier(roots))
+        .with_custom_certificate_verifier(balsa_base::server_cert::verifier(roots))
         .with_no_client_auth();
     Ok(HttpsClient::of_schemes(Schemes::HttpToo, tls, None))
 }

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::etcd::etcdserverpb::SnapshotRequest;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::SnapshotRequest;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 use tonic::transport::Channel;

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::etcd::etcdserverpb::StatusRequest;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::StatusRequest;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::transport::Channel;
 
 use super::destination::Destination;

@@ -18,8 +18,8 @@ use anyhow::{Context, Result};
 use balsa_apiserver::error::ApiError;
 use balsa_apiserver::pki::{Authority, CertInfo, CertKey, write_private, write_public};
 use balsa_apiserver::request::User;
-use balsa_proto::blocking::in_place;
-use balsa_proto::client::{Client, ClientConfig};
+use balsa_base::blocking::in_place;
+use balsa_client::{Client, ClientConfig};
 use serde::{Deserialize, Serialize};
 
 use super::inventory;

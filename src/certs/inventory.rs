@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::CertInfo;
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 

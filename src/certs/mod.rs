@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 pub use inventory::Inventory;
 pub use order::Order;

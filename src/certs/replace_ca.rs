@@ -5,7 +5,7 @@
 //! An interrupted step is simply repeated. If the leading machine is lost, `start` on another one adds a further set of CAs.
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_proto::client::{ListOptions, ObjectRef, Patch};
+use balsa_client::{ListOptions, ObjectRef, Patch};
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use serde_json::json;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki::CertInfo;
-use balsa_proto::unverified;
+use balsa_base::unverified;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use balsa_proto::client::{Client, ClientConfig, Credential, Error};
+use balsa_client::{Client, ClientConfig, Credential, Error};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;

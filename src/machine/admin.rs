@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use balsa_proto::client::{Client, ClientConfig};
+use balsa_client::{Client, ClientConfig};
 
 use super::{Records, State, StoreClient};
 use crate::up::layout::Layout;

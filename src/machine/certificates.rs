@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{self, Authority, CertInfo, CertKey, Kubeconfig, Pki, Usage};
-use balsa_proto::client::Client;
+use balsa_client::Client;
 
 use super::leaves::{self, ADMIN, Ca, Leaf};
 use super::service::{self, renew};

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use anyhow::Result;
-use balsa_proto::client::Client;
+use balsa_client::Client;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use futures::{FutureExt, StreamExt};
 use inotify::{EventStream, Inotify, WatchMask};
 use tokio::time::{sleep, timeout};

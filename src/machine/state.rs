@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use balsa_apiserver::pki::write_private;
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use futures::StreamExt;
 use inotify::{Inotify, WatchMask};
 use serde::{Deserialize, Serialize};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::storage::EtcdTls;
-use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_proto::etcd::etcdserverpb::{Member, MemberListRequest, MemberListResponse};
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_wire::etcd::etcdserverpb::{Member, MemberListRequest, MemberListResponse};
 use tonic::transport::Channel;
 
 use super::State;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_proto::client::{Client, Error, ListOptions, ObjectKey, ObjectRef, Patch, SubresourceRef};
+use balsa_client::{Client, Error, ListOptions, ObjectKey, ObjectRef, Patch, SubresourceRef};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
 

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_proto::client::{Client, DeleteOptions, ListOptions, ObjectKey, Resource};
-use balsa_proto::etcd::etcdserverpb::MemberRemoveRequest;
-use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_client::{Client, DeleteOptions, ListOptions, ObjectKey, Resource};
+use balsa_wire::etcd::etcdserverpb::MemberRemoveRequest;
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use balsa_proto::client::{Client, ClientConfig};
+use balsa_client::{Client, ClientConfig};
 
 use super::Stage;
 use crate::machine::leaves::{APISERVER_NAME, MACHINE};

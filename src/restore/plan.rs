@@ -1,8 +1,8 @@
 //! Decides what a restore writes, and refuses a backup that does not fit the machine.
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::etcd::mvccpb::KeyValue;
 use balsa_store::snapshot_file::{BoltFile, FileError, records};
+use balsa_wire::etcd::mvccpb::KeyValue;
 use jiff::Timestamp;
 use prost::Message;
 

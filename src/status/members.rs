@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::{self as etcd, MemberListRequest, StatusResponse};
 use balsa_store::membership::witness;
 use balsa_store::overview::{self, Overview};
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::{self as etcd, MemberListRequest, StatusResponse};
 use futures::future::join_all;
 
 use super::facts::{Health, Kind, Member, Store};

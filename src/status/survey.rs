@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use balsa_apiserver::pki::CertInfo;
-use balsa_proto::client::{Client, ClientConfig, Error, ListOptions};
+use balsa_client::{Client, ClientConfig, Error, ListOptions};
 use futures::future::{OptionFuture, join_all, select_ok};
 use k8s_openapi::api::core::v1 as core;
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use jiff::Timestamp;
 
 pub use create::{Wish, create};

@@ -2,7 +2,7 @@
 //!
 //! A spent token stays until it expires, so that its machine can repeat the join and others get a clear refusal.
 
-use balsa_proto::client::{Client, DeleteOptions, Error, ListOptions};
+use balsa_client::{Client, DeleteOptions, Error, ListOptions};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Context, Result};
-use balsa_proto::client::{Client, Error};
+use balsa_client::{Client, Error};
 use k8s_openapi::api::core::v1::Service;
 use serde_json::json;
 

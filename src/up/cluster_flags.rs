@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use balsa_base::flags::duration;
+use balsa_base::flags::kubernetes::gates;
 use balsa_controllers::cloud::AddressRange;
 use balsa_nodeagent::network::Mode;
-use balsa_proto::flags::duration;
-use balsa_proto::flags::kubernetes::gates;
 use ipnet::IpNet;
 
 use super::ranges::{self, Ranges};

@@ -1,8 +1,8 @@
 //! The objects that the ingress controller needs: its rights, and the IngressClass `balsa`.
 
 use anyhow::{Context, Result};
+use balsa_client::{Client, ListOptions, ObjectRef, Resource};
 use balsa_ingress::{CONTROLLER, IS_DEFAULT_CLASS, LEASE, LEASE_NAMESPACE};
-use balsa_proto::client::{Client, ListOptions, ObjectRef, Resource};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! The StorageClass `balsa-local`, so that claims work on a new cluster. `examples/local-storage.yaml` has the same objects.
 
 use anyhow::{Context, Result};
+use balsa_client::{Client, ListOptions, Resource};
 use balsa_controllers::local_volume::PROVISIONER;
-use balsa_proto::client::{Client, ListOptions, Resource};
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass};
 use serde_json::{Value, json};
 

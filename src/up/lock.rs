@@ -9,7 +9,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow};
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use nix::fcntl::{Flock, FlockArg};
 
 use super::layout::Layout;

@@ -10,7 +10,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::client::{Client, ClientConfig};
+use balsa_client::{Client, ClientConfig};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki::write_private;
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 

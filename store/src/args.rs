@@ -10,7 +10,7 @@ use crate::config::{
 };
 use crate::flags::{AccessFlags, LogFlags, OlderNames, Refused, ServingFlags, TlsFlags, file, gates};
 use crate::limits;
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {

@@ -1,6 +1,6 @@
 //! A member's ids and handles, its `Status`, and the header on every answer.
 
-use balsa_proto::etcd::etcdserverpb::{AlarmMember, AlarmType, ResponseHeader, StatusResponse};
+use balsa_wire::etcd::etcdserverpb::{AlarmMember, AlarmType, ResponseHeader, StatusResponse};
 
 use crate::consensus::ConsensusHandle;
 use crate::mvcc::Mvcc;

@@ -5,9 +5,9 @@
 
 use std::path::Path;
 
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::{StatusRequest, StatusResponse};
-use balsa_proto::store::MemberRecord;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::{StatusRequest, StatusResponse};
+use balsa_wire::store::MemberRecord;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tonic::client::GrpcService;

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_chaos_tests::lab::Cluster;
 use balsa_chaos_tests::lab::wait::timed;
 use balsa_chaos_tests::measure::machine::{forget_peak, peak_mib, resident_mib};
-use balsa_proto::client::{Client, ClientConfig};
+use balsa_client::{Client, ClientConfig};
 use k8s_openapi::api::core::v1::ConfigMap;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;

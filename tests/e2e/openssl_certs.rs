@@ -10,7 +10,7 @@ use balsa_chaos_tests::lab::{Host, Process, binary, eventually};
 
 const START: Duration = Duration::from_secs(60);
 /// A CA, and a client certificate of version 1, which newer releases of openssl no longer make.
-const VERSION_1: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/proto/tests/version_1");
+const VERSION_1: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/proto/base/tests/version_1");
 const SELF_SIGNED: &str = "req -x509 -newkey rsa:2048 -nodes -keyout certs/apiserver.key -out certs/apiserver.crt \
     -subj /CN=admin/O=system:masters -addext subjectAltName=IP:127.0.0.1";
 const STORE: &str = "store --data-dir=store --listen-client-urls=https://127.0.0.1:2379 \

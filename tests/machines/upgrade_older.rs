@@ -9,10 +9,10 @@ use anyhow::{Context, Result, ensure};
 use balsa_chaos_tests::lab::{Release, Setup, StoreCluster, Target};
 use balsa_chaos_tests::workloads::client::MemberEndpoint;
 use balsa_chaos_tests::workloads::wire;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_store::membership::{level, level_hold};
 use balsa_store::overview::{self, Overview};
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::sync::watch;
 
 use crate::harness::{self, PATIENCE, Site, says, until};

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_chaos_tests::lab::eventually;
-use balsa_proto::etcd::etcdserverpb::auth_client::AuthClient;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb::{
     AuthenticateRequest, CompactionRequest, DefragmentRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
     PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest, WatchCreateRequest, WatchRequest,
     request_op::Request, watch_request::RequestUnion,

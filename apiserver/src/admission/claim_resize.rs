@@ -1,6 +1,6 @@
 //! PersistentVolumeClaimResize: a claim grows only if it is bound, and its class says that its volumes can.
 
-use balsa_proto::quota::{amount_of, amounts, storage_class};
+use balsa_machinery::quota::{amount_of, amounts, storage_class};
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};

@@ -2,8 +2,8 @@
 //!
 //! Source: Kubernetes 1.36, the plugin LimitRanger (behaviour and texts).
 
-use balsa_proto::meta::Quantity;
-use balsa_proto::quota::{Amounts, Side, amounts, of_container, of_pod};
+use balsa_machinery::Quantity;
+use balsa_machinery::quota::{Amounts, Side, amounts, of_container, of_pod};
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};

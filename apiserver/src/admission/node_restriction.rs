@@ -4,7 +4,7 @@
 //! The Node authorizer has decided by the words of the request; this sees the objects.
 //! Source: k8s.io/kubernetes `plugin/pkg/admission/noderestriction` (behaviour and texts).
 
-use balsa_proto::signing_request::SigningRequest;
+use balsa_machinery::signing_request::SigningRequest;
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation, Plugin, pod_certificate};

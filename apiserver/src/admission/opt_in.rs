@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::quota::is_extended;
+use balsa_machinery::quota::is_extended;
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation, Plugin};

@@ -1,7 +1,7 @@
 //! PodResizeValidator: refuses a resize that the pod's node could never grant.
 
-use balsa_proto::meta::Quantity;
-use balsa_proto::quota::{Side, add, amount_of, amounts, of_container, of_pod};
+use balsa_machinery::Quantity;
+use balsa_machinery::quota::{Side, add, amount_of, amounts, of_container, of_pod};
 use serde_json::Value;
 
 use super::AdmissionContext;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::quota::amounts;
+use balsa_machinery::quota::amounts;
 use serde_json::Value;
 
 use super::{AdmissionContext, Patience};

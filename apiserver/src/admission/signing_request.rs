@@ -1,7 +1,7 @@
 //! Certificate signing requests carry who asked, as the server knows it; and CertificateSubjectRestriction: none of them
 //! makes a superuser.
 
-use balsa_proto::signing_request::SigningRequest;
+use balsa_machinery::signing_request::SigningRequest;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use balsa_proto::unverified::AnyServer;
+use balsa_base::unverified::AnyServer;
 use futures::future::BoxFuture;
 use http::header::HOST;
 use http::uri::{PathAndQuery, Uri};

@@ -109,13 +109,13 @@ fn certificates_name_user_and_groups() {
 fn certificates_of_version_1_name_users_too() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let key = pki(directory.path()).token_key().private_pem.clone();
-    let config = config(include_str!("../../../proto/tests/version_1/ca.crt"), &key);
+    let config = config(include_str!("../../../proto/base/tests/version_1/ca.crt"), &key);
     let authenticator = Authenticator::new(config, Arc::new(FakeReader::default())).expect("authenticator");
     let user_of =
         |pem| now(authenticator.authenticate(&chain(pem), &HeaderMap::new(), "/api")).map(|user| user.name);
-    let client = include_str!("../../../proto/tests/version_1/client.crt");
+    let client = include_str!("../../../proto/base/tests/version_1/client.crt");
     assert_eq!(user_of(client).expect("a user"), "jane");
-    let forged = include_str!("../../../proto/tests/version_1/forged.crt");
+    let forged = include_str!("../../../proto/base/tests/version_1/forged.crt");
     assert_eq!(user_of(forged).expect_err("another authority").code(), 401);
 }
 

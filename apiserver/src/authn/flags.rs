@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use clap::ArgAction;
 
 use super::follow::{AuthnFiles, KeyFiles, read};

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use balsa_proto::client_cert::{Authority, ClientVerifier, verify_tls12_signature, verify_tls13_signature};
-use balsa_proto::reloading_cert::not_after;
+use balsa_base::client_cert::{Authority, ClientVerifier, verify_tls12_signature, verify_tls13_signature};
+use balsa_base::reloading_cert::not_after;
 use parking_lot::Mutex;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};

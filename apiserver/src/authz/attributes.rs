@@ -1,7 +1,7 @@
 //! Between requests and the access reviews that describe them.
 
-use balsa_proto::meta::field_selector::FieldSelector;
-use balsa_proto::meta::selector::Selector;
+use balsa_machinery::field_selector::FieldSelector;
+use balsa_machinery::selector::Selector;
 use serde_json::{Map, Value, json};
 
 use crate::request::{RequestInfo, User};
@@ -80,7 +80,7 @@ fn selector(selector: &Value, show: fn(&Value) -> Option<String>) -> String {
 
 fn field_requirement(requirement: &Value) -> Option<String> {
     let Some([value]) = requirement["values"].as_array().map(Vec::as_slice) else { return None };
-    let value = balsa_proto::meta::field_selector::escape(value.as_str()?);
+    let value = balsa_machinery::field_selector::escape(value.as_str()?);
     let operator = match requirement["operator"].as_str()? {
         "In" => "=",
         "NotIn" => "!=",

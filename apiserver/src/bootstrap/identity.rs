@@ -2,7 +2,7 @@
 //!
 //! Source: KEP-1965, the feature gate `APIServerIdentity`.
 
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};

@@ -2,7 +2,7 @@
 //!
 //! Source: KEP-2339, the feature gate `StorageVersionAPI`.
 
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

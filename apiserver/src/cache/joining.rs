@@ -10,7 +10,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use balsa_proto::etcd::mvccpb::{Event as StoreEvent, event::EventType};
+use balsa_wire::etcd::mvccpb::{Event as StoreEvent, event::EventType};
 use smol_str::SmolStr;
 use tokio::sync::oneshot;
 

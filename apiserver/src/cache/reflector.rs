@@ -9,10 +9,10 @@ use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
 };
-use balsa_proto::etcd::mvccpb::{Event as StoreEvent, KeyValue, event::EventType};
+use balsa_wire::etcd::mvccpb::{Event as StoreEvent, KeyValue, event::EventType};
 use bytes::Bytes;
 use smol_str::SmolStr;
 use tokio::sync::mpsc;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use balsa_proto::kms::key_management_service_server::{KeyManagementService, KeyManagementServiceServer};
-use balsa_proto::kms::{
+use balsa_wire::kms::key_management_service_server::{KeyManagementService, KeyManagementServiceServer};
+use balsa_wire::kms::{
     DecryptRequest, DecryptResponse, EncryptRequest, EncryptResponse, StatusRequest, StatusResponse,
 };
 use base64::Engine as _;

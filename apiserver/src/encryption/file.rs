@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;

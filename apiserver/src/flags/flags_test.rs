@@ -1,6 +1,6 @@
 //! The whole command line of kube-apiserver, and what becomes of it.
 
-use balsa_proto::flags::refused::Table;
+use balsa_base::flags::refused::Table;
 use clap::{CommandFactory, Parser};
 
 use super::refused::KubeApiserver;

@@ -1,7 +1,7 @@
 //! Flags of kube-apiserver whose subject does not exist here, or that would break a promise.
 
-use balsa_proto::flags::kubernetes::{self, serving};
-use balsa_proto::flags::refused::{self, Refusal, no};
+use balsa_base::flags::kubernetes::{self, serving};
+use balsa_base::flags::refused::{self, Refusal, no};
 
 pub struct KubeApiserver;
 
@@ -21,7 +21,7 @@ const ELECTIONS: &str = "candidates decide among themselves by their lease";
 const PEERS: &str = "all servers serve the same kinds, so that none has to ask another";
 const PORTS: &str = "the port that a node reports is used";
 
-/// Further flags that are refused belong here; those that all programs have in common are in `balsa_proto::flags::kubernetes`.
+/// Further flags that are refused belong here; those that all programs have in common are in `balsa_base::flags::kubernetes`.
 const REFUSALS: &[Refusal] = &[
     no(
         "authorization-policy-file",

@@ -2,8 +2,8 @@
 //!
 //! The most specific key decides: `GROUP/VERSION/RESOURCE`, then `GROUP/VERSION`, then `api/alpha` or `api/beta`, then `api/all`.
 
-use balsa_proto::flags::kubernetes::Features;
-use balsa_proto::flags::value;
+use balsa_base::flags::kubernetes::Features;
+use balsa_base::flags::value;
 
 use crate::kinds::{self, Kind, Kinds};
 use crate::openapi::types::KIND_TYPES;

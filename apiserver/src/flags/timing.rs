@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 use crate::limits;
 

@@ -7,7 +7,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use balsa_proto::resources as pb;
+use balsa_wire::resources as pb;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use http::Request;

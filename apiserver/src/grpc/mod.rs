@@ -9,7 +9,7 @@ mod pod_addresses;
 mod resources;
 mod watch;
 
-use balsa_proto::resources::resources_server::{ResourcesServer, SERVICE_NAME};
+use balsa_wire::resources::resources_server::{ResourcesServer, SERVICE_NAME};
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
@@ -98,7 +98,7 @@ async fn selected(
     api: &Api,
     call: &Call,
     verb: &str,
-    target: Option<balsa_proto::resources::Target>,
+    target: Option<balsa_wire::resources::Target>,
     selectors: Selectors<'_>,
 ) -> Result<Selected, ApiError> {
     let target = target.ok_or_else(|| ApiError::bad_request("the request names no target"))?;
@@ -133,7 +133,7 @@ async fn selected(
     Ok(Selected { user, target: Target::from_info(kind, &info), info })
 }
 
-fn info_of(verb: &str, target: balsa_proto::resources::Target) -> RequestInfo {
+fn info_of(verb: &str, target: balsa_wire::resources::Target) -> RequestInfo {
     let mut info = RequestInfo {
         is_resource_request: true,
         verb: verb.to_owned(),

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::resources::Target;
+use balsa_wire::resources::Target;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 

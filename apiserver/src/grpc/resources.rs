@@ -2,8 +2,8 @@
 
 use std::pin::Pin;
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::resources_server::Resources;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::resources_server::Resources;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream};

@@ -16,9 +16,9 @@ mod subscription;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::watch_request::Request as Asked;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::watch_request::Request as Asked;
+use balsa_wire::resources::watch_response::Response as Told;
 use futures::{Stream, StreamExt};
 use prost::Message;
 use tokio_util::sync::CancellationToken;

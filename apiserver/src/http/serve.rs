@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client_cert::log_failed_handshake;
-use balsa_proto::listener::{Accepted, Connections, Limited, Limits, Peer};
+use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::listener::{Accepted, Connections, Limited, Limits, Peer};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};

@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-use balsa_proto::flags::kubernetes::ServingFlags;
-use balsa_proto::reloading_cert::{CertError, ReloadingCert};
-use balsa_proto::tls_choice::Unsupported;
+use balsa_base::flags::kubernetes::ServingFlags;
+use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::tls_choice::Unsupported;
 use rustls::ServerConfig;
 
 use crate::pki::ServingFiles;
@@ -81,7 +81,7 @@ mod tests {
 
     /// The certificate that a new connection sees.
     async fn shown(config: &Arc<ServerConfig>) -> CertificateDer<'static> {
-        let client = balsa_proto::unverified::client_config(config.crypto_provider().clone());
+        let client = balsa_base::unverified::client_config(config.crypto_provider().clone());
         let (near, far) = tokio::io::duplex(1 << 16);
         let server = TlsAcceptor::from(config.clone()).accept(far);
         let name = ServerName::IpAddress(Ipv4Addr::LOCALHOST.into());

@@ -1,6 +1,6 @@
 //! Resource lists are kept to thousandths: what is finer is rounded up, as core/v1 defaulting does.
 
-use balsa_proto::meta::quantity::Quantity;
+use balsa_machinery::quantity::Quantity;
 use serde_json::Value;
 
 use super::walk::each_mut;

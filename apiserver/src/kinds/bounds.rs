@@ -1,6 +1,6 @@
 //! Bounds of object fields, with unit and reason.
 
-pub(super) use balsa_proto::meta::names::{LABEL_BYTES, SUBDOMAIN_BYTES};
+pub(super) use balsa_machinery::names::{LABEL_BYTES, SUBDOMAIN_BYTES};
 
 /// Annotation keys and values of one object together: keeps metadata lists cheap.
 pub(super) const ANNOTATIONS_BYTES: usize = 256 * 1024;

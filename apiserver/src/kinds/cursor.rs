@@ -6,8 +6,8 @@
 use std::cell::RefCell;
 use std::collections::HashSet;
 
-use balsa_proto::meta::Quantity;
-use balsa_proto::meta::json::quantity;
+use balsa_machinery::Quantity;
+use balsa_machinery::json::quantity;
 use serde_json::Value;
 
 use super::check::{Errors, IMMUTABLE, NOT_NEGATIVE, ratchet};

@@ -3,7 +3,7 @@
 
 use std::cell::LazyCell;
 
-use balsa_proto::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{Feature, Features};
 use serde_json::Value;
 
 use super::Kind;

@@ -1,6 +1,6 @@
 //! Jobs and CronJobs.
 
-use balsa_proto::meta::cron::Schedule;
+use balsa_machinery::cron::Schedule;
 use serde_json::{Value, json};
 
 use super::bounds::CRON_JOB_NAME_BYTES;

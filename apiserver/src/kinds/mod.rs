@@ -74,7 +74,7 @@ mod workload_status;
 
 use std::sync::{Arc, LazyLock};
 
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
 use jiff::Timestamp;
 use serde_json::Value;
 use smol_str::SmolStr;
@@ -82,7 +82,7 @@ use smol_str::SmolStr;
 use crate::error::{ApiError, FieldError};
 use crate::table::Printer;
 
-pub use balsa_proto::meta::names;
+pub use balsa_machinery::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub(crate) use gated_fields::drop_gated_fields;
 pub use index::Kinds;

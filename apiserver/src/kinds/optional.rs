@@ -2,7 +2,7 @@
 //!
 //! The stored version of a resource stands before its other versions.
 
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
 
 use super::row::{Words, cluster, namespaced, status};
 use super::{Kind, certificate, convert, device, migration, pod_group, storage_version};

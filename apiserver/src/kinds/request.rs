@@ -1,6 +1,6 @@
 //! Rules that depend on the request as well as on the object: its verb, its API version, its time and the feature gates.
 
-use balsa_proto::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{Feature, Features};
 use jiff::Timestamp;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! How a row of the table is written: start with where the kind lives, then say where it differs.
 
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
 use smol_str::SmolStr;
 
 use super::{Conversion, Hooks, Kind, Part, StorageClass, Subresource, Traits};

@@ -15,7 +15,7 @@
 use std::fs;
 use std::path::Path;
 
-use balsa_proto::flags::kubernetes::Features;
+use balsa_base::flags::kubernetes::Features;
 use serde_json::{Value, json};
 
 use super::Kind;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::selector::Selector;
+use balsa_machinery::selector::Selector;
 use serde_json::Value;
 
 use super::check::{Errors, value_named};

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use balsa_proto::signing_request::SigningRequest;
+use balsa_machinery::signing_request::SigningRequest;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;

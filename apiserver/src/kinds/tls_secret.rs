@@ -1,6 +1,6 @@
 //! The warning about a Secret of type `kubernetes.io/tls` whose certificate and key do not make a pair.
 
-use balsa_proto::certified_key::certified_key;
+use balsa_base::certified_key::certified_key;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::pem::PemObject;

@@ -6,7 +6,7 @@
 
 use serde_json::{Map, Value};
 
-pub(crate) use balsa_proto::meta::json::{entries, flag, int, items, text};
+pub(crate) use balsa_machinery::json::{entries, flag, int, items, text};
 
 /// The member object, created when absent.
 pub(crate) fn child<'v>(value: &'v mut Value, key: &str) -> &'v mut Value {

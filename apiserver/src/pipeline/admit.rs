@@ -5,7 +5,7 @@
 use std::future::Future;
 use std::time::Instant;
 
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
 use serde_json::Value;
 
 use super::{Api, Target, Writer};

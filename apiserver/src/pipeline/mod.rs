@@ -17,7 +17,7 @@ pub mod versions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use balsa_proto::flags::kubernetes::Features;
+use balsa_base::flags::kubernetes::Features;
 use serde_json::Value;
 
 use crate::admission::{

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use balsa_proto::client::SERVERS_EXTENSION;
+use balsa_client::SERVERS_EXTENSION;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 

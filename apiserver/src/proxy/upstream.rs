@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use balsa_proto::certified_key::certified_key;
-use balsa_proto::reloading_cert::{CertError, ReloadingCert};
-use balsa_proto::server_cert;
-use balsa_proto::unverified;
+use balsa_base::certified_key::certified_key;
+use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::server_cert;
+use balsa_base::unverified;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONNECTION, HOST, HeaderName, HeaderValue, UPGRADE};
 use http::{HeaderMap, Request, Response, StatusCode};

@@ -13,7 +13,7 @@ use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use futures::StreamExt;
 use futures::stream;
 use jiff::Timestamp;

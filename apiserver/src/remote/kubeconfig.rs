@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::certified_key::client_identity;
-use balsa_proto::reloading_cert::{CertError, ReloadingCert};
-use balsa_proto::server_cert;
-use balsa_proto::unverified::AnyServer;
+use balsa_base::certified_key::client_identity;
+use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::server_cert;
+use balsa_base::unverified::AnyServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderValue, Uri};

@@ -2,7 +2,7 @@
 //!
 //! Times become UTC, quantities canonical (`1000m` → `1`), as they do after a round through the stock types.
 
-use balsa_proto::meta::quantity::Quantity;
+use balsa_machinery::quantity::Quantity;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;

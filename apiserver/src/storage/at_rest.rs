@@ -1,6 +1,6 @@
 //! Values as they lie in the store, to values as they are, and back. Where nothing is encrypted this does nothing.
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::StoreError;

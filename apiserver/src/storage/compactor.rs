@@ -6,10 +6,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use balsa_proto::etcd::etcdserverpb::{request_op::Request, response_op::Response};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use balsa_wire::etcd::etcdserverpb::{request_op::Request, response_op::Response};
+use balsa_wire::etcd::mvccpb::KeyValue;
 use tokio_util::sync::CancellationToken;
 
 use super::{Store, StoreError, kv};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use balsa_proto::grpc_target::{Target, Tls};
-use balsa_proto::server_cert;
+use balsa_base::grpc_target::{Target, Tls};
+use balsa_base::server_cert;
 use tonic::transport::Endpoint;
 
 #[derive(Debug, Clone)]

@@ -5,16 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::compare::TargetUnion;
-use balsa_proto::etcd::etcdserverpb::kv_server::{Kv, KvServer};
-use balsa_proto::etcd::etcdserverpb::maintenance_server::{Maintenance, MaintenanceServer};
-use balsa_proto::etcd::etcdserverpb::request_op::Request as Op;
-use balsa_proto::etcd::etcdserverpb::response_op::Response as Answer;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::watch_server::{Watch, WatchServer};
-use balsa_proto::etcd::mvccpb::event::EventType;
-use balsa_proto::etcd::mvccpb::{Event, KeyValue};
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::compare::TargetUnion;
+use balsa_wire::etcd::etcdserverpb::kv_server::{Kv, KvServer};
+use balsa_wire::etcd::etcdserverpb::maintenance_server::{Maintenance, MaintenanceServer};
+use balsa_wire::etcd::etcdserverpb::request_op::Request as Op;
+use balsa_wire::etcd::etcdserverpb::response_op::Response as Answer;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::watch_server::{Watch, WatchServer};
+use balsa_wire::etcd::mvccpb::event::EventType;
+use balsa_wire::etcd::mvccpb::{Event, KeyValue};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};

@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::{request_op::Request, response_op::Response};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::{request_op::Request, response_op::Response};
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 use tokio::sync::oneshot;
 

@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::RangeRequest;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::grpc_target::Target;
+use balsa_base::grpc_target::Target;
+use balsa_wire::etcd::etcdserverpb::RangeRequest;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

@@ -28,9 +28,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use tonic::metadata::MetadataValue;

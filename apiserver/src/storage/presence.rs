@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb as pb;
 use bytes::Bytes;
 
 use super::{Store, StoreError, kv, prefix_end};

@@ -4,9 +4,9 @@
 //! DeleteRange else Range. Claims add compares (`create(claim)=0`) and puts or deletes to the same Txn, renewals
 //! (`mod(key)=rev`) other objects that must change together with the written one.
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use balsa_proto::etcd::etcdserverpb::{request_op::Request, response_op::Response};
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use balsa_wire::etcd::etcdserverpb::{request_op::Request, response_op::Response};
 use bytes::Bytes;
 
 use super::{Store, StoreError, Stored, stored};

@@ -2,8 +2,8 @@
 //!
 //! Before 3.4.31 and 3.5.13 a progress answer could overtake events (etcd #15220, #17507), so it proves nothing there.
 
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::{PutRequest, StatusRequest};
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::{PutRequest, StatusRequest};
 
 use super::{Store, StoreError};
 

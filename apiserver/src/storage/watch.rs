@@ -1,7 +1,7 @@
 //! A watch stream of one member, which ends when that member falls silent: its owner resumes it at another one.
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
 use tonic::{Status, Streaming};
 
 use super::at_rest::AtRest;

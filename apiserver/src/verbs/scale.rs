@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::meta::selector::Selector;
+use balsa_machinery::selector::Selector;
 use serde_json::{Value, json};
 
 use super::apply::Apply;

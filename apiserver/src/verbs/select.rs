@@ -1,7 +1,7 @@
 //! Which objects of a resource a list or watch is about: namespace, label selector and field selector.
 
-use balsa_proto::meta::field_selector::FieldSelector;
-use balsa_proto::meta::selector::Selector;
+use balsa_machinery::field_selector::FieldSelector;
+use balsa_machinery::selector::Selector;
 
 use crate::cache::CachedObject;
 use crate::error::ApiError;

@@ -1,10 +1,10 @@
 //! One request, in the words of RBAC, through either door.
 
 use balsa_apiserver::kinds::Kind;
-use balsa_proto::resources as pb;
-use balsa_proto::resources::resources_client::ResourcesClient;
-use balsa_proto::resources::watch_request::Request as Watching;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::resources_client::ResourcesClient;
+use balsa_wire::resources::watch_request::Request as Watching;
+use balsa_wire::resources::watch_response::Response as Told;
 use bytes::Bytes;
 use http::{Method, Request};
 use http_body_util::{BodyExt, Full};

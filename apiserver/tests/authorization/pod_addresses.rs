@@ -1,6 +1,6 @@
 //! The right to watch `podaddresses` shows a pod's labels and ports, and no way of asking shows more.
 
-use balsa_proto::resources as pb;
+use balsa_wire::resources as pb;
 use serde_json::json;
 
 use super::doors::Doors;

@@ -11,9 +11,9 @@ use std::sync::LazyLock;
 
 use balsa_apiserver::cache::encode;
 use balsa_apiserver::kinds::{self, Kind};
-use balsa_proto::etcd::etcdserverpb as etcd;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::request_op::Request as Op;
+use balsa_wire::etcd::etcdserverpb as etcd;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::request_op::Request as Op;
 use serde_json::{Value, json};
 use tonic::transport::{Channel, Endpoint};
 
@@ -149,7 +149,7 @@ impl World {
         self.cluster.admin()
     }
 
-    pub fn component(&self) -> balsa_proto::client::Client {
+    pub fn component(&self) -> balsa_client::Client {
         self.cluster.component("component", &["system:masters"])
     }
 

@@ -1,6 +1,6 @@
 //! Objects in another version than the stored one: each version has its own schema, and a webhook may convert between them.
 
-use balsa_proto::resources as pb;
+use balsa_wire::resources as pb;
 use serde_json::{Value, json};
 
 use super::{DEFINITIONS, MERGE, WIDGETS, definition, establish, widget};

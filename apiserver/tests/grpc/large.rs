@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::watch_response::Response as Told;
 use bytes::Bytes;
 use http::Method;
 use prost::Message;

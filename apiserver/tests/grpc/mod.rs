@@ -4,9 +4,9 @@ mod large;
 mod parity;
 mod walk;
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::resources_client::ResourcesClient;
-use balsa_proto::resources::watch_request::Request as Asked;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::resources_client::ResourcesClient;
+use balsa_wire::resources::watch_request::Request as Asked;
 use futures::StreamExt;
 use serde_json::{Value, json};
 use tonic::Streaming;

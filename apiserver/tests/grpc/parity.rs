@@ -1,8 +1,8 @@
 //! What REST checks and records, gRPC checks and records too.
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::resources_client::ResourcesClient;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::resources_client::ResourcesClient;
+use balsa_wire::resources::watch_response::Response as Told;
 use http::Method;
 use serde_json::{Value, json};
 use tokio_stream::wrappers::ReceiverStream;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use balsa_apiserver::limits::REQUEST_BODY_BYTES;
-use balsa_proto::resources as pb;
-use balsa_proto::resources::resources_client::ResourcesClient;
-use balsa_proto::resources::watch_request::Request as Asked;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::resources_client::ResourcesClient;
+use balsa_wire::resources::watch_request::Request as Asked;
+use balsa_wire::resources::watch_response::Response as Told;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use http_body::Frame;
@@ -28,7 +28,7 @@ use super::{code_of, grant, maps, on_maps, subscribe, watch};
 use crate::harness::{Client, Cluster};
 use crate::{MAPS, MERGE, config_map};
 
-const PROTO: &str = include_str!("../../../proto/proto/balsa/resources/v1/resources.proto");
+const PROTO: &str = include_str!("../../../proto/wire/proto/balsa/resources/v1/resources.proto");
 /// The tenant's namespace, and one in which it has no rights.
 const OWN: &str = "tenant";
 const FOREIGN: &str = "default";

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use balsa_apiserver::pki::{CertKey, Pki, PkiOptions};
 use balsa_apiserver::{Args, run};
-use balsa_proto::client::{ClientConfig, Credential};
-use balsa_proto::resources::resources_client::ResourcesClient;
+use balsa_client::{ClientConfig, Credential};
+use balsa_wire::resources::resources_client::ResourcesClient;
 use bytes::Bytes;
 use clap::Parser;
 use http::{HeaderMap, Method, Request};
@@ -135,7 +135,7 @@ impl Cluster {
     }
 
     /// The components' client, through the other door.
-    pub fn component(&self, name: &str, groups: &[&str]) -> balsa_proto::client::Client {
+    pub fn component(&self, name: &str, groups: &[&str]) -> balsa_client::Client {
         let certificate = self.pki.issue_client(name, groups).expect("a client certificate");
         let credential = Credential::ClientCert {
             cert_pem: certificate.cert_pem.into_bytes(),
@@ -143,7 +143,7 @@ impl Cluster {
         };
         let server = format!("https://localhost:{}", self.port);
         let config = ClientConfig::new(&server, self.pki.ca_pem().into(), credential, "component/1");
-        balsa_proto::client::Client::new(config).expect("a client")
+        balsa_client::Client::new(config).expect("a client")
     }
 
     /// An administrator's bare connection to the other door.

@@ -1,6 +1,6 @@
 //! Kinds and subresources beyond the common ones: what they answer, and what they say about what is not done yet.
 
-use balsa_proto::client::{ObjectRef, Patch};
+use balsa_client::{ObjectRef, Patch};
 use http::Method;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::ConfigMap;

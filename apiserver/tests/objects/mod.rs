@@ -3,7 +3,7 @@
 mod deletes;
 mod writes;
 
-use balsa_proto::resources as pb;
+use balsa_wire::resources as pb;
 use http::Method;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! What the audit log says of requests at both doors.
 
-use balsa_proto::resources as pb;
+use balsa_wire::resources as pb;
 use http::Method;
 use serde_json::{Value, json};
 

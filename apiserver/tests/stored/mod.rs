@@ -4,7 +4,7 @@ mod encrypted;
 
 use std::sync::{Arc, Mutex};
 
-use balsa_proto::resources as pb;
+use balsa_wire::resources as pb;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::Method;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use serde::{Deserialize, Serialize};
 
 use super::member::{Member, Plan, peer_url};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::{HashKvRequest, RangeRequest};
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::{HashKvRequest, RangeRequest};
 use parking_lot::Mutex;
 use tonic::Status;
 

@@ -1,7 +1,7 @@
 //! What passes by on the wires between members: votes, leaders and log entries, as [`Sighting`]s.
 
-use balsa_proto::store as pb;
 use balsa_store::consensus::codec;
+use balsa_wire::store as pb;
 use bytes::Bytes;
 use http_body::Frame;
 

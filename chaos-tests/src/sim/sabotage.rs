@@ -7,13 +7,13 @@ use clap::ValueEnum;
 use rand::rngs::SmallRng;
 use rand::{Rng, RngExt};
 
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{
     HashKvResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, PutRequest, RangeRequest, RangeResponse,
     TxnRequest, WatchRequest, WatchResponse,
 };
-use balsa_proto::etcd::v3lockpb::LockRequest;
-use balsa_proto::store::{AppendRequest, RaftVote, VoteRequest, VoteResponse};
+use balsa_wire::etcd::v3lockpb::LockRequest;
+use balsa_wire::store::{AppendRequest, RaftVote, VoteRequest, VoteResponse};
 
 use super::grpc;
 use crate::workloads::{append, lock};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_proto::etcd::etcdserverpb::{WatchRequest, WatchResponse};
+use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb::{WatchRequest, WatchResponse};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use tokio::sync::mpsc;

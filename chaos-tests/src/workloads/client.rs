@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
+use balsa_wire::etcd::etcdserverpb::{
     CompactionRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, ResponseHeader,
 };
-use balsa_proto::etcd::v3lockpb::lock_client::LockClient;
-use balsa_proto::etcd::v3lockpb::{LockRequest, UnlockRequest};
+use balsa_wire::etcd::v3lockpb::lock_client::LockClient;
+use balsa_wire::etcd::v3lockpb::{LockRequest, UnlockRequest};
 use bytes::Bytes;
 use tonic::body::Body;
 use tonic::client::GrpcService;

@@ -3,11 +3,9 @@
 //! A watch remembers the first revision that it has not seen yet: after an event or a progress notification of revision
 //! R, that is R + 1. From there it is asked for again when its stream broke.
 
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-};
-use balsa_proto::etcd::mvccpb::{self, event::EventType};
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse};
+use balsa_wire::etcd::mvccpb::{self, event::EventType};
 
 use super::wire;
 use crate::history::{Event, Kv, WatchSight};

@@ -1,13 +1,13 @@
 //! Requests of a history to etcd's messages, and answers back.
 
-use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use balsa_proto::etcd::etcdserverpb::request_op::Request as OpRequest;
-use balsa_proto::etcd::etcdserverpb::response_op::Response as OpResponse;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use balsa_wire::etcd::etcdserverpb::request_op::Request as OpRequest;
+use balsa_wire::etcd::etcdserverpb::response_op::Response as OpResponse;
+use balsa_wire::etcd::etcdserverpb::{
     self as pb, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseOp,
     TxnRequest, TxnResponse,
 };
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 
 use crate::history::{Compare, Expected, Kv, Reply, Request};
 

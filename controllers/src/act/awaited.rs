@@ -1,6 +1,6 @@
 //! Waits until the World shows the writes of a plan, so that the next plan does not repeat them.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use tokio::time::Instant;
 use tracing::warn;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::mem::discriminant;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 
 use crate::action::Action;
 use crate::object::key_of;

@@ -1,6 +1,6 @@
 //! One request per kind of write. Each returns what the World must show afterwards, if anything.
 
-use balsa_proto::client::{Error, ObjectKey, ObjectRef, Patch};
+use balsa_client::{Error, ObjectKey, ObjectRef, Patch};
 use k8s_openapi::api::core::v1::Namespace;
 use serde_json::Value;
 

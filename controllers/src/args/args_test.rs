@@ -1,6 +1,6 @@
 //! The command lines that kubeadm 1.36 writes start both components, and every stock flag acts or is refused.
 
-use balsa_proto::flags::Table;
+use balsa_base::flags::Table;
 use tokio_util::sync::CancellationToken;
 
 use super::config_fields::{Field, flatten};

@@ -2,7 +2,7 @@
 //!
 //! Go's fields have no JSON names, so their case does not matter. A field that is null or empty is unset.
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use serde_json::{Map, Value};
 
 pub struct Field {

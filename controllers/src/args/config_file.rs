@@ -7,8 +7,8 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::Read;
 
-use balsa_proto::flags::Refused;
-use balsa_proto::flags::complaints::{self, first_part};
+use balsa_base::flags::Refused;
+use balsa_base::flags::complaints::{self, first_part};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use serde_json::{Map, Value};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use balsa_proto::client::LeaseTiming;
-use balsa_proto::flags::value;
+use balsa_base::flags::value;
+use balsa_client::LeaseTiming;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 

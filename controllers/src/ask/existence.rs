@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::Error;
+use balsa_client::Error;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 

@@ -1,11 +1,11 @@
 //! The apiserver as the [`Outside`] of questions.
 
 use async_trait::async_trait;
-use balsa_proto::client::{
+use balsa_client::{
     Client, DeleteOptions, Discovery, Error, ListOptions, Listed, ObjectKey, ObjectRef, PartialObject, Patch,
     ResourceType, SubresourceRef,
 };
-use balsa_proto::meta::Selector;
+use balsa_machinery::Selector;
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;

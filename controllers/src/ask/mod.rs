@@ -11,10 +11,10 @@ mod owner;
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::{
+use balsa_client::{
     DeleteOptions, Discovery, Error, Listed, ObjectKey, PartialObject, ResourceType, SubresourceRef,
 };
-use balsa_proto::meta::Selector;
+use balsa_machinery::Selector;
 use jiff::Timestamp;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;

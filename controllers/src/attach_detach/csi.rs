@@ -1,7 +1,7 @@
 //! The names under which kubelets and attachers know a CSI volume.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use k8s_openapi::api::storage::v1::{VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentSpec};
 

@@ -9,7 +9,7 @@
 mod csi;
 mod plan;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Node;
 
 use crate::driver::Controller;

@@ -1,8 +1,8 @@
 //! Reads one metric from `metrics.k8s.io`, `custom.metrics.k8s.io` or `external.metrics.k8s.io`.
 
-use balsa_proto::client::{Error, ResourceType};
-use balsa_proto::meta::Selector;
-use balsa_proto::meta::json::{items, quantity, text};
+use balsa_client::{Error, ResourceType};
+use balsa_machinery::Selector;
+use balsa_machinery::json::{items, quantity, text};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference, MetricIdentifier, MetricSpec, MetricStatus, MetricTarget, ObjectMetricSource,

@@ -12,7 +12,7 @@ mod report;
 mod rescale;
 mod round;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscalerSpec;
 

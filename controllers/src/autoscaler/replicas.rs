@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use balsa_proto::meta::Quantity as Amount;
+use balsa_machinery::Quantity as Amount;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{MetricTarget, MetricValueStatus};
 use k8s_openapi::api::core::v1::{Pod, ResourceRequirements};

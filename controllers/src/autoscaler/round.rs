@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ObjectKey, SubresourceRef};
-use balsa_proto::meta::Selector;
+use balsa_client::{Error, ObjectKey, SubresourceRef};
+use balsa_machinery::Selector;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::Scale;
 use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscaler, MetricStatus};

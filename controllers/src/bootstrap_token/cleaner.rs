@@ -1,6 +1,6 @@
 //! Deletes a bootstrap token when it expires.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use super::{expiry, is_token};

@@ -1,7 +1,7 @@
 //! Keeps in `cluster-info` one detached JWS (RFC 7515, appendix F) of its kubeconfig for each token that may sign.
 
 use aws_lc_rs::hmac;
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};

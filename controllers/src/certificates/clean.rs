@@ -1,6 +1,6 @@
 //! Deletes a request an hour after it was issued or rejected, or after a day without an outcome.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use super::{condition, is_open};

@@ -14,7 +14,7 @@ mod flags;
 mod request;
 mod sign;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest as Csr, CertificateSigningRequestCondition as Condition,

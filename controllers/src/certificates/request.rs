@@ -2,7 +2,7 @@
 //!
 //! Of the requested extensions only DNS, IP, e-mail and URI names are kept: a request cannot make itself an authority.
 
-use balsa_proto::signing_request::{DNS, EMAIL, IP, SigningRequest, URI};
+use balsa_machinery::signing_request::{DNS, EMAIL, IP, SigningRequest, URI};
 
 use super::{APISERVER_CLIENT, Csr, KUBELET_CLIENT, KUBELET_SERVING};
 

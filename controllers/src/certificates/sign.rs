@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ObjectKey};
+use balsa_client::{Error, ObjectKey};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::flags::kubernetes::{LogFlags, gates};
-use balsa_proto::flags::{Refused, value};
+use balsa_base::flags::kubernetes::{LogFlags, gates};
+use balsa_base::flags::{Refused, value};
 use clap::{ArgAction, Args, value_parser};
 use ipnet::Ipv4Net;
 

@@ -2,7 +2,7 @@
 //! without an answer.
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ObjectKey};
+use balsa_client::{Error, ObjectKey};
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, Service};
 use serde_json::from_value;
 

@@ -8,7 +8,7 @@ use std::fmt;
 use std::net::Ipv4Addr;
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ObjectKey};
+use balsa_client::{Error, ObjectKey};
 use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, NodeAddress, Service};
 

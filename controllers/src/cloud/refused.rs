@@ -1,7 +1,7 @@
 //! Flags of cloud-controller-manager whose subject does not exist here.
 
-use balsa_proto::flags::kubernetes::{self, serving};
-use balsa_proto::flags::refused::{Refusal, Table, no};
+use balsa_base::flags::kubernetes::{self, serving};
+use balsa_base::flags::refused::{Refusal, Table, no};
 
 pub struct CloudControllerManager;
 

@@ -4,7 +4,7 @@ mod plan;
 
 pub use plan::plan;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 
 use crate::driver::Controller;
 use crate::object::{key_of, name_of};

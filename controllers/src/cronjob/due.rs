@@ -1,6 +1,6 @@
 //! Which moment is due.
 
-use balsa_proto::meta::cron::Schedule;
+use balsa_machinery::cron::Schedule;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 

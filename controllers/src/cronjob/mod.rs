@@ -11,7 +11,7 @@ mod status;
 
 pub use plan::plan;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::batch::v1::CronJob;
 
 use crate::driver::Controller;

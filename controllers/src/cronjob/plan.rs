@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::meta::cron::Schedule;
+use balsa_client::ObjectKey;
+use balsa_machinery::cron::Schedule;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, CronJobStatus, Job};

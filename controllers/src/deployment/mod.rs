@@ -23,7 +23,7 @@ pub use new_set::template_hash;
 pub use plan::plan;
 pub use strategy::scaled;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::Pod;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::{

@@ -1,6 +1,6 @@
 //! Plans one budget.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use super::expected::{Unknown, expected};

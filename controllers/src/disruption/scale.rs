@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ResourceType, SubresourceRef};
+use balsa_client::{Error, ResourceType, SubresourceRef};
 use jiff::Timestamp;
 
 use crate::action::{Action, OwnerId};

@@ -1,7 +1,7 @@
 //! Pods that were marked for a disruption which never came: the mark is taken back after two minutes, or the pod's owner would
 //! take a later failure of the pod for a disruption (KEP-3329).
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
 

@@ -11,7 +11,7 @@ mod topology;
 pub use desired::{Group, slice_ports};
 pub use plan::{is_of, plan};
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
 use crate::driver::Controller;

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::meta::Quantity;
+use balsa_client::ObjectKey;
+use balsa_machinery::Quantity;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointSlice, ForZone};
 

@@ -1,6 +1,6 @@
 //! ephemeral-volume: creates the claim `<pod>-<volume>` for each generic ephemeral volume. The pod owns it (KEP-1698).
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimTemplate, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use balsa_proto::client::{Client, Reflector, Scope, Store};
+use balsa_client::{Client, Reflector, Scope, Store};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
 use k8s_openapi::api::authentication::v1::{TokenReview, UserInfo};
@@ -158,7 +158,7 @@ impl<T: Clone> Cache<T> {
     async fn get_or(
         &self,
         question: &str,
-        review: impl Future<Output = Result<(T, Duration), balsa_proto::client::Error>>,
+        review: impl Future<Output = Result<(T, Duration), balsa_client::Error>>,
     ) -> Result<T, Refusal> {
         let key = digest(&SHA256, question.as_bytes()).as_ref().to_vec();
         if let Some((answer, _)) = self.0.lock().get(&key).filter(|(_, until)| Instant::now() < *until) {

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use balsa_proto::flags::kubernetes::ServingFlags;
-use balsa_proto::flags::{duration, value};
+use balsa_base::flags::kubernetes::ServingFlags;
+use balsa_base::flags::{duration, value};
 use clap::{ArgAction, Args};
 
 use super::HealthConfig;

@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use balsa_proto::listener::{Connections, Limits, Peer};
+use balsa_base::listener::{Connections, Limits, Peer};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Request, Response, StatusCode};

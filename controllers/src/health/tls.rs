@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::reloading_cert::ReloadingCert;
+use balsa_base::reloading_cert::ReloadingCert;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::PrivateKeyDer;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use balsa_proto::client_cert::{Authority, ClientVerifier};
+use balsa_base::client_cert::{Authority, ClientVerifier};
 use http::HeaderMap;
 use k8s_openapi::api::authentication::v1::UserInfo;
 use rustls::RootCertStore;

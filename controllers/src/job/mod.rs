@@ -21,7 +21,7 @@ mod view;
 pub use plan::plan;
 pub use verdict::{COMPLETE, ended};
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::batch::v1::Job;
 
 use crate::claim::adopters;

@@ -6,7 +6,7 @@
 
 mod references;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;

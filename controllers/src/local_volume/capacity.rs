@@ -1,8 +1,8 @@
 //! Publishes a node's free room for each class, so that the scheduler avoids nodes where a claim would not fit.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use balsa_proto::client::ObjectKey;
-use balsa_proto::meta::Quantity as Amount;
+use balsa_client::ObjectKey;
+use balsa_machinery::Quantity as Amount;
 use k8s_openapi::api::storage::v1::CSIStorageCapacity;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;

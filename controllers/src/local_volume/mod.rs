@@ -8,7 +8,7 @@ mod pool;
 mod provision;
 mod reclaim;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::CSIStorageCapacity;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use serde_json::{Map, Value, json};
 

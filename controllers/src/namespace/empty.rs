@@ -6,7 +6,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::{DeleteOptions, Error, PartialObject, ResourceType};
+use balsa_client::{DeleteOptions, Error, PartialObject, ResourceType};
 use futures::stream::{self, StreamExt};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;

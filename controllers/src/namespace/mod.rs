@@ -12,7 +12,7 @@ mod plan;
 
 pub use plan::plan;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 
 use crate::driver::Controller;
 use crate::object::{is_deleting, key_of, uid_of};

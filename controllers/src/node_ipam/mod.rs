@@ -11,7 +11,7 @@ pub use plan::plan;
 
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Node;
 
 use crate::driver::Controller;

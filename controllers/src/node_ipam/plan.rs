@@ -1,6 +1,6 @@
 //! Plans one node's pod networks.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use ipnet::IpNet;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;

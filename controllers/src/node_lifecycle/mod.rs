@@ -12,7 +12,7 @@ mod zones;
 
 pub use plan::plan;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Node;
 
 use crate::driver::Controller;

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! podcertificaterequest-cleaner: deletes each request after 15 minutes. A kubelet that still waits then asks again (KEP-4317).
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use crate::action::Action;

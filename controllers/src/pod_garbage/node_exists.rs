@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 

@@ -1,6 +1,6 @@
 //! podgroup-protection: a deleted PodGroup stays until all its pods have ended. The API server adds the finalizer.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 

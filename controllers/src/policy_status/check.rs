@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_cel::{CompileError, Environment, Program, Shape, Type, Variable, admission};
-use balsa_proto::client::ResourceType;
+use balsa_client::ResourceType;
 use jiff::Timestamp;
 use k8s_openapi::api::admissionregistration::v1::{
     ExpressionWarning, TypeChecking, ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec as Spec,

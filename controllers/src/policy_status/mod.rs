@@ -5,7 +5,7 @@
 mod check;
 mod schema;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use crate::action::Action;

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use balsa_cel::Shape;
-use balsa_proto::client::Error;
+use balsa_client::Error;
 use serde_json::{Value, json};
 
 use crate::ask::Outside;

@@ -1,6 +1,6 @@
 //! Plans the next write to one claim: stale reservations go, then the allocation, then a generated claim itself.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use balsa_proto::quota::{Amounts, GroupResource, add, amount_of, measure};
+use balsa_machinery::quota::{Amounts, GroupResource, add, amount_of, measure};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
 use parking_lot::Mutex;

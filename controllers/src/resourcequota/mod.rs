@@ -1,7 +1,7 @@
 //! resourcequota: the status of every quota says what it limits, and what is used of it.
 //!
 //! The apiserver refuses what exceeds a quota, and adds to the status what it lets through. This gives back what is gone, and counts
-//! what was there before the quota. Both measure by `balsa_proto::quota`.
+//! what was there before the quota. Both measure by `balsa_machinery::quota`.
 //!
 //! In: quotas, pods, services, volume and resource claims, and of everything else how many there are. Out: `status.hard` and `status.used`.
 //! Source: KEP-19 (scopes) and the Kubernetes documentation, "Resource Quotas".
@@ -11,7 +11,7 @@ mod plan;
 
 pub use plan::plan;
 
-use balsa_proto::client::{ObjectKey, Resource};
+use balsa_client::{ObjectKey, Resource};
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
 
 use crate::driver::Controller;

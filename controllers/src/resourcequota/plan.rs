@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{ObjectKey, Resource};
-use balsa_proto::meta::Quantity as Amount;
-use balsa_proto::meta::json::{entries, items};
-use balsa_proto::quota::{
+use balsa_client::{ObjectKey, Resource};
+use balsa_machinery::Quantity as Amount;
+use balsa_machinery::json::{entries, items};
+use balsa_machinery::quota::{
     Amounts, ExtendedResources, GroupResource, RESOURCE_CLAIMS, add, amount_of, amounts, measure,
 };
 use jiff::Timestamp;

@@ -6,9 +6,7 @@ mod claims;
 
 use std::sync::Arc;
 
-use balsa_proto::client::{
-    Client, DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource, SubresourceRef,
-};
+use balsa_client::{Client, DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource, SubresourceRef};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod};

@@ -5,10 +5,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use balsa_proto::client::ClientConfig;
-use balsa_proto::flags::kubernetes::{self, Features, LogFlags, gates, serving};
-use balsa_proto::flags::refused::no;
-use balsa_proto::flags::{Refusal, Refused, Table, duration};
+use balsa_base::flags::kubernetes::{self, Features, LogFlags, gates, serving};
+use balsa_base::flags::refused::no;
+use balsa_base::flags::{Refusal, Refused, Table, duration};
+use balsa_client::ClientConfig;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
@@ -184,7 +184,7 @@ impl FromArgMatches for Given {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::flags::complaints;
+    use balsa_base::flags::complaints;
 
     use super::*;
 

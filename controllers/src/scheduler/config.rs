@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::flags::kubernetes::Features;
+use balsa_base::flags::kubernetes::Features;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -213,7 +213,7 @@ pub fn decode<T: DeserializeOwned>(value: Value) -> Result<T, String> {
 /// Reads Go's notation. As in stock, zero stands for the default.
 pub fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
     let duration =
-        balsa_proto::flags::duration::parse(&String::deserialize(deserializer)?).map_err(Error::custom)?;
+        balsa_base::flags::duration::parse(&String::deserialize(deserializer)?).map_err(Error::custom)?;
     Ok((!duration.is_zero()).then_some(duration.min(WAIT_MAX)))
 }
 

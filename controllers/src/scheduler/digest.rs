@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Resource};
+use balsa_client::{ObjectKey, Resource};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, Event, Reflector, Resource, Scope};
+use balsa_client::{Client, Event, Reflector, Resource, Scope};
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::mpsc;

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 
 use super::devices::Grant;
 use super::snapshot::{Assumption, Footprint, NodeInfo, PodFacts, Snapshot};

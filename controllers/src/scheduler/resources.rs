@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::quantity::Quantity;
+use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as ApiQuantity;
 

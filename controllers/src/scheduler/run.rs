@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::Client;
+use balsa_client::Client;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinError, JoinSet};

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ObjectKey};
+use balsa_client::{Client, ObjectKey};
 use bytes::Bytes;
 use expect_test::expect;
 use http_body_util::{BodyExt, Full};

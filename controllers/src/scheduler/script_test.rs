@@ -23,8 +23,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{ObjectKey, Resource};
-use balsa_proto::flags::kubernetes::Features;
+use balsa_base::flags::kubernetes::Features;
+use balsa_client::{ObjectKey, Resource};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use ipnet::IpNet;
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::ServiceCIDR;

@@ -2,7 +2,7 @@
 //!
 //! Old versions leave `storedVersions` only if the migration succeeded and the definition did not change while it ran.
 
-use balsa_proto::client::{Error, ObjectKey};
+use balsa_client::{Error, ObjectKey};
 use jiff::Timestamp;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde_json::{Value, json};

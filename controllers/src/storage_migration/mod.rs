@@ -10,7 +10,7 @@ mod definition;
 mod rewrite;
 mod step;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::storagemigration::v1beta1::StorageVersionMigration as Migration;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Error, ObjectKey, PartialObject, ResourceType};
+use balsa_client::{Error, ObjectKey, PartialObject, ResourceType};
 use futures::future::join_all;
 use serde_json::json;
 

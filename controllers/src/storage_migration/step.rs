@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ResourceType};
+use balsa_client::{Error, ResourceType};
 use jiff::Timestamp;
 
 use super::definition::Definition;

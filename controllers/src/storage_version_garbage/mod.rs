@@ -1,6 +1,6 @@
 //! storageversion-garbage-collector: removes an API server from every StorageVersion when its identity lease is gone (KEP-2339).
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::apiserverinternal::v1alpha1::{StorageVersion, StorageVersionCondition};
 use k8s_openapi::api::coordination::v1::Lease;

@@ -3,10 +3,10 @@
 //! `answer write RESOURCE KEY` with a Status refuses the writes of questions to that object.
 
 use async_trait::async_trait;
-use balsa_proto::client::{
+use balsa_client::{
     DeleteOptions, Discovery, Error, Listed, ObjectKey, PartialObject, ResourceType, SubresourceRef,
 };
-use balsa_proto::meta::Selector;
+use balsa_machinery::Selector;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;

@@ -35,5 +35,5 @@ impl TestCa {
 pub fn parse_flags<A: clap::Args>(line: &str) -> Result<A, String> {
     let command = A::augment_args(clap::Command::new("balsa").no_binary_name(true).args_override_self(true));
     let words = line.split_whitespace().map(Into::into).collect();
-    balsa_proto::flags::complaints::parse(command, words).map_err(|error| error.to_string())
+    balsa_base::flags::complaints::parse(command, words).map_err(|error| error.to_string())
 }

@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
@@ -178,7 +178,7 @@ impl Session {
                 settings.signing = parse_flags::<SigningFlags>(&line).unwrap().settings().unwrap();
                 settings.token_key = TokenKey::from_pem(&self.ca.issuer.key().serialize_pem()).map(Arc::new);
             }
-            "feature-gates" => settings.features = balsa_proto::flags::kubernetes::Features::of(value),
+            "feature-gates" => settings.features = balsa_base::flags::kubernetes::Features::of(value),
             "cloud" => settings.cloud = crate::cloud::Cloud::of_script(value),
             "root-ca" => settings.root_ca_pem = Some(value.to_owned()),
             "max-endpoints-per-slice" => settings.max_endpoints_per_slice = value.parse().expect("a number"),

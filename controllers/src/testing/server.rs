@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
-use balsa_proto::client::transport::{Transport, WatchStream};
-use balsa_proto::client::{Error, ObjectKey};
-use balsa_proto::resources::watch_event::Type;
-use balsa_proto::resources::watch_request::Request;
-use balsa_proto::resources::watch_response::Response;
-use balsa_proto::resources::{
+use balsa_client::transport::{Transport, WatchStream};
+use balsa_client::{Error, ObjectKey};
+use balsa_wire::resources::watch_event::Type;
+use balsa_wire::resources::watch_request::Request;
+use balsa_wire::resources::watch_response::Response;
+use balsa_wire::resources::{
     CreateRequest, DeleteRequest, GetRequest, ListRequest, PatchRequest, ResourceType, Target, UpdateRequest,
     WatchCreate, WatchEvent, WatchEvents, WatchMark, WatchRequest, WatchResponse,
 };

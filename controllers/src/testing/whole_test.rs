@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, ClientConfig, Credential, ObjectKey};
+use balsa_client::{Client, ClientConfig, Credential, ObjectKey};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;

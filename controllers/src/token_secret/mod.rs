@@ -5,7 +5,7 @@
 mod key;
 mod plan;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Secret;
 
 pub use self::key::TokenKey;

@@ -3,7 +3,7 @@
 //! The name ends in a hash of the content. Older bundles of the signer are deleted only when the current one exists.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1beta1::{ClusterTrustBundle, ClusterTrustBundleSpec};
 

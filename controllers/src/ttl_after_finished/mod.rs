@@ -1,6 +1,6 @@
 //! ttl_after_finished: deletes jobs some time after their end, with their pods, where they ask for it.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use crate::action::{Action, Deletion, Target};

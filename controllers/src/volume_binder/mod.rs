@@ -9,7 +9,7 @@ mod claim;
 mod fit;
 mod volume;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use crate::action::Action;

@@ -2,7 +2,7 @@
 //!
 //! The resizer of the volume's driver does the expansion, as in stock for every volume without an in-tree plugin.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use crate::action::{Action, Severity};

@@ -1,6 +1,6 @@
 //! A class of volume attributes stays while a claim or volume has it, had it, or is to have it.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 

@@ -1,6 +1,6 @@
 //! A volume stays while it is bound.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 
 use crate::action::Action;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{
+use balsa_client::{
     Client, Event, MetadataReflector, ObjectKey, PartialObject, Reflector, ResourceType, Scope,
 };
 use parking_lot::Mutex;

@@ -6,7 +6,7 @@ use std::any::Any;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use balsa_proto::client::Resource;
+use balsa_client::Resource;
 use parking_lot::RwLock;
 
 use crate::object::uid_of;

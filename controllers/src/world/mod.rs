@@ -17,7 +17,7 @@ mod trim;
 
 use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Resource, ResourceType, Scope};
+use balsa_client::{ObjectKey, Resource, ResourceType, Scope};
 use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
 use k8s_openapi::api::apiserverinternal::v1alpha1::StorageVersion;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet};

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-use balsa_proto::client::Resource;
+use balsa_client::Resource;
 use parking_lot::Mutex;
 
 use crate::limits::DECODED_ROWS;
@@ -76,7 +76,7 @@ impl<K: Resource> Decoded<K> {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::client::ObjectKey;
+    use balsa_client::ObjectKey;
     use k8s_openapi::api::core::v1::Pod;
 
     use super::*;

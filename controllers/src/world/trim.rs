@@ -2,7 +2,7 @@
 //!
 //! Pods take most of the memory, and lose fields here. So a plan may patch a pod, but never write one back whole.
 
-use balsa_proto::client::Resource;
+use balsa_client::Resource;
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, PodSpec, Volume};
 
 /// An update without managedFields leaves those on the server as they are.

@@ -90,7 +90,7 @@ struct Lagging;
 
 #[async_trait]
 impl ApiLink for Lagging {
-    async fn node(&self, _: &str) -> Result<Node, balsa_proto::client::Error> {
+    async fn node(&self, _: &str) -> Result<Node, balsa_client::Error> {
         Ok(node())
     }
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::Quantity;
-use balsa_proto::quota::{self, Side};
+use balsa_machinery::Quantity;
+use balsa_machinery::quota::{self, Side};
 use k8s_openapi::api::core::v1::{Node, Pod};
 
 use crate::pod::facts::{self, QosClass};

@@ -5,7 +5,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use balsa_proto::client::Client;
+use balsa_client::Client;
 use k8s_openapi::api::core::v1::Node;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 
 use crate::node::capacity::Reserved;
 

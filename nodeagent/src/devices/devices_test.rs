@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use balsa_proto::cri::ContainerConfig;
+use balsa_wire::cri::ContainerConfig;
 use k8s_openapi::api::core::v1::{NodeStatus, Pod};
 use serde_json::{from_value, json};
 use tokio_util::task::AbortOnDropHandle;

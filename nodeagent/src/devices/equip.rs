@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use balsa_proto::cri;
+use balsa_wire::cri;
 use k8s_openapi::api::core::v1::{Container, Pod};
 
 use super::Devices;

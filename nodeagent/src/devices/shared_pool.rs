@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use balsa_proto::cri;
+use balsa_wire::cri;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::warn;

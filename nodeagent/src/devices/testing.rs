@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{Error, ObjectKey};
-use balsa_proto::cri::ContainerConfig;
+use balsa_client::{Error, ObjectKey};
+use balsa_wire::cri::ContainerConfig;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
 use parking_lot::Mutex;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::listener::Limits;
+use balsa_base::listener::Limits;
+use balsa_client::ObjectKey;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use k8s_openapi::api::core::v1::Service;

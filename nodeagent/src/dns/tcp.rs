@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use balsa_proto::listener::{Accepted, Connections, Limited, Limits};
+use balsa_base::listener::{Accepted, Connections, Limited, Limits};
 use futures::StreamExt;
 use hickory_proto::op::MessageType;
 use hickory_server::net::BufDnsStreamHandle;

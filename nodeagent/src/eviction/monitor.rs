@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 use tokio::time::Instant;
 
 use super::signals::{Reading, Signal};

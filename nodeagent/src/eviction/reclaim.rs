@@ -1,6 +1,6 @@
 //! Frees the disk space of pods that have ended for good.
 
-use balsa_proto::cri::ContainerState;
+use balsa_wire::cri::ContainerState;
 use tracing::warn;
 
 use crate::pod::worker::Shared;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 use super::signals::{NAMED, Signal};
 use crate::node::thresholds::Thresholds;

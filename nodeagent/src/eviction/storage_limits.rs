@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use balsa_proto::cri::ContainerState;
-use balsa_proto::meta::Quantity;
-use balsa_proto::quota::Side;
+use balsa_machinery::Quantity;
+use balsa_machinery::quota::Side;
+use balsa_wire::cri::ContainerState;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::watch;

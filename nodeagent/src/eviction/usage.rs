@@ -8,8 +8,8 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use balsa_proto::cri::ContainerStats;
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
+use balsa_wire::cri::ContainerStats;
 use k8s_openapi::api::core::v1::Pod;
 use nix::fcntl::OFlag;
 

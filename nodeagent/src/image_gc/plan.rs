@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use balsa_proto::cri::Image;
+use balsa_wire::cri::Image;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Policy {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::cri::Image;
+use balsa_wire::cri::Image;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{info, warn};

@@ -5,7 +5,7 @@ use std::error::Error as _;
 use std::io;
 use std::time::Duration;
 
-use balsa_proto::client::{Client, Event, ObjectRef, Patch, Reflector, Scope, Store};
+use balsa_client::{Client, Event, ObjectRef, Patch, Reflector, Scope, Store};
 use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
 use tokio::sync::mpsc::Receiver;

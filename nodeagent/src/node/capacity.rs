@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use nix::sys::statvfs::statvfs;
 use procfs::{CpuInfo, Current, Meminfo};

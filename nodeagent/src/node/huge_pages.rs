@@ -1,6 +1,6 @@
 //! The machine's pools of huge pages, and the names of their sizes in the API and in the kernel.
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 
 /// In bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -147,7 +147,7 @@ impl Registration {
         }
     }
 
-    async fn try_register(&self) -> Result<Node, balsa_proto::client::Error> {
+    async fn try_register(&self) -> Result<Node, balsa_client::Error> {
         let mut wanted = self.node().await;
         self.cloud.prepare(&mut wanted, &self.addresses);
         match self.link.create_node(&wanted).await {
@@ -216,7 +216,7 @@ impl Registration {
         let mut images = self.runtime.list_images().await.unwrap_or_default();
         images.sort_by_key(|image| std::cmp::Reverse(image.size));
         images.truncate(limits::NODE_STATUS_IMAGES);
-        let image = |image: balsa_proto::cri::Image| ContainerImage {
+        let image = |image: balsa_wire::cri::Image| ContainerImage {
             names: Some(image.repo_digests.into_iter().chain(image.repo_tags).collect()),
             size_bytes: i64::try_from(image.size).ok(),
         };

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Threshold {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use jiff::Timestamp;
 
 use super::stats;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 
 use super::{Amounts, CpuSet, NodeMask};
 

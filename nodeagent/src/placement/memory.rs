@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 
 use super::need::{amount, peak};
 use super::{Amounts, Hints, Machine, NodeMask, Seat, Taken};

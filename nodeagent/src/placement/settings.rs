@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
-use balsa_proto::meta::Quantity;
+use balsa_base::flags::duration;
+use balsa_machinery::Quantity;
 use clap::ValueEnum;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use serde::Deserialize;

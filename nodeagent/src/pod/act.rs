@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 use tokio_util::task::AbortOnDropHandle;

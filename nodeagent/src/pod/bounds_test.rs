@@ -4,8 +4,8 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::client::ObjectKey;
-use balsa_proto::cri::{ContainerConfig, ContainerMetadata, Mount};
+use balsa_client::ObjectKey;
+use balsa_wire::cri::{ContainerConfig, ContainerMetadata, Mount};
 use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod};
 use serde_json::{Value, from_value, json};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::{Container, Pod, SeccompProfile, SecurityContext};
 
 use super::confinement::app_armor;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use balsa_proto::cri::DnsConfig;
+use balsa_wire::cri::DnsConfig;
 use k8s_openapi::api::core::v1::Pod;
 
 use super::facts;

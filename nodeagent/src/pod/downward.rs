@@ -1,6 +1,6 @@
 //! The downward API: a pod's own fields and resources, for its environment and its volumes.
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 use k8s_openapi::api::core::v1::{Pod, ResourceFieldSelector};
 
 use super::facts;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ExecAction, Pod, Service};
 
 use super::expand::{Budget, TooLarge, expanded_len};

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::meta::Quantity;
+use balsa_client::ObjectKey;
+use balsa_machinery::Quantity;
 use k8s_openapi::api::core::v1::{
     Container, ContainerStatus, EphemeralContainer, Pod, PodSpec, ResourceRequirements,
 };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use balsa_proto::cri::{ContainerState, PodSandboxConfig};
+use balsa_wire::cri::{ContainerState, PodSandboxConfig};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;

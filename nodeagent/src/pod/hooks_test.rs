@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::client::Error;
+use balsa_client::Error;
 use k8s_openapi::api::core::v1::{Container, Event, Pod};
 use parking_lot::Mutex;
 use serde_json::json;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::cri as api;
+use balsa_client::ObjectKey;
+use balsa_wire::cri as api;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod, Secret};
 use parking_lot::Mutex;

@@ -4,7 +4,7 @@
 
 use jiff::Timestamp;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 
 use super::termination_message;
 use crate::blocking;

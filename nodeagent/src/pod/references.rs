@@ -1,6 +1,6 @@
 //! Which ConfigMaps and Secrets a pod names, in its environment, its volumes and its pull secrets.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::{Pod, Volume};
 
 use super::facts;

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::cri::AuthConfig;
+use balsa_wire::cri::AuthConfig;
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};

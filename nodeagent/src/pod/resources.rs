@@ -2,9 +2,9 @@
 //!
 //! The numbers are the stock kubelet's, so that a pod behaves the same on either.
 
-use balsa_proto::cri as api;
-use balsa_proto::meta::Quantity;
-use balsa_proto::quota::{self, Amounts, Side};
+use balsa_machinery::Quantity;
+use balsa_machinery::quota::{self, Amounts, Side};
+use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::{Pod, PodSecurityContext, SELinuxOptions};
 
 use super::dns::{self, ClusterDns};

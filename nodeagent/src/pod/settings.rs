@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use serde_json::Value;
 
 use super::confinement::id_ranges::ID_UNIT;

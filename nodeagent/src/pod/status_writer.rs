@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::PodStatus;
 use serde_json::Value;
 use tokio::sync::mpsc;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use balsa_proto::cri::ContainerStatus;
+use balsa_wire::cri::ContainerStatus;
 
 use super::paths::Paths;
 use crate::runtime::label;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::{Client, Event, Reflector, Scope, Store};
+use balsa_client::{Client, Event, Reflector, Scope, Store};
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize, Serialize};

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::{ObjectKey, Store};
+use balsa_client::{ObjectKey, Store};
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicySpec};
 use nix::sched::{CloneFlags, setns, unshare};
 use serde_json::json;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
-use balsa_proto::client::{Client, ListOptions, Reflector, Scope, Store};
+use balsa_client::{Client, ListOptions, Reflector, Scope, Store};
 use futures::future::OptionFuture;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use tokio::sync::{Notify, mpsc};

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use balsa_proto::client::{Client, Reflector, Scope};
+use balsa_client::{Client, Reflector, Scope};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::listener::{Connections, Limited, Limits};
+use balsa_base::listener::{Connections, Limited, Limits};
+use balsa_client::ObjectKey;
 use http::Response;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;

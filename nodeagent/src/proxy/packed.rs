@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use balsa_proto::client::{ObjectKey, Store};
+use balsa_client::{ObjectKey, Store};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -1,6 +1,6 @@
 //! Follows the zone label of this node, from the first time that an endpoint has a zone hint.
 
-use balsa_proto::client::{Client, Event, Reflector, Scope};
+use balsa_client::{Client, Event, Reflector, Scope};
 use k8s_openapi::api::core::v1::Node;
 use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::{CancellationToken, DropGuard};

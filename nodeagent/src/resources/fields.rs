@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
-use balsa_proto::meta::Quantity;
+use balsa_base::flags::duration;
+use balsa_machinery::Quantity;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

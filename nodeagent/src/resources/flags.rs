@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use serde_json::json;
 
 use super::apply_field;

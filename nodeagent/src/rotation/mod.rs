@@ -7,7 +7,7 @@ mod save;
 
 use std::path::PathBuf;
 
-use balsa_proto::client::{Client, ClientConfig, Credential};
+use balsa_client::{Client, ClientConfig, Credential};
 use jiff::Timestamp;
 use tracing::{info, warn};
 
@@ -17,11 +17,11 @@ use crate::{blocking, limits};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Kubeconfig(#[from] balsa_proto::client::ConfigError),
+    Kubeconfig(#[from] balsa_client::ConfigError),
     #[error("the kubeconfig has no client certificate: give it one, or switch rotateCertificates off")]
     NoCertificate,
     #[error("send the signing request")]
-    Api(#[from] balsa_proto::client::Error),
+    Api(#[from] balsa_client::Error),
     #[error("make a key and a signing request")]
     Key(#[from] rcgen::Error),
     #[error("signing request {name} {outcome}")]

@@ -1,6 +1,6 @@
 //! Sends one CertificateSigningRequest and watches it until it is decided.
 
-use balsa_proto::client::{Client, Reflector, Scope};
+use balsa_client::{Client, Reflector, Scope};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::certificates::v1::{CertificateSigningRequest as Csr, CertificateSigningRequestSpec};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData};

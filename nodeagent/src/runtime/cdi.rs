@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use balsa_proto::cri::VersionResponse;
+use balsa_wire::cri::VersionResponse;
 use serde_json::Value;
 
 /// `info` is that of a verbose Status, where containerd shows its configuration.

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use balsa_proto::cri as api;
-use balsa_proto::cri::image_service_client::ImageServiceClient;
-use balsa_proto::cri::runtime_service_client::RuntimeServiceClient;
+use balsa_wire::cri as api;
+use balsa_wire::cri::image_service_client::ImageServiceClient;
+use balsa_wire::cri::runtime_service_client::RuntimeServiceClient;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use hyper_util::rt::TokioIo;

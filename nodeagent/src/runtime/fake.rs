@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use parking_lot::Mutex;

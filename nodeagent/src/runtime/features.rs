@@ -1,6 +1,6 @@
 //! The optional parts of CRI that a runtime has. A runtime drops fields that it does not know, so the agent asks first.
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 
 /// containerd before 2.0 reports nothing.
 #[derive(Debug, Clone, Default)]

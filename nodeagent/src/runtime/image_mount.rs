@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use balsa_proto::cri::FilesystemUsage;
+use balsa_wire::cri::FilesystemUsage;
 use tokio::process::Command;
 use tonic::Code;
 

@@ -34,7 +34,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use futures::stream::BoxStream;
 
 /// What a failed verb says, with the words of the runtime.

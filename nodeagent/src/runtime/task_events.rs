@@ -3,7 +3,7 @@
 //! containerd 1.6 has no CRI events, and 1.7 gives each one to only one of its readers.
 //! Not promised: that CRI's lists show the change already, because the CRI service learns of it at the same time.
 
-use balsa_proto::cri::{ContainerEventResponse, ContainerEventType as Kind};
+use balsa_wire::cri::{ContainerEventResponse, ContainerEventType as Kind};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use http::uri::PathAndQuery;

@@ -1,6 +1,6 @@
 //! `healthzPort`: `/healthz` in plain HTTP, for watchdogs on the machine.
 
-use balsa_proto::listener::{Connections, Limits};
+use balsa_base::listener::{Connections, Limits};
 use http::{Request, Response};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;

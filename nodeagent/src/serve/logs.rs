@@ -109,7 +109,7 @@ async fn read(
 
 async fn runs(context: &Context, source: &Source) -> bool {
     let status = context.runtime.container_status(&source.container_id).await;
-    status.is_ok_and(|status| status.state() == balsa_proto::cri::ContainerState::ContainerRunning)
+    status.is_ok_and(|status| status.state() == balsa_wire::cri::ContainerState::ContainerRunning)
 }
 
 /// From raw lines to what is shown.

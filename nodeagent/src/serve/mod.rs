@@ -25,8 +25,8 @@ pub mod tls;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use balsa_proto::client_cert::log_failed_handshake;
-use balsa_proto::listener::{Accepted, Connections, Limits};
+use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::listener::{Accepted, Connections, Limits};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use tokio::net::TcpListener;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::cri::ContainerState;
+use balsa_wire::cri::ContainerState;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;
@@ -157,7 +157,7 @@ fn compress(path: &Path) -> std::io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::cri::{ContainerConfig, PodSandboxConfig};
+    use balsa_wire::cri::{ContainerConfig, PodSandboxConfig};
 
     use super::*;
     use crate::runtime::fake::Fake;

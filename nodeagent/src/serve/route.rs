@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::cri as api;
+use balsa_client::ObjectKey;
+use balsa_wire::cri as api;
 use bytes::Bytes;
 use futures::StreamExt;
 use http::{Method, Request, Response, StatusCode};

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::client_cert::Authority;
-use balsa_proto::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::client_cert::Authority;
+use balsa_base::reloading_cert::{CertError, ReloadingCert};
 use rcgen::{CertificateParams, DnType, KeyPair, SanType};
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::cri;
+use balsa_wire::cri;
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 
 use super::{Error, Mounted, Reason, Volumes, sub_path};

@@ -3,7 +3,7 @@
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
-use balsa_proto::quota::Side;
+use balsa_machinery::quota::Side;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Pod};
 use nix::mount::{MsFlags, mount};
 
@@ -56,7 +56,7 @@ fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Re
         std::fs::rename(&draft, path).map_err(io("create", path))?;
     }
     let limit = source.size_limit.as_ref();
-    let limit = limit.and_then(|raw| balsa_proto::meta::Quantity::parse(&raw.0).ok()).map(|q| q.value());
+    let limit = limit.and_then(|raw| balsa_machinery::Quantity::parse(&raw.0).ok()).map(|q| q.value());
     match source.medium.as_deref() {
         None | Some("") => {}
         Some("Memory") => mounts::tmpfs(path, limit).map_err(io("mount tmpfs at", path))?,

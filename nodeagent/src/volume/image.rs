@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::cri;
+use balsa_wire::cri;
 use k8s_openapi::api::core::v1::{Container, Pod};
 
 use super::{Reason, Volumes, bind, entries, io, mounts, sub_path};

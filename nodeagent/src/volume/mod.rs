@@ -69,7 +69,7 @@ pub enum Reason {
     #[error(transparent)]
     SubPath(#[from] sub_path::Error),
     #[error(transparent)]
-    Api(#[from] balsa_proto::client::Error),
+    Api(#[from] balsa_client::Error),
     #[error("volume type {0} is not supported by this node agent")]
     Unsupported(String),
     #[error("{0}")]

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use balsa_proto::meta::names;
+use balsa_machinery::names;
 
 use crate::machine::{ClusterSettings, Record, leaves};
 

@@ -1,7 +1,7 @@
 //! The objects that let a new machine in: RBAC for the service and for stock kubelets, and kubeadm's `cluster-info`.
 
 use anyhow::{Context, Result};
-use balsa_proto::client::{Client, ObjectRef, Patch, Resource};
+use balsa_client::{Client, ObjectRef, Patch, Resource};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use k8s_openapi::api::core::v1::ConfigMap;

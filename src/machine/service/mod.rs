@@ -18,7 +18,7 @@ use balsa_apiserver::error::ApiError;
 use balsa_apiserver::http::body::{self, Answer};
 use balsa_apiserver::http::extension::{Call, Extension};
 use balsa_apiserver::request::User;
-use balsa_proto::client::{self, Client, ClientConfig};
+use balsa_client::{self as client, Client, ClientConfig};
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

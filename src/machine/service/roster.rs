@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::client::Event;
+use balsa_client::Event;
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use crate::machine::{Record, View, records};

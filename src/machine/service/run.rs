@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_proto::client::{Reflector, Scope};
+use balsa_client::{Reflector, Scope};
 use k8s_openapi::api::core::v1::ConfigMap;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

@@ -4,7 +4,7 @@ use std::any::TypeId;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 
-use balsa_proto::flags::complaints;
+use balsa_base::flags::complaints;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::Value;
 

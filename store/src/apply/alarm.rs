@@ -3,8 +3,8 @@
 //! Source: etcd v3.6 `server/etcdserver/apply/backend.go`: the answer names the alarm that was raised, now or before, or that
 //! was taken back; an alarm of no kind cannot be raised. Nor can one of an unknown kind, at which stock etcd panics.
 
-use balsa_proto::etcd::etcdserverpb::alarm_request::AlarmAction;
-use balsa_proto::etcd::etcdserverpb::{AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
+use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
+use balsa_wire::etcd::etcdserverpb::{AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
 
 use super::command::Core;
 use crate::backend::Column;

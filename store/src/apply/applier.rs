@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use balsa_proto::store::CommandBatch;
-use balsa_proto::store::command::Op;
+use balsa_wire::store::CommandBatch;
+use balsa_wire::store::command::Op;
 use bytes::Bytes;
 
 use super::command::{self, Core, Reply};

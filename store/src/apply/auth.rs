@@ -1,7 +1,7 @@
 //! Users, roles and the switch: one change of the auth state, its records, and the tokens that it ends.
 
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{AuthChanged, IssueToken};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{AuthChanged, IssueToken};
 
 use super::command::Core;
 use crate::auth::record;

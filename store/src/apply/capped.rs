@@ -8,9 +8,9 @@
 //! Reads, deletes and compactions go on under NOSPACE: they are the way out. Source: etcd v3.6
 //! `server/etcdserver/apply`, `server/storage/quota.go`.
 
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::{AlarmType, PutRequest, RequestOp, TxnRequest};
-use balsa_proto::store::command::Op;
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::{AlarmType, PutRequest, RequestOp, TxnRequest};
+use balsa_wire::store::command::Op;
 
 use crate::error::Error;
 use crate::mvcc::alarms::Alarms;
@@ -71,7 +71,7 @@ fn branch(ops: &[RequestOp]) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::etcd::etcdserverpb::{AlarmMember, DeleteRangeRequest, LeaseGrantRequest};
+    use balsa_wire::etcd::etcdserverpb::{AlarmMember, DeleteRangeRequest, LeaseGrantRequest};
 
     use super::*;
 

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use balsa_wire::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use bytes::Bytes;
 
 use crate::error::Error;

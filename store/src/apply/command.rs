@@ -1,7 +1,7 @@
 //! From a command to the file that does it.
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::store::{AuthChanged, Command, MemberRecord, command::Op};
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::store::{AuthChanged, Command, MemberRecord, command::Op};
 
 use super::applier::ApplyOptions;
 use super::{

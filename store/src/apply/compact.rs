@@ -1,6 +1,6 @@
 //! Compact: reads below the revision fail from now on; the removal follows in the background.
 
-use balsa_proto::etcd::etcdserverpb::{CompactionRequest, CompactionResponse};
+use balsa_wire::etcd::etcdserverpb::{CompactionRequest, CompactionResponse};
 
 use super::command::Core;
 use crate::backend::Column;

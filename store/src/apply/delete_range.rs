@@ -1,6 +1,6 @@
 //! DeleteRange: a tombstone for every live key of a range, in one revision. No key, no revision.
 
-use balsa_proto::etcd::etcdserverpb::{DeleteRangeRequest, DeleteRangeResponse};
+use balsa_wire::etcd::etcdserverpb::{DeleteRangeRequest, DeleteRangeResponse};
 
 use super::command::Core;
 use crate::mvcc::KeyRange;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use balsa_proto::etcd::authpb::Permission;
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::store::{Command, CommandBatch, MemberAdd, MemberAttributes, MemberRecord, command::Op};
+use balsa_wire::etcd::authpb::Permission;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::store::{Command, CommandBatch, MemberAdd, MemberAttributes, MemberRecord, command::Op};
 use bytes::Bytes;
 use prost::Message;
 

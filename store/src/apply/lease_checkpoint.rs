@@ -1,6 +1,6 @@
 //! LeaseCheckpoint: what the leader says is left of long leases, so that a new leader does not start them over.
 
-use balsa_proto::etcd::etcdserverpb::LeaseCheckpointRequest;
+use balsa_wire::etcd::etcdserverpb::LeaseCheckpointRequest;
 
 use super::command::{Core, Reply};
 use crate::backend::Column;

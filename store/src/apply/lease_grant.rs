@@ -4,7 +4,7 @@
 //! command goes into the log ([`decide`]), so that members with other flags store the same. Entries of level 0 may be of a leader that
 //! did not, and are applied as its program applied them: each member by its own flag, which must be the same everywhere.
 
-use balsa_proto::etcd::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse};
+use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse};
 
 use super::command::Core;
 use crate::backend::Column;

@@ -1,6 +1,6 @@
 //! LeaseRevoke: the lease goes and its keys with it, in key order and in one revision.
 
-use balsa_proto::etcd::etcdserverpb::{LeaseRevokeRequest, LeaseRevokeResponse};
+use balsa_wire::etcd::etcdserverpb::{LeaseRevokeRequest, LeaseRevokeResponse};
 
 use super::command::Core;
 use crate::backend::Column;

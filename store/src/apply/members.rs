@@ -2,7 +2,7 @@
 //!
 //! Each writes down what differs afterwards, and answers with all members.
 
-use balsa_proto::store::{MemberAdd, MemberAttributes, MemberRecord, MemberUpdate};
+use balsa_wire::store::{MemberAdd, MemberAttributes, MemberRecord, MemberUpdate};
 use prost::Message;
 
 use super::command::{Core, Reply};

@@ -1,7 +1,7 @@
 //! Put: a new version of one key.
 
-use balsa_proto::etcd::etcdserverpb::{PutRequest, PutResponse};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb::{PutRequest, PutResponse};
+use balsa_wire::etcd::mvccpb::KeyValue;
 
 use super::command::Core;
 use crate::error::Error;

@@ -3,9 +3,9 @@
 //! Three passes: choose the path (on the state before), check every operation on it, then execute. Only the first two
 //! can fail on the client's account, so a transaction is never half done.
 
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::response_op::Response;
-use balsa_proto::etcd::etcdserverpb::{RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse};
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::response_op::Response;
+use balsa_wire::etcd::etcdserverpb::{RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse};
 
 use super::command::Core;
 use super::{delete_range, put};

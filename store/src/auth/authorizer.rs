@@ -10,7 +10,7 @@ use crate::context::MemberContext;
 use crate::error::Error;
 use crate::lease::Lessor;
 use crate::net::credentials::Credentials;
-use balsa_proto::store::command::Op;
+use balsa_wire::store::command::Op;
 
 /// Cheap to clone.
 #[derive(Clone)]

@@ -1,7 +1,7 @@
 //! In whose name a command runs.
 
-use balsa_proto::store::Command;
-use balsa_proto::store::command::Op;
+use balsa_wire::store::Command;
+use balsa_wire::store::command::Op;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {

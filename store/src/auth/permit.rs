@@ -10,9 +10,9 @@
 //!
 //! Both branches of a transaction count, at every depth: which one is taken must not be told by a refusal.
 
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
-use balsa_proto::store::command::Op;
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use balsa_wire::store::command::Op;
 use bytes::Bytes;
 
 use super::{AuthState, Caller};

@@ -1,8 +1,8 @@
 //! What a permission covers.
 
-use balsa_proto::etcd::authpb::Permission;
-use balsa_proto::etcd::authpb::permission::Type;
-use balsa_proto::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::authpb::Permission;
+use balsa_wire::etcd::authpb::permission::Type;
+use balsa_wire::etcd::etcdserverpb as pb;
 
 use super::*;
 use crate::lease::Terms;

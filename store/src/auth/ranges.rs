@@ -1,6 +1,6 @@
 //! A set of keys made of ranges, and whether it covers the keys of a request.
 
-use balsa_proto::etcd::authpb::Permission;
+use balsa_wire::etcd::authpb::Permission;
 use bytes::Bytes;
 
 use crate::mvcc::key_range::successor;

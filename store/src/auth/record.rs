@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::etcd::authpb;
+use balsa_wire::etcd::authpb;
 use bytes::Bytes;
 use prost::Message;
 

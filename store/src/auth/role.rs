@@ -1,7 +1,7 @@
 //! Changes of roles. Source of the rules: etcd v3.6 `server/auth/store.go`.
 
-use balsa_proto::etcd::authpb::Permission;
-use balsa_proto::etcd::etcdserverpb::{AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest};
+use balsa_wire::etcd::authpb::Permission;
+use balsa_wire::etcd::etcdserverpb::{AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest};
 use bytes::Bytes;
 
 use super::state::{AuthState, Role, Touched};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use balsa_proto::etcd::authpb::Permission;
-use balsa_proto::etcd::authpb::permission::Type;
+use balsa_wire::etcd::authpb::Permission;
+use balsa_wire::etcd::authpb::permission::Type;
 use bytes::Bytes;
 
 use super::ROOT;

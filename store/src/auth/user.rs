@@ -1,6 +1,6 @@
 //! Changes of users. Source of the rules: etcd v3.6 `server/auth/store.go`.
 
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::{
     AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
 };
 use base64::Engine;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::url::join;
 use super::{Config, PemFiles, TokenOptionsError, Url};
-use balsa_proto::tls_choice::TlsVersion;
+use balsa_base::tls_choice::TlsVersion;
 
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {

@@ -16,7 +16,7 @@ pub use token::{JwtOptions, TokenOptions, TokenOptionsError};
 pub use url::{Address, Url, join, parse_initial_cluster, parse_urls};
 
 use crate::limits;
-use balsa_proto::tls_choice::TlsChoice;
+use balsa_base::tls_choice::TlsChoice;
 
 /// Everything that [`crate::run`] needs to know.
 #[derive(Debug, Clone)]

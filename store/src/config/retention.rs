@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::ConfigError;
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 /// The history that auto compaction keeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jsonwebtoken::Algorithm;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 /// The parsed `--auth-token`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{CommandBatch, MemberAdd, MemberRecord};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{CommandBatch, MemberAdd, MemberRecord};
 use bytes::Bytes;
 use prost::Message;
 use tokio::sync::{mpsc, oneshot};

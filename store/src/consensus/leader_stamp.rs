@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use balsa_proto::store::CommandBatch;
-use balsa_proto::store::command::Op;
+use balsa_wire::store::CommandBatch;
+use balsa_wire::store::command::Op;
 use prost::Message;
 
 use super::types::EncodedBatch;

@@ -1,11 +1,11 @@
 //! The gRPC service that the other members call.
 
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::{
     HashKvRequest, HashKvResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 };
-use balsa_proto::store as pb;
-use balsa_proto::store::peer_server::Peer;
+use balsa_wire::store as pb;
+use balsa_wire::store::peer_server::Peer;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use openraft::Snapshot;

@@ -12,7 +12,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::store::peer_client::PeerClient;
+use balsa_wire::store::peer_client::PeerClient;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http::Uri;

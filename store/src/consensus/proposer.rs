@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::store::{Command, CommandBatch, ProposeRequest};
+use balsa_wire::store::{Command, CommandBatch, ProposeRequest};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use openraft::errors::{ClientWriteError, RaftError};

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{Command, CommandBatch};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{Command, CommandBatch};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;

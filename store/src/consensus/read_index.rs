@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::store::ReadIndexRequest;
+use balsa_wire::store::ReadIndexRequest;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::RaftError;
 use openraft::{ReadPolicy, ServerState};

@@ -1,7 +1,7 @@
 //! Replies to forwarded commands as protobuf, and back.
 
-use balsa_proto::store::command_reply::Reply as Wire;
-use balsa_proto::store::{CommandDone, CommandReply, MemberRecords, ProposeResponse};
+use balsa_wire::store::command_reply::Reply as Wire;
+use balsa_wire::store::{CommandDone, CommandReply, MemberRecords, ProposeResponse};
 
 use prost::Message;
 
@@ -68,8 +68,8 @@ fn reply_from(reply: CommandReply) -> Option<CommandResult> {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::etcd::etcdserverpb::DeleteRangeResponse;
-    use balsa_proto::etcd::mvccpb::KeyValue;
+    use balsa_wire::etcd::etcdserverpb::DeleteRangeResponse;
+    use balsa_wire::etcd::mvccpb::KeyValue;
 
     use super::*;
 

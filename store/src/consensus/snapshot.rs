@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 
 /// The files that accompany a snapshot's metadata through raft. `None` refers to this member's own state.
 #[derive(Debug, Clone)]

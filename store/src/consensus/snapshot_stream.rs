@@ -9,9 +9,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use balsa_proto::blocking::in_place;
-use balsa_proto::store::snapshot_part::Part;
-use balsa_proto::store::{SnapshotChunk, SnapshotHeader, SnapshotPart, SnapshotTrailer};
+use balsa_base::blocking::in_place;
+use balsa_wire::store::snapshot_part::Part;
+use balsa_wire::store::{SnapshotChunk, SnapshotHeader, SnapshotPart, SnapshotTrailer};
 use futures::Stream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

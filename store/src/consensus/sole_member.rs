@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{CommandBatch, MemberRecord};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{CommandBatch, MemberRecord};
 use openraft::RaftLogReader;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use prost::Message;

@@ -1,6 +1,6 @@
 //! Raft's messages as protobuf, and back.
 
-use balsa_proto::store as pb;
+use balsa_wire::store as pb;
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest,
     VoteResponse,

@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use balsa_proto::flags::complaints::first_part;
+use balsa_base::flags::complaints::first_part;
 use clap::{Arg, Args as _, Command, FromArgMatches};
 use serde_json::{Map, Value};
 

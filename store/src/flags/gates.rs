@@ -1,7 +1,7 @@
 //! `--feature-gates Name=true,…`: what each of etcd's gates would switch, and whether there is something to switch here.
 
-pub use balsa_proto::flags::gates::is_on;
-use balsa_proto::flags::gates::{self, Gate, gate};
+pub use balsa_base::flags::gates::is_on;
+use balsa_base::flags::gates::{self, Gate, gate};
 
 pub const COMPACT_HASH_CHECK: &str = "CompactHashCheck";
 pub const INITIAL_CORRUPT_CHECK: &str = "InitialCorruptCheck";

@@ -2,7 +2,7 @@
 //!
 //! A value that asks for what happens anyway is taken: a manifest that spells out etcd's defaults starts ours.
 
-use balsa_proto::flags::refused::{self, Refusal, no};
+use balsa_base::flags::refused::{self, Refusal, no};
 use clap::ArgMatches;
 
 use super::environment;

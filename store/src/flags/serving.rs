@@ -6,7 +6,7 @@ use clap::ArgAction;
 
 use crate::config::{ConfigError, Serving, parse_urls};
 use crate::limits;
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct ServingFlags {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::ArgAction;
 
 use crate::config::PemFiles;
-use balsa_proto::tls_choice::{TlsChoice, TlsVersion};
+use balsa_base::tls_choice::{TlsChoice, TlsVersion};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct TlsFlags {

@@ -5,7 +5,7 @@ use http_body_util::BodyExt;
 use prost::Message;
 
 use super::*;
-use balsa_proto::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb as pb;
 
 fn input(method: &str) -> MessageDescriptor {
     schema::method(method).expect("a method").input()

@@ -6,7 +6,7 @@ use prost_reflect::{DescriptorPool, MethodDescriptor};
 
 /// Built at the first JSON request, so a member without any does not hold it in memory.
 static POOL: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(balsa_proto::DESCRIPTORS).expect("the build wrote them"));
+    LazyLock::new(|| DescriptorPool::decode(balsa_wire::DESCRIPTORS).expect("the build wrote them"));
 
 /// `name` is `package.Service/Method`.
 pub fn method(name: &str) -> Option<MethodDescriptor> {

@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
-use balsa_proto::etcd::etcdserverpb::RangeResponse;
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb::RangeResponse;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -106,7 +106,7 @@ impl Formatter for HtmlSafe {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::etcd::etcdserverpb::ResponseHeader;
+    use balsa_wire::etcd::etcdserverpb::ResponseHeader;
     use proptest::collection::vec;
     use proptest::prelude::*;
 

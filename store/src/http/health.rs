@@ -1,6 +1,6 @@
 //! `/health`, `/livez` and `/readyz`: can this member serve reads? Source: etcd v3.6 `etcdhttp/health.go`.
 
-use balsa_proto::etcd::etcdserverpb::AlarmType;
+use balsa_wire::etcd::etcdserverpb::AlarmType;
 use http::{Response, StatusCode};
 use tonic::body::Body;
 

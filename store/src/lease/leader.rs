@@ -2,7 +2,7 @@
 //!
 //! The leader asks a majority whether it still leads before it answers: a deposed leader must not renew a lease (etcd #15247).
 
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::{
     LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 

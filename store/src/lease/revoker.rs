@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::LeaseRevokeRequest;
-use balsa_proto::store::command::Op;
+use balsa_wire::etcd::etcdserverpb::LeaseRevokeRequest;
+use balsa_wire::store::command::Op;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 

@@ -12,8 +12,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::CompactionRequest;
-use balsa_proto::store::command::Op;
+use balsa_wire::etcd::etcdserverpb::CompactionRequest;
+use balsa_wire::store::command::Op;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -12,9 +12,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::alarm_request::AlarmAction;
-use balsa_proto::etcd::etcdserverpb::{AlarmRequest, AlarmType, HashKvRequest};
-use balsa_proto::store::command::Op;
+use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
+use balsa_wire::etcd::etcdserverpb::{AlarmRequest, AlarmType, HashKvRequest};
+use balsa_wire::store::command::Op;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::Caller;

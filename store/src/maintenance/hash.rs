@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use balsa_proto::etcd::etcdserverpb::{HashKvResponse, ResponseHeader};
+use balsa_wire::etcd::etcdserverpb::{HashKvResponse, ResponseHeader};
 
 use crate::context::MemberContext;
 use crate::error::Error;

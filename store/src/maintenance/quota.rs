@@ -7,9 +7,9 @@
 
 use std::sync::Arc;
 
-use balsa_proto::etcd::etcdserverpb::alarm_request::AlarmAction;
-use balsa_proto::etcd::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType};
-use balsa_proto::store::command::Op;
+use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
+use balsa_wire::etcd::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType};
+use balsa_wire::store::command::Op;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

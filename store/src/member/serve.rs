@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use balsa_proto::store::MemberAttributes;
-use balsa_proto::store::peer_server::PeerServer;
+use balsa_wire::store::MemberAttributes;
+use balsa_wire::store::peer_server::PeerServer;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::store::MemberRecord;
+use balsa_wire::store::MemberRecord;
 use serde::{Deserialize, Serialize};
 
 use super::{peer_page, witness};

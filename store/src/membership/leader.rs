@@ -3,9 +3,9 @@
 //! With `--strict-reconfig-check` a change is refused that could cost the cluster its majority. Source: etcd v3.6
 //! `etcdserver/server.go` and `membership/cluster.go`.
 
-use balsa_proto::store::change_members_request::Change as Wire;
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{
+use balsa_wire::store::change_members_request::Change as Wire;
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{
     ChangeMembersRequest, MemberAdd, MemberPromote, MemberRecord, MemberRemove, MemberUpdate,
 };
 

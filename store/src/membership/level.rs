@@ -49,7 +49,7 @@ pub fn common(table: &MemberTable) -> u32 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use balsa_proto::store::MemberRecord;
+    use balsa_wire::store::MemberRecord;
 
     use super::*;
 

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 
 const FILE: &str = "hold-level";
 

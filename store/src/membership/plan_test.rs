@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::store::MemberRecord;
+use balsa_wire::store::MemberRecord;
 
 use super::*;
 use crate::membership::witness;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::store::MemberRecord;
+use balsa_wire::store::MemberRecord;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 

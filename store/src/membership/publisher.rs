@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{MemberAttributes, MemberUpdate};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{MemberAttributes, MemberUpdate};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
@@ -96,7 +96,7 @@ fn must_repeat(table: &MemberTable, own: &MemberAttributes) -> bool {
 mod tests {
     use std::collections::BTreeSet;
 
-    use balsa_proto::store::MemberRecord;
+    use balsa_wire::store::MemberRecord;
 
     use super::*;
 

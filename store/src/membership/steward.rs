@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::store::ReadIndexRequest;
+use balsa_wire::store::ReadIndexRequest;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::MissedTickBehavior;

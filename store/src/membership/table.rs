@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use balsa_proto::store::{MemberAttributes, MemberRecord};
+use balsa_wire::store::{MemberAttributes, MemberRecord};
 
 use super::witness;
 use crate::error::Error;

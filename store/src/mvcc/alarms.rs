@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::etcd::etcdserverpb::{AlarmMember, AlarmType};
+use balsa_wire::etcd::etcdserverpb::{AlarmMember, AlarmType};
 use prost::Message;
 
 use super::read::corrupt;

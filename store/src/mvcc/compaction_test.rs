@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::AtomicUsize;
 
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
 };
-use balsa_proto::store::{Command, CommandBatch, command::Op};
+use balsa_wire::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 use proptest::prelude::*;
 

@@ -4,10 +4,10 @@
 
 use std::cmp::Ordering;
 
-use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::{Compare, RequestOp, TxnRequest};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::{Compare, RequestOp, TxnRequest};
+use balsa_wire::etcd::mvccpb::KeyValue;
 
 use super::KeyRange;
 use super::read::{ReadError, Reader};

@@ -3,7 +3,7 @@
 //! The key is `main` (8 bytes), `_` and `sub` (8 bytes), big endian, with `t` behind a delete. The value is an `mvccpb.KeyValue`;
 //! that of a delete has only its key. Source: etcd v3.6 `server/storage/mvcc/revision.go`.
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use balsa_proto::store::MemberRecord;
+use balsa_wire::store::MemberRecord;
 use prost::Message;
 
 use super::read::corrupt;

@@ -36,8 +36,8 @@ pub mod write;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use balsa_proto::etcd::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse};
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::BytesMut;
 use prost::Message;
 

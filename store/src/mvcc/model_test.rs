@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::store::{Command, CommandBatch, command::Op};
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 use proptest::prelude::*;
 

@@ -10,9 +10,9 @@
 //!
 //! Source: etcd v3.6 `server/etcdserver/txn/txn.go`.
 
-use balsa_proto::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
-use balsa_proto::etcd::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::KeyRange;

@@ -6,8 +6,8 @@
 
 use std::ops::ControlFlow;
 
-use balsa_proto::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
-use balsa_proto::etcd::etcdserverpb::{RangeRequest, ResponseHeader};
+use balsa_wire::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, ResponseHeader};
 use bytes::BytesMut;
 use prost::encoding::{WireType, uint64};
 
@@ -163,7 +163,7 @@ impl Small {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::etcd::mvccpb::KeyValue;
+    use balsa_wire::etcd::mvccpb::KeyValue;
     use bytes::Bytes;
 
     use super::*;

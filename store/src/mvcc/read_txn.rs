@@ -1,8 +1,8 @@
 //! A transaction that only reads needs no log entry: any published version answers it.
 
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::response_op::Response;
-use balsa_proto::etcd::etcdserverpb::{ResponseOp, TxnRequest, TxnResponse};
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::response_op::Response;
+use balsa_wire::etcd::etcdserverpb::{ResponseOp, TxnRequest, TxnResponse};
 
 use super::compare::{Path, branch};
 use super::range::header;

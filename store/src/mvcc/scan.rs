@@ -3,7 +3,7 @@
 //! Between two pieces nothing is held, so that a slow reader keeps no file of the backend alive. A compaction past the
 //! revision may come between; the next piece then fails with `Compacted`, as a page of a paginated list would.
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::key_range::{KeyRange, successor};

@@ -4,8 +4,8 @@
 //! `\0` in a key is the zero byte and `""` is the empty key. A transaction is clauses with `;` between them; the
 //! operation `txn { … }` nests one in another.
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::store::{Command, CommandBatch, command::Op};
+use balsa_wire::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 
 use crate::apply::{AppliedPosition, Applier, ApplyOptions, Reply};

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
 use super::codec::{self, Kind, Meta, Record};

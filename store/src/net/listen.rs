@@ -13,8 +13,8 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::client_cert::log_failed_handshake;
-use balsa_proto::listener::{Connections, Limits, retry_accept};
+use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::listener::{Connections, Limits, retry_accept};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};

@@ -2,10 +2,10 @@
 //!
 //! A password is hashed, or compared with a hash, on a thread that may block, and only the hash goes on from here.
 
-use balsa_proto::etcd::authpb::Permission;
-use balsa_proto::etcd::authpb::permission::Type;
-use balsa_proto::etcd::etcdserverpb::auth_server::Auth;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::authpb::Permission;
+use balsa_wire::etcd::authpb::permission::Type;
+use balsa_wire::etcd::etcdserverpb::auth_server::Auth;
+use balsa_wire::etcd::etcdserverpb::{
     AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse, AuthRoleAddRequest,
     AuthRoleAddResponse, AuthRoleDeleteRequest, AuthRoleDeleteResponse, AuthRoleGetRequest,
     AuthRoleGetResponse, AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse,
@@ -17,8 +17,8 @@ use balsa_proto::etcd::etcdserverpb::{
     AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, AuthenticateRequest, AuthenticateResponse,
     ResponseHeader,
 };
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{AuthChanged, IssueToken};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{AuthChanged, IssueToken};
 use bytes::Bytes;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};

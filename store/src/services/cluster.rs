@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::cluster_server::Cluster;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::cluster_server::Cluster;
+use balsa_wire::etcd::etcdserverpb::{
     Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
     MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest,
     MemberUpdateResponse, ResponseHeader,
 };
-use balsa_proto::store::MemberRecord;
+use balsa_wire::store::MemberRecord;
 use tonic::{Request, Response, Status};
 
 use super::Shared;

@@ -1,11 +1,11 @@
 //! `v3electionpb.Election`: the candidate with the oldest key below `name/` leads, and that key's value is its proclamation.
 
-use balsa_proto::etcd::etcdserverpb::range_request::SortOrder;
-use balsa_proto::etcd::etcdserverpb::{ResponseHeader, TxnRequest, WatchResponse};
-use balsa_proto::etcd::mvccpb::KeyValue;
-use balsa_proto::etcd::mvccpb::event::EventType;
-use balsa_proto::etcd::v3electionpb::election_server::Election;
-use balsa_proto::etcd::v3electionpb::{
+use balsa_wire::etcd::etcdserverpb::range_request::SortOrder;
+use balsa_wire::etcd::etcdserverpb::{ResponseHeader, TxnRequest, WatchResponse};
+use balsa_wire::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::event::EventType;
+use balsa_wire::etcd::v3electionpb::election_server::Election;
+use balsa_wire::etcd::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
     ProclaimResponse, ResignRequest, ResignResponse,
 };

@@ -1,8 +1,8 @@
 //! `grpc.health.v1.Health`: the server as a whole serves from the moment its port answers until it stops.
 
-use balsa_proto::health::health_check_response::ServingStatus;
-use balsa_proto::health::health_server::Health;
-use balsa_proto::health::{HealthCheckRequest, HealthCheckResponse};
+use balsa_wire::health::health_check_response::ServingStatus;
+use balsa_wire::health::health_server::Health;
+use balsa_wire::health::{HealthCheckRequest, HealthCheckResponse};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use tokio_util::sync::CancellationToken;

@@ -1,7 +1,7 @@
 //! `balsa.store.v1.History`: what our store tells beyond etcd's API.
 
-use balsa_proto::store::history_server::History;
-use balsa_proto::store::{CommitTimesRequest, CommitTimesResponse};
+use balsa_wire::store::history_server::History;
+use balsa_wire::store::{CommitTimesRequest, CommitTimesResponse};
 use tonic::{Request, Response, Status};
 
 use super::Shared;

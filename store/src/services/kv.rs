@@ -2,13 +2,13 @@
 
 use std::time::Instant;
 
-use balsa_proto::etcd::etcdserverpb::kv_server::Kv;
-use balsa_proto::etcd::etcdserverpb::request_op::Request as OpRequest;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::kv_server::Kv;
+use balsa_wire::etcd::etcdserverpb::request_op::Request as OpRequest;
+use balsa_wire::etcd::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
     RangeRequest, RangeResponse, RangeStreamResponse, ResponseHeader, TxnRequest, TxnResponse,
 };
-use balsa_proto::store::command::Op;
+use balsa_wire::store::command::Op;
 use bytes::BytesMut;
 use futures::stream::BoxStream;
 use prost::Message;

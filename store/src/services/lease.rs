@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::lease_server::Lease;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::lease_server::Lease;
+use balsa_wire::etcd::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest,
     LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 };
-use balsa_proto::store::command::Op;
+use balsa_wire::store::command::Op;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;

@@ -3,10 +3,10 @@
 //! It is not a mutex by itself: a slow holder may act after its lease has ended. Guard what the lock protects with a compare on
 //! the key that `Lock` returned.
 
-use balsa_proto::etcd::etcdserverpb::range_request::SortOrder;
-use balsa_proto::etcd::etcdserverpb::{ResponseHeader, TxnRequest};
-use balsa_proto::etcd::v3lockpb::lock_server::Lock;
-use balsa_proto::etcd::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
+use balsa_wire::etcd::etcdserverpb::range_request::SortOrder;
+use balsa_wire::etcd::etcdserverpb::{ResponseHeader, TxnRequest};
+use balsa_wire::etcd::v3lockpb::lock_server::Lock;
+use balsa_wire::etcd::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use bytes::Bytes;
 use tonic::{Request, Response, Status};
 

@@ -3,18 +3,18 @@
 //! Everything is done through this member's own services in the client's name, so that access control, limits and
 //! leases count as they do for a client that does the same by itself. Source: etcd's `client/v3/concurrency`.
 
-use balsa_proto::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use balsa_proto::etcd::etcdserverpb::kv_server::Kv;
-use balsa_proto::etcd::etcdserverpb::lease_server::Lease;
-use balsa_proto::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
-use balsa_proto::etcd::etcdserverpb::request_op::Request as OpRequest;
-use balsa_proto::etcd::etcdserverpb::response_op::Response as OpResponse;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use balsa_wire::etcd::etcdserverpb::kv_server::Kv;
+use balsa_wire::etcd::etcdserverpb::lease_server::Lease;
+use balsa_wire::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
+use balsa_wire::etcd::etcdserverpb::request_op::Request as OpRequest;
+use balsa_wire::etcd::etcdserverpb::response_op::Response as OpResponse;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{
     Compare, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, RangeResponse, RequestOp,
     ResponseHeader, ResponseOp, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest, WatchResponse,
 };
-use balsa_proto::etcd::mvccpb::event::EventType;
+use balsa_wire::etcd::mvccpb::event::EventType;
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Status};
@@ -199,7 +199,7 @@ pub fn one(key: Bytes) -> RangeRequest {
 }
 
 /// The keys that the operation at `index` found.
-pub fn found(response: &TxnResponse, index: usize) -> &[balsa_proto::etcd::mvccpb::KeyValue] {
+pub fn found(response: &TxnResponse, index: usize) -> &[balsa_wire::etcd::mvccpb::KeyValue] {
     match response.responses.get(index) {
         Some(ResponseOp { response: Some(OpResponse::ResponseRange(range)) }) => &range.kvs,
         _ => &[],

@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use balsa_proto::etcd::etcdserverpb::alarm_request::AlarmAction;
-use balsa_proto::etcd::etcdserverpb::downgrade_request::DowngradeAction;
-use balsa_proto::etcd::etcdserverpb::maintenance_server::Maintenance;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
+use balsa_wire::etcd::etcdserverpb::downgrade_request::DowngradeAction;
+use balsa_wire::etcd::etcdserverpb::maintenance_server::Maintenance;
+use balsa_wire::etcd::etcdserverpb::{
     AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeRequest, DowngradeResponse,
     HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse,
     SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
 };
-use balsa_proto::store::command::Op;
+use balsa_wire::store::command::Op;
 use futures::stream::BoxStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};

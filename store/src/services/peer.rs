@@ -1,9 +1,9 @@
 //! The part of `balsa.store.v1.Peer` that is not about the log: hashes, leases and changes of the membership.
 
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::{
     HashKvResponse, LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
-use balsa_proto::store::{ChangeMembersRequest, MemberRecords};
+use balsa_wire::store::{ChangeMembersRequest, MemberRecords};
 use tonic::Status;
 
 use super::Shared;

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use balsa_proto::etcd::etcdserverpb::RangeRequest;
+use balsa_wire::etcd::etcdserverpb::RangeRequest;
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, Request, Response};

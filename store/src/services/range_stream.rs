@@ -4,9 +4,9 @@
 //! `count` stand in the last chunk alone, so that a client that merges the chunks gets what `Range` would have answered.
 //! A client that reads slowly is waited for. Source: etcd v3.7 `server/etcdserver/v3_server.go`.
 
-use balsa_proto::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
-use balsa_proto::etcd::etcdserverpb::{RangeRequest, RangeResponse, RangeStreamResponse};
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::etcdserverpb::range_request::{SortOrder, SortTarget};
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse, RangeStreamResponse};
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 use futures::Stream;
 use tokio::sync::mpsc;

@@ -8,7 +8,7 @@
 use std::io::BufWriter;
 use std::time::Instant;
 
-use balsa_proto::etcd::etcdserverpb::SnapshotResponse;
+use balsa_wire::etcd::etcdserverpb::SnapshotResponse;
 use bytes::Bytes;
 use futures::Stream;
 use sha2::{Digest, Sha256};

@@ -3,9 +3,9 @@
 //! The connection drives each client stream: it takes requests and hands out responses. When the client does not read, the
 //! stream is not polled, and its watchers fall behind without delaying other streams.
 
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::watch_server::Watch;
-use balsa_proto::etcd::etcdserverpb::{WatchRequest, WatchResponse};
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::watch_server::Watch;
+use balsa_wire::etcd::etcdserverpb::{WatchRequest, WatchResponse};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;

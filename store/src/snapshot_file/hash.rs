@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 use prost::Message;
 

@@ -2,7 +2,7 @@
 //!
 //! Written in batches of bounded size. The old cluster's membership and raft log are left behind.
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use prost::Message;
 
 use super::reader::Bucket;

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use balsa_proto::store::MemberRecord;
+use balsa_wire::store::MemberRecord;
 use prost::Message;
 
 use super::import::{self, Imported, KeyFilter};

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::path::Path;
 
-use balsa_proto::etcd::mvccpb::KeyValue;
+use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 use prost::Message;
 

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use balsa_proto::etcd::mvccpb::{self, KeyValue, event::EventType};
+use balsa_wire::etcd::mvccpb::{self, KeyValue, event::EventType};
 
 use crate::limits::SHARED_PREVIOUS_BYTES;
 use crate::mvcc::codec::Kind;
@@ -117,8 +117,8 @@ impl Event {
 mod tests {
     use std::sync::Arc;
 
-    use balsa_proto::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest};
-    use balsa_proto::store::{Command, CommandBatch, command::Op};
+    use balsa_wire::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest};
+    use balsa_wire::store::{Command, CommandBatch, command::Op};
     use bytes::Bytes;
 
     use super::*;

@@ -1,6 +1,6 @@
 //! Splits one response into several that each stay below a size, for watchers that asked for it.
 
-use balsa_proto::etcd::etcdserverpb::WatchResponse;
+use balsa_wire::etcd::etcdserverpb::WatchResponse;
 use prost::Message;
 
 /// All but the last carry `fragment`. A single event is never split, however large.
@@ -34,7 +34,7 @@ fn framed_len(event_bytes: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use balsa_proto::etcd::mvccpb::{Event, KeyValue};
+    use balsa_wire::etcd::mvccpb::{Event, KeyValue};
 
     use super::*;
 

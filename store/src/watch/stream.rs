@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::watch_create_request::FilterType;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use balsa_wire::etcd::etcdserverpb::watch_create_request::FilterType;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use rand::RngExt;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::mvccpb::KeyValue;
-use balsa_proto::store::{Command, CommandBatch, command::Op};
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::mvccpb::KeyValue;
+use balsa_wire::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 
 use super::{StreamOptions, WatchHub, WatchStream};

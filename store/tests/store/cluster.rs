@@ -10,11 +10,11 @@ mod tls;
 use std::time::{Duration, Instant};
 
 use crate::harness::{self, Cluster, eventually};
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_store::limits::MAX_PEER_MESSAGE_BYTES;
+use balsa_wire::etcd::etcdserverpb::{
     DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberListRequest, PutRequest,
     StatusRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
 };
-use balsa_store::limits::MAX_PEER_MESSAGE_BYTES;
 use futures::StreamExt;
 
 #[test]

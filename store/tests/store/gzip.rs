@@ -1,7 +1,7 @@
 //! Clients may compress their requests. The limit on a request holds for what it inflates to.
 
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{
     LeaseGrantRequest, MemberListRequest, PutRequest, RangeRequest, StatusRequest, WatchCreateRequest,
     WatchRequest,
 };

@@ -7,17 +7,17 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use self::link::Link;
-use balsa_proto::etcd::etcdserverpb::auth_client::AuthClient;
-use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_proto::etcd::etcdserverpb::{MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest};
 use balsa_store::Config;
 use balsa_store::backend::{Backend, Column, RocksBackend, View, WriteBatch};
 use balsa_store::config::{Access, Url};
 use balsa_store::overview::{self, Overview};
+use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb::{MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
@@ -286,7 +286,7 @@ impl Cluster {
             loop {
                 for member in &running {
                     let status = self.maintenance(*member).status(StatusRequest {}).await;
-                    let leads = |status: &balsa_proto::etcd::etcdserverpb::StatusResponse| {
+                    let leads = |status: &balsa_wire::etcd::etcdserverpb::StatusResponse| {
                         status.leader != 0 && status.leader == status.header.as_ref().unwrap().member_id
                     };
                     if status.is_ok_and(|status| leads(status.get_ref())) {
@@ -336,7 +336,7 @@ impl Cluster {
     pub async fn get(&self, member: usize, key: &str, serializable: bool) -> Result<Option<String>, Status> {
         let request = RangeRequest { key: key.to_owned().into(), serializable, ..Default::default() };
         let response = self.kv(member).range(request).await?.into_inner();
-        let value = |kv: &balsa_proto::etcd::mvccpb::KeyValue| String::from_utf8(kv.value.to_vec()).unwrap();
+        let value = |kv: &balsa_wire::etcd::mvccpb::KeyValue| String::from_utf8(kv.value.to_vec()).unwrap();
         Ok(response.kvs.first().map(value))
     }
 

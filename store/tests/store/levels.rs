@@ -5,19 +5,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::{
-    LeaseGrantRequest, LeaseTimeToLiveRequest, MoveLeaderRequest, PutRequest,
-};
-use balsa_proto::store::command::Op;
-use balsa_proto::store::peer_client::PeerClient;
-use balsa_proto::store::snapshot_part::Part;
-use balsa_proto::store::{CommandBatch, SnapshotHeader, SnapshotPart};
 use balsa_store::apply::{AppliedPosition, Applier, ApplyOptions, Reply};
 use balsa_store::auth::Caller;
 use balsa_store::backend::{Backend, Column, MemoryBackend, RocksBackend, WriteBatch};
 use balsa_store::consensus::peers::{CLUSTER_ID_KEY, TARGET_KEY};
 use balsa_store::membership::level::LEVEL;
 use balsa_store::membership::level_hold;
+use balsa_wire::etcd::etcdserverpb::{
+    LeaseGrantRequest, LeaseTimeToLiveRequest, MoveLeaderRequest, PutRequest,
+};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::peer_client::PeerClient;
+use balsa_wire::store::snapshot_part::Part;
+use balsa_wire::store::{CommandBatch, SnapshotHeader, SnapshotPart};
 use tonic::Request;
 use tonic::transport::Endpoint;
 

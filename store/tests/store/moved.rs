@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::{MemberAddRequest, MemberListRequest};
+use balsa_wire::etcd::etcdserverpb::{MemberAddRequest, MemberListRequest};
 
 use crate::harness::{Cluster, eventually, local_url};
 

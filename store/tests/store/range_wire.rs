@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use balsa_proto::etcd::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, ResponseHeader,
-};
-use balsa_proto::store::command::Op;
-use balsa_proto::store::{Command, CommandBatch};
 use balsa_store::apply::{AppliedPosition, Applier, ApplyOptions};
 use balsa_store::backend::RocksBackend;
 use balsa_store::mvcc::range_wire::is_plain;
+use balsa_wire::etcd::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, ResponseHeader,
+};
+use balsa_wire::store::command::Op;
+use balsa_wire::store::{Command, CommandBatch};
 use proptest::prelude::*;
 use prost::Message;
 

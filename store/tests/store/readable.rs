@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use balsa_proto::etcd::etcdserverpb::PutRequest;
+use balsa_wire::etcd::etcdserverpb::PutRequest;
 use expect_test::expect;
 
 use crate::harness::{Cluster, balsactl};

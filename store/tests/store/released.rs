@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use balsa_proto::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb as pb;
 use tonic::{Request, Status};
 
 use crate::harness::Cluster;

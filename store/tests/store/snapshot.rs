@@ -7,18 +7,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::harness::{Cluster, PATIENCE, eventually};
-use balsa_proto::etcd::etcdserverpb::alarm_request::AlarmAction;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_store::Config;
+use balsa_store::snapshot_file::restore;
+use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
     LeaseTimeToLiveRequest, PutRequest, RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse,
     watch_request::RequestUnion,
 };
-use balsa_store::Config;
-use balsa_store::snapshot_file::restore;
 use futures::StreamExt;
 use tonic::transport::{Channel, Endpoint};
 

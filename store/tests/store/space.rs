@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::harness::{Cluster, eventually};
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest, HashKvRequest,
     LeaseGrantRequest, PutRequest, RequestOp, StatusRequest, TxnRequest, request_op::Request,
 };

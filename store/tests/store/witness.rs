@@ -1,7 +1,7 @@
 //! Two full members and a witness: no acknowledged write is lost with either full member, and the witness serves no client.
 
-use balsa_proto::etcd::etcdserverpb as pb;
 use balsa_store::Error;
+use balsa_wire::etcd::etcdserverpb as pb;
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 

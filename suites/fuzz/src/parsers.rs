@@ -1,6 +1,6 @@
 //! The source files under test, and the names that they import by `super::`.
 
-#[path = "../../../cel/src/lib.rs"]
+#[path = "../../../proto/cel/src/lib.rs"]
 pub(crate) mod cel;
 
 #[path = "../../../apiserver/src/go_base64.rs"]
@@ -13,13 +13,13 @@ pub(crate) mod page;
 #[path = "../../../store/src/snapshot_file/reader.rs"]
 pub(crate) mod reader;
 
-#[path = "../../../proto/src/meta/field_selector.rs"]
+#[path = "../../../proto/machinery/src/field_selector.rs"]
 pub(crate) mod field_selector;
-#[path = "../../../proto/src/meta/selector.rs"]
+#[path = "../../../proto/machinery/src/selector.rs"]
 pub(crate) mod selector;
 
 #[path = "../../../nodeagent/src/shutdown/message.rs"]
 pub(crate) mod dbus;
 
-use balsa_proto::meta::names;
+use balsa_machinery::names;
 use balsa_store::snapshot_file::FileError;

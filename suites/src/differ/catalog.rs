@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use balsa_proto::meta::json::{entries, flag, items, text};
+use balsa_machinery::json::{entries, flag, items, text};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -123,8 +123,7 @@ impl Client {
         stream.set_nodelay(true)?;
         // The server is a child of this process, on a reserved port, with a certificate that it made itself.
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls =
-            tokio_rustls::TlsConnector::from(Arc::new(balsa_proto::unverified::client_config(provider)));
+        let tls = tokio_rustls::TlsConnector::from(Arc::new(balsa_base::unverified::client_config(provider)));
         let stream = tls.connect("localhost".try_into()?, stream).await?;
         let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(driver);

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use balsa_proto::meta::json::{entries, text};
+use balsa_machinery::json::{entries, text};
 use regex::Regex;
 use serde_json::Value;
 

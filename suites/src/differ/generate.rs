@@ -1,6 +1,6 @@
 //! Makes scripts. The seed, the script's number, the data files and upstream's schemas decide everything.
 
-use balsa_proto::meta::json::text;
+use balsa_machinery::json::text;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

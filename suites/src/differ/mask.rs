@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use balsa_proto::meta::json::{items, text};
+use balsa_machinery::json::{items, text};
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::json::{entries, items, text};
+use balsa_machinery::json::{entries, items, text};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

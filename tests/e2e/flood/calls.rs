@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::resources::{Target, WatchCancel, WatchCreate, WatchProgress, WatchRequest, watch_request};
+use balsa_wire::resources::{Target, WatchCancel, WatchCreate, WatchProgress, WatchRequest, watch_request};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use http_body_util::combinators::BoxBody;
@@ -74,7 +74,7 @@ pub async fn walk(address: SocketAddr, token: Option<&str>) -> Result<JoinSet<()
 
 fn methods() -> Result<Vec<String>> {
     let mut methods = Vec::new();
-    for file in prost_types::FileDescriptorSet::decode(balsa_proto::DESCRIPTORS)?.file {
+    for file in prost_types::FileDescriptorSet::decode(balsa_wire::DESCRIPTORS)?.file {
         for service in &file.service {
             let path = format!("/{}.{}", file.package(), service.name());
             methods.extend(service.method.iter().map(|method| format!("{path}/{}", method.name())));
@@ -118,7 +118,7 @@ fn body(bytes: Vec<u8>, stays_open: bool) -> Body {
 /// With TLS, or in plain text if the handshake fails. The token is cancelled when the connection ends.
 async fn connect(address: SocketAddr) -> Result<(SendRequest<Body>, CancellationToken)> {
     let mut config =
-        balsa_proto::unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+        balsa_base::unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let handshake = TlsConnector::from(Arc::new(config)).connect(address.ip().into(), dial(address).await?);
     let stream = match handshake.await {

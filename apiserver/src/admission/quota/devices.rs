@@ -1,6 +1,6 @@
 //! Extended resources of device classes, which pods and ResourceClaims draw from the same entry of a quota.
 
-use balsa_proto::quota::{Amounts, ExtendedResources, RESOURCE_CLAIMS, add, amount_of};
+use balsa_machinery::quota::{Amounts, ExtendedResources, RESOURCE_CLAIMS, add, amount_of};
 use serde_json::Value;
 
 use super::Write;

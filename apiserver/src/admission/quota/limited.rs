@@ -1,6 +1,6 @@
 //! `limitedResources`: resources and scopes that a namespace may use only if one of its quotas covers them.
 
-use balsa_proto::quota::{Amounts, Measured, amount_of, measure};
+use balsa_machinery::quota::{Amounts, Measured, amount_of, measure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -21,7 +21,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use balsa_proto::quota::is_terminating;
+use balsa_machinery::quota::is_terminating;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::Value;

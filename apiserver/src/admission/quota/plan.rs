@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use balsa_proto::meta::Quantity;
-use balsa_proto::quota::{
+use balsa_machinery::Quantity;
+use balsa_machinery::quota::{
     Amounts, GroupResource, Measured, Side, add, amount_of, amounts, is_pod_level, measure, of_container,
 };
 use jiff::Timestamp;

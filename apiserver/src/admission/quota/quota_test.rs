@@ -1,5 +1,5 @@
 //! In which words a quota refuses, what it says of what it lets through, and that no number of servers and requests gets beyond
-//! it. What counts is tested beside `balsa_proto::quota`.
+//! it. What counts is tested beside `balsa_machinery::quota`.
 
 use serde_json::json;
 use tokio_util::sync::CancellationToken;

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use balsa_proto::meta::names;
+use balsa_machinery::names;
 
 use super::mode::{Mode, node_name, service_account};
 use crate::authz::Authorizer;

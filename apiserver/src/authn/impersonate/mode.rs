@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use balsa_proto::meta::names;
+use balsa_machinery::names;
 
 use crate::authn::{add_authenticated, service_account_groups};
 use crate::request::{ANONYMOUS, GROUP_UNAUTHENTICATED, User};

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::server_cert;
+use balsa_base::server_cert;
 use http::Uri;
 use jsonwebtoken::Algorithm;
 use rustls::ClientConfig;

@@ -9,7 +9,7 @@ mod parse;
 
 use std::sync::LazyLock;
 
-use balsa_proto::flags::kubernetes::Features;
+use balsa_base::flags::kubernetes::Features;
 use serde_json::{Map, Value, json};
 
 use self::parse::{Binding, Policy, Role};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{Feature, Features};
 use smol_str::SmolStr;
 
 use crate::authz::rule::Rule;

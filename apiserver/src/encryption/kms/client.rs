@@ -5,8 +5,8 @@ use std::os::unix::net::{SocketAddr, UnixStream as StdUnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use balsa_proto::kms::key_management_service_client::KeyManagementServiceClient;
-use balsa_proto::kms::{DecryptRequest, EncryptRequest, EncryptResponse, StatusRequest, StatusResponse};
+use balsa_wire::kms::key_management_service_client::KeyManagementServiceClient;
+use balsa_wire::kms::{DecryptRequest, EncryptRequest, EncryptResponse, StatusRequest, StatusResponse};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use tokio::net::UnixStream;

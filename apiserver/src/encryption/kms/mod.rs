@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use balsa_proto::kms::{DecryptRequest, EncryptResponse, EncryptedDekSourceType, EncryptedObject};
+use balsa_wire::kms::{DecryptRequest, EncryptResponse, EncryptedDekSourceType, EncryptedObject};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;

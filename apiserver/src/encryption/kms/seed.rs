@@ -3,7 +3,7 @@
 use aws_lc_rs::aead::LessSafeKey;
 use aws_lc_rs::error::Unspecified;
 use aws_lc_rs::hkdf::{HKDF_SHA256, KeyType, Prk};
-use balsa_proto::kms::EncryptedDekSourceType;
+use balsa_wire::kms::EncryptedDekSourceType;
 
 use super::super::cipher::{self, gcm, open_gcm, seal_gcm};
 

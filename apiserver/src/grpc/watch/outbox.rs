@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::watch_response::Response as Told;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use prost::Message;

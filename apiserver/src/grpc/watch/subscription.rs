@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use balsa_proto::resources as pb;
-use balsa_proto::resources::watch_response::Response as Told;
+use balsa_wire::resources as pb;
+use balsa_wire::resources::watch_response::Response as Told;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 
 use crate::kinds::cursor::Cursor;
 

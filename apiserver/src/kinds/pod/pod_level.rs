@@ -1,6 +1,6 @@
 //! `spec.resources`: the requests and limits that all containers of a pod share (KEP-2837).
 
-use balsa_proto::quota::{Amounts, Side, amounts, is_pod_level, of_container, of_pod};
+use balsa_machinery::quota::{Amounts, Side, amounts, is_pod_level, of_container, of_pod};
 use serde_json::{Value, json};
 
 use super::resources;

@@ -1,6 +1,6 @@
 //! The quality-of-service class: who is evicted first when a node runs short.
 
-pub(crate) use balsa_proto::meta::json::quantity as parse_quantity;
+pub(crate) use balsa_machinery::json::quantity as parse_quantity;
 use serde_json::Value;
 
 use super::super::walk::{entries, items};

@@ -1,6 +1,6 @@
 //! PersistentVolumeClaims, and the templates from which they are made.
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 use serde_json::{Value, json};
 
 use crate::error::FieldError;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::selector::Selector;
+use balsa_machinery::selector::Selector;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

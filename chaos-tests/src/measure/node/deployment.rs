@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::client::{Client, ClientConfig, Reflector, Scope};
+use balsa_client::{Client, ClientConfig, Reflector, Scope};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;

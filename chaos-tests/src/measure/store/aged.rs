@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use balsa_proto::etcd::etcdserverpb::{RangeRequest, RangeResponse};
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse};
 use tokio::runtime::Runtime;
 
 use super::group::Group;

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest};
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest};
 use bytes::Buf;
 use prost::Message;
 use prost::encoding::{WireType, decode_key, decode_varint};

@@ -7,8 +7,8 @@ use std::convert::identity;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::{RangeRequest, RangeResponse};
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse};
 use prost::Message;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use balsa_proto::etcd::etcdserverpb::lease_client::LeaseClient;
-use balsa_proto::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
+use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, PutResponse, RangeResponse, WatchCreateRequest, WatchRequest,
 };
 use bytes::Buf;

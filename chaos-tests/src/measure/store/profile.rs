@@ -18,10 +18,7 @@ const THREADS: [(&str, &str); 4] =
 const PARTS: [(&str, &[&str]); 5] = [
     ("kernel", &["[kernel"]),
     ("store", &["balsa_store::", "rocksdb"]),
-    (
-        "HTTP/2 and gRPC",
-        &["h2::", "hyper", "http", "tonic::", "prost::", "bytes::", "balsa_proto::", "tower"],
-    ),
+    ("HTTP/2 and gRPC", &["h2::", "hyper", "http", "tonic::", "prost::", "bytes::", "balsa_wire::", "tower"]),
     ("tasks", &["tokio", "futures", "mio::", "parking_lot", "vdso"]),
     ("copies, allocation", &["libc.so", "alloc", "_rjem_"]),
 ];

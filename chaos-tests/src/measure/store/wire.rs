@@ -1,7 +1,7 @@
 //! A tonic client that takes and returns the bytes of messages.
 
 use anyhow::{Context, Result};
-use balsa_proto::etcd::etcdserverpb::{CompactionRequest, RangeRequest, RangeResponse};
+use balsa_wire::etcd::etcdserverpb::{CompactionRequest, RangeRequest, RangeResponse};
 use bytes::{Buf, BufMut, Bytes};
 use http::uri::PathAndQuery;
 use prost::Message;

@@ -6,7 +6,7 @@ use balsa_apiserver::error::{ApiError, FieldError, GroupKind, GroupResource};
 use balsa_apiserver::kinds::{self, Kind};
 use balsa_apiserver::pipeline::meta::{format_time, keep_system_fields};
 use balsa_apiserver::schema::{canonicalize, patch};
-use balsa_proto::meta::json::{items, text};
+use balsa_machinery::json::{items, text};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, now};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use balsa_proto::meta::json::text;
+use balsa_machinery::json::text;
 use bytes::Bytes;
 use jiff::Timestamp;
 use parking_lot::Mutex;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use balsa_proto::meta::json::{items, text};
+use balsa_machinery::json::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 use balsa_apiserver::error::ApiError;
 use balsa_apiserver::kinds;
-use balsa_proto::client::Error;
-use balsa_proto::client::transport::{Transport, WatchStream};
-use balsa_proto::resources::{
+use balsa_client::Error;
+use balsa_client::transport::{Transport, WatchStream};
+use balsa_wire::resources::{
     CreateRequest, DeleteRequest, GetRequest, ListRequest, PatchRequest, ResourceType, Target, UpdateRequest,
     WatchRequest,
 };

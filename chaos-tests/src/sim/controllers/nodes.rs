@@ -1,7 +1,7 @@
 //! A model of the scheduler and the kubelets. Pods are placed, started, finished and stopped at random moments.
 
 use balsa_apiserver::pipeline::meta::{format_time, is_deleting};
-use balsa_proto::meta::json::text;
+use balsa_machinery::json::text;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use balsa_client::Client;
 use balsa_controllers::act::Actor;
 use balsa_controllers::cloud::{Cloud, Local};
 use balsa_controllers::driver::Driver;
@@ -12,7 +13,6 @@ use balsa_controllers::limits::CHANGES_QUEUED;
 use balsa_controllers::settings::Settings;
 use balsa_controllers::world::{Change, Source, World};
 use balsa_controllers::{Recorder, catalog, run};
-use balsa_proto::client::Client;
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use balsa_client::ObjectKey;
 use balsa_controllers::action::{Action, Deletion};
 use balsa_controllers::driver::Controller;
 use balsa_controllers::world::World;
-use balsa_proto::client::ObjectKey;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde_json::json;

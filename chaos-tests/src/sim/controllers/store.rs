@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use anyhow::Result;
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::compare::{CompareTarget, TargetUnion};
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_proto::etcd::mvccpb::Event;
-use balsa_proto::store::{Command, CommandBatch, command::Op};
 use balsa_store::apply::{AppliedPosition, Applier, ApplyOptions};
 use balsa_store::backend::MemoryBackend;
 use balsa_store::watch::{StreamOptions, WatchStream};
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
+use balsa_wire::etcd::mvccpb::Event;
+use balsa_wire::store::{Command, CommandBatch, command::Op};
 use bytes::Bytes;
 use futures::FutureExt;
 

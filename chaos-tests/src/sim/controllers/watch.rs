@@ -1,10 +1,10 @@
 //! Serves the watches of one process. Each keeps its own order and has its own delay.
 
-use balsa_proto::client::transport::WatchStream;
-use balsa_proto::resources::watch_event::Type;
-use balsa_proto::resources::watch_request::Request;
-use balsa_proto::resources::watch_response::Response;
-use balsa_proto::resources::{
+use balsa_client::transport::WatchStream;
+use balsa_wire::resources::watch_event::Type;
+use balsa_wire::resources::watch_request::Request;
+use balsa_wire::resources::watch_response::Response;
+use balsa_wire::resources::{
     Projection, WatchCreate, WatchEvent, WatchEvents, WatchMark, WatchRequest, WatchResponse,
 };
 use futures::StreamExt;

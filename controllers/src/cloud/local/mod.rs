@@ -10,7 +10,7 @@ mod range;
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use balsa_proto::client::{Error, ObjectKey};
+use balsa_client::{Error, ObjectKey};
 use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::{Node, NodeAddress, Service};
 

@@ -1,6 +1,6 @@
 //! The writes to resource claims: allocating and reserving one for a pod, and undoing that.
 
-use balsa_proto::client::{DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource};
+use balsa_client::{DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::{AllocationResult, ResourceClaim};

@@ -1,6 +1,6 @@
 //! Finds the devices of one node that could serve a request if the pod asked for nothing else.
 
-use balsa_proto::meta::quantity::Quantity;
+use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::resource::v1::{DeviceAttribute, DeviceToleration};
 
 use super::capacity::{Share, shares};

@@ -1,6 +1,6 @@
 //! Consumable capacity: the amounts that a request takes of a device.
 
-use balsa_proto::meta::quantity::Quantity;
+use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::resource::v1::{
     CapacityRequestPolicyRange, CapacityRequirements, Device, DeviceCapacity,
 };

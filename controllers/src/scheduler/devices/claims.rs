@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::meta::quantity::Quantity;
+use balsa_client::ObjectKey;
+use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::core::v1::ContainerExtendedResourceRequest;
 use k8s_openapi::api::resource::v1::{AllocationResult, ResourceClaim};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::resource::v1::{
     DeviceClass, DeviceConstraint, DeviceRequest, ExactDeviceRequest, ResourceClaim,
 };

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::{ContainerExtendedResourceRequest, PodResourceClaim};
 use k8s_openapi::api::resource::v1::ResourceClaim;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use balsa_proto::certified_key::client_identity;
-use balsa_proto::server_cert;
-use balsa_proto::unverified::AnyServer;
+use balsa_base::certified_key::client_identity;
+use balsa_base::server_cert;
+use balsa_base::unverified::AnyServer;
 use k8s_openapi::ByteString;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};

@@ -7,7 +7,7 @@ use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use serde::Deserialize;
 use serde_json::Value;

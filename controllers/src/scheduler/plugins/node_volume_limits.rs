@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::PersistentVolume;
 
 use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};

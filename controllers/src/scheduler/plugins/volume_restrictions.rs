@@ -1,6 +1,6 @@
 //! VolumeRestrictions: a ReadWriteOncePod claim serves one pod, and some disks can be written by only one pod of a node.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 
 use crate::scheduler::plugin::{Cause, Event, Filter, Plugin, Prepared, Verdict, conflict};
 use crate::scheduler::snapshot::{Disk, Footprint, NodeInfo, PodFacts, Snapshot};

@@ -21,7 +21,7 @@ mod workloads;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 
 pub use assumption::{Assumption, Placement};
 pub use disk::Disk;

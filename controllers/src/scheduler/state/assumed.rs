@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use tokio::time::Instant;
 
 use super::State;

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
 use tokio::time::Instant;
 

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 
 use super::State;

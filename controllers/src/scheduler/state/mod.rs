@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Feature;
+use balsa_client::ObjectKey;
 use tokio::time::Instant;
 use tracing::{Instrument, debug, error_span, warn};
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::meta::names;
+use balsa_machinery::names;
 use tokio::net::UnixStream;
 use tokio::sync::watch;
 use tonic::transport::Channel;

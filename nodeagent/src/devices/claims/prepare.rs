@@ -1,6 +1,6 @@
 //! Prepares and unprepares the claims of one pod.
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Pod;
 
 use super::usage::{self, ClaimUse};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use balsa_proto::client::Error;
+use balsa_client::Error;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::meta::Quantity;
+use balsa_machinery::Quantity;
 use k8s_openapi::api::core::v1::NodeStatus;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use parking_lot::Mutex;

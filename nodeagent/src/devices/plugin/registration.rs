@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use balsa_proto::meta::names;
-use balsa_proto::quota;
+use balsa_machinery::names;
+use balsa_machinery::quota;
 use futures::StreamExt;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
-use balsa_proto::cri::{PodSandbox, PodSandboxState};
+use balsa_wire::cri::{PodSandbox, PodSandboxState};
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};

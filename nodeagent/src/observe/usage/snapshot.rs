@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use procfs::net::DeviceStatus;
 
 use super::cgroup::{Counters, Figure};

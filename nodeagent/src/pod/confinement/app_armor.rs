@@ -1,7 +1,7 @@
 //! Chooses a container's AppArmor profile: its own field, then its deprecated annotation, then the pod's field.
 
-use balsa_proto::cri::SecurityProfile;
-use balsa_proto::cri::security_profile::ProfileType;
+use balsa_wire::cri::SecurityProfile;
+use balsa_wire::cri::security_profile::ProfileType;
 use k8s_openapi::api::core::v1::{AppArmorProfile, Container, Pod};
 
 use crate::pod::facts;

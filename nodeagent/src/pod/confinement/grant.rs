@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 
 use super::NEWER_RUNTIME;

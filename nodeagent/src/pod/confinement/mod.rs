@@ -8,7 +8,7 @@ mod grant;
 mod host;
 pub mod id_ranges;
 
-use balsa_proto::cri as api;
+use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::Container;
 
 use super::worker::Worker;

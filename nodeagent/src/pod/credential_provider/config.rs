@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use balsa_proto::flags::duration;
+use balsa_base::flags::duration;
 use nix::unistd::{AccessFlags, access};
 use serde::Deserialize;
 

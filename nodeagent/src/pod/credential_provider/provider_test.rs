@@ -10,7 +10,7 @@ const VERSION: &str = "credentialprovider.kubelet.k8s.io/v1";
 
 struct Accounts;
 
-type Reply<T> = Result<T, balsa_proto::client::Error>;
+type Reply<T> = Result<T, balsa_client::Error>;
 
 #[async_trait::async_trait]
 impl ApiLink for Accounts {

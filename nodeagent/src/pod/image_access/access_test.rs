@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use balsa_proto::client::ObjectKey;
-use balsa_proto::cri::Image;
+use balsa_client::ObjectKey;
+use balsa_wire::cri::Image;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Pod, Secret};

@@ -1,7 +1,7 @@
 //! A password for a registry, and which pods get access to the images that it pulls.
 
-use balsa_proto::client::ObjectKey;
-use balsa_proto::cri::AuthConfig;
+use balsa_client::ObjectKey;
+use balsa_wire::cri::AuthConfig;
 use k8s_openapi::api::core::v1::Secret;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

@@ -16,7 +16,7 @@ mod access_test;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_proto::cri::Image;
+use balsa_wire::cri::Image;
 use jiff::Timestamp;
 use tokio::sync::{Mutex, OwnedMappedMutexGuard, OwnedMutexGuard};
 use tracing::warn;

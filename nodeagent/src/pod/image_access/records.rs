@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
-use balsa_proto::cri::Image;
+use balsa_wire::cri::Image;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The node's step of an expansion: the driver's resizer has grown the volume, and its file system follows (KEP-1790).
 
-use balsa_proto::client::ObjectKey;
+use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::PersistentVolumeClaimStatus;
 use serde_json::json;
 use tonic::Code;

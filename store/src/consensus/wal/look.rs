@@ -10,8 +10,8 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use balsa_proto::store::CommandBatch;
-use balsa_proto::store::command::Op;
+use balsa_wire::store::CommandBatch;
+use balsa_wire::store::command::Op;
 use bytes::Bytes;
 use prost::Message;
 

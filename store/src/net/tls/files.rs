@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use balsa_proto::blocking::in_place;
+use balsa_base::blocking::in_place;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer};

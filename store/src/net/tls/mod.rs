@@ -12,11 +12,11 @@ mod self_signed;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use balsa_proto::client_cert::Authority;
-use balsa_proto::reloading_cert::{CertError, ReloadingCert};
-use balsa_proto::server_cert;
-use balsa_proto::tls_choice::{TlsChoice, Unsupported};
-use balsa_proto::unverified::AnyServer;
+use balsa_base::client_cert::Authority;
+use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::server_cert;
+use balsa_base::tls_choice::{TlsChoice, Unsupported};
+use balsa_base::unverified::AnyServer;
 use rustls::crypto::CryptoProvider;
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
@@ -132,8 +132,9 @@ mod tests {
     /// As `openssl x509 -req -CA … -CAkey …` makes certificates: without extensions.
     #[test]
     fn certificates_of_version_1_pass_every_check_of_clients() {
-        let file =
-            |name: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join("../proto/tests/version_1").join(name);
+        let file = |name: &str| {
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../proto/base/tests/version_1").join(name)
+        };
         let check = |cn: &str, name: &str| {
             let files = PemFiles {
                 trusted_ca: Some(file("ca.crt")),

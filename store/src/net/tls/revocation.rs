@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use balsa_proto::client_cert::{Authority, ClientVerifier};
-use balsa_proto::reloading_cert::{Stamp, stamp};
+use balsa_base::client_cert::{Authority, ClientVerifier};
+use balsa_base::reloading_cert::{Stamp, stamp};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use balsa_proto::etcd::etcdserverpb::WatchResponse;
+use balsa_wire::etcd::etcdserverpb::WatchResponse;
 
 use super::{NO_WATCH_ID, WatchStream, response};
 use crate::host;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 

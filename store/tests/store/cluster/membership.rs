@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::harness::{Cluster, eventually, local_url};
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_store::config::Url;
+use balsa_wire::etcd::etcdserverpb::{
     LeaseGrantRequest, LeaseTimeToLiveRequest, Member, MemberAddRequest, MemberListRequest,
     MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest,
     StatusRequest,
 };
-use balsa_store::config::Url;
 use tonic::{Code, Status};
 
 async fn add(cluster: &Cluster, asked: usize, url: &Url, is_learner: bool) -> Result<Member, Status> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::StatusRequest;
+use balsa_wire::etcd::etcdserverpb::StatusRequest;
 
 use crate::harness::{Cluster, eventually, local_url};
 

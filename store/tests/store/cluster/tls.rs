@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::MemberAddRequest;
 use balsa_store::Config;
 use balsa_store::config::{Address, PemFiles, Url};
+use balsa_wire::etcd::etcdserverpb::MemberAddRequest;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType, IsCa,
     KeyIdMethod, KeyPair, RevokedCertParams, SerialNumber, date_time_ymd,

@@ -1,8 +1,8 @@
 //! `etcdserverpb.Cluster` and `MoveLeader`, row by row on a server of its own: changes of the membership outlive a script.
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use std::time::Duration;
 
 use tonic::Status;

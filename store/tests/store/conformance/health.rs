@@ -8,10 +8,10 @@
 //! | `call PATH` | an empty request to any path |
 //! | `version TEXT` | a range whose client says that it is of this version; `\xff` stands for a byte that is no text |
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::health::HealthCheckRequest;
-use balsa_proto::health::health_client::HealthClient;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::health::HealthCheckRequest;
+use balsa_wire::health::health_client::HealthClient;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Status};

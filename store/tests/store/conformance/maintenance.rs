@@ -9,8 +9,8 @@
 //! | `downgrade ACTION [VERSION]` | the version of the answer |
 //! | `snapshot` | whether the stream is whole: pages, then the hash of all before, and what is left counts down |
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use sha2::{Digest, Sha256};
 use tonic::Status;
 use tonic::transport::Channel;

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::{MemberAddRequest, PutRequest, RangeRequest};
 use balsa_store::Config;
 use balsa_store::config::parse_initial_cluster;
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::{MemberAddRequest, PutRequest, RangeRequest};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 

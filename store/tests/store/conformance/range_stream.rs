@@ -5,8 +5,8 @@
 //! | `keys N` | puts `k00000` and so on, one revision each; says nothing |
 //! | `stream …` | with the words of `get`: keys of each chunk, what the last one has beside them, whether `Range` says the same |
 
-use balsa_proto::etcd::etcdserverpb as pb;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb as pb;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use tonic::Status;
 use tonic::transport::Channel;
 

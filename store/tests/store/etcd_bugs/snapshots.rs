@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::request_op::Request;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::etcdserverpb::request_op::Request;
+use balsa_wire::etcd::etcdserverpb::{
     CompactionRequest, DefragmentRequest, HashKvRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 

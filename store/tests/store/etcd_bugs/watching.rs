@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_proto::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
+use balsa_wire::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
 
 use super::watcher::{Watcher, event_revisions};
 use crate::harness::{Cluster, eventually};
@@ -168,7 +168,7 @@ fn bug_15402_big_reads_do_not_starve_a_watch() {
         let mut watcher = Watcher::open(cluster, 0).await;
         watcher.create(0).await;
         let reads = futures::future::join_all((0..8).map(|_| async {
-            let request = balsa_proto::etcd::etcdserverpb::RangeRequest {
+            let request = balsa_wire::etcd::etcdserverpb::RangeRequest {
                 key: "big".into(),
                 range_end: "bih".into(),
                 ..Default::default()

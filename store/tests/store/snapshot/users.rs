@@ -1,10 +1,10 @@
 //! Users, roles and permissions on either server, with access control off, and then on.
 
-use balsa_proto::etcd::authpb::permission::Type;
-use balsa_proto::etcd::authpb::{Permission, UserAddOptions};
-use balsa_proto::etcd::etcdserverpb::auth_client::AuthClient;
-use balsa_proto::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_proto::etcd::etcdserverpb::{
+use balsa_wire::etcd::authpb::permission::Type;
+use balsa_wire::etcd::authpb::{Permission, UserAddOptions};
+use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest,
     AuthRoleListRequest, AuthUserAddRequest, AuthUserGetRequest, AuthUserGrantRoleRequest,
     AuthUserListRequest, AuthenticateRequest, RangeRequest,

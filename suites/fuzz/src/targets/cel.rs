@@ -34,7 +34,7 @@ pub(super) fn check(input: &[u8]) {
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let (mut seeds, mut variables) = (Vec::new(), "");
-    for line in include_str!("../../../../cel/src/testdata/expressions.txt").lines() {
+    for line in include_str!("../../../../proto/cel/src/testdata/expressions.txt").lines() {
         variables = line.strip_prefix("vars ").unwrap_or(variables);
         seeds.extend(line.strip_prefix(">> ").map(|expression| format!("{expression}\n{variables}")));
     }

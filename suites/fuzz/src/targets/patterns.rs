@@ -25,7 +25,7 @@ pub(super) fn check(input: &[u8]) {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let cases = include_str!("../../../../cel/src/testdata/patterns.jsonl").lines();
+    let cases = include_str!("../../../../proto/cel/src/testdata/patterns.jsonl").lines();
     let seed = |line| {
         let case: Value = serde_json::from_str(line).ok()?;
         Some(format!("{}\n{}", case[0].as_str()?, case[1].as_str()?).into_bytes())

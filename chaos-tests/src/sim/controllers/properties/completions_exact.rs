@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use balsa_apiserver::pipeline::meta::is_deleting;
-use balsa_proto::meta::json::{items, text};
+use balsa_machinery::json::{items, text};
 use serde_json::Value;
 
 use super::require;

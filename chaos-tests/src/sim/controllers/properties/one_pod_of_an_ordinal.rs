@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use balsa_proto::meta::json::text;
+use balsa_machinery::json::text;
 
 use super::require;
 use crate::properties::Check;

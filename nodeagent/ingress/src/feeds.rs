@@ -1,0 +1,165 @@
+//! The watches. Three always run: IngressClasses, Ingresses and the names of CRDs. Each other runs while it is needed.
+
+use std::sync::Arc;
+
+use balsa_client::{Client, ObjectKey, PartialObject, Reflector, Resource, Scope, Store};
+use k8s_openapi::api::core::v1::{Namespace, Service};
+use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use tokio::sync::Notify;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::CONTROLLER;
+use crate::gateway_api::{GROUP, Gateway, GatewayClass, HttpRoute, ReferenceGrant};
+use crate::limits::SYNC_WAIT;
+use crate::plan::needs_users;
+use crate::report::type_of;
+use crate::users::UserSecret;
+use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, oldest_first, own_ingresses};
+
+#[derive(Clone)]
+pub struct Source {
+    pub client: Client,
+    /// Is notified of every event.
+    pub changed: Arc<Notify>,
+}
+
+pub struct Feed<K> {
+    source: Source,
+    make: fn(Client) -> Reflector<K>,
+    running: Option<(Store<K>, DropGuard)>,
+}
+
+pub struct Feeds {
+    ingress_classes: Feed<IngressClass>,
+    ingresses: Feed<Ingress>,
+    definitions: Feed<PartialObject>,
+    gateway_classes: Feed<GatewayClass>,
+    gateways: Feed<Gateway>,
+    routes: Feed<HttpRoute>,
+    grants: Feed<ReferenceGrant>,
+    namespaces: Feed<Namespace>,
+    services: Feed<Service>,
+    slices: Feed<Slice>,
+    secrets: Feed<TlsSecret>,
+    users: Feed<UserSecret>,
+}
+
+impl Source {
+    pub fn feed<K>(&self, make: fn(Client) -> Reflector<K>) -> Feed<K> {
+        Feed { source: self.clone(), make, running: None }
+    }
+
+    fn all<K: Resource>(&self) -> Feed<K> {
+        self.feed(|client| {
+            Reflector::<K>::new(client, Scope::default()).trim(|it| it.metadata_mut().managed_fields = None)
+        })
+    }
+}
+
+impl<K: Send + Sync + 'static> Feed<K> {
+    /// Starts or stops the watch. The store is empty if it is not needed, and `None` while it is incomplete.
+    pub async fn read_if(&mut self, is_needed: bool) -> Option<Store<K>> {
+        if is_needed {
+            return self.read().await;
+        }
+        self.running = None;
+        Some(Store::fixed(Vec::new(), Vec::new()))
+    }
+
+    async fn read(&mut self) -> Option<Store<K>> {
+        if self.running.is_none() {
+            tokio::time::timeout(SYNC_WAIT, self.start().wait_synced()).await.ok()?;
+        }
+        self.running.as_ref().map(|(store, _)| store.clone()).filter(Store::is_synced)
+    }
+
+    fn start(&mut self) -> &Store<K> {
+        let Source { client, changed } = self.source.clone();
+        let mut reflector = (self.make)(client);
+        let (store, mut events, stop) = (reflector.store(), reflector.subscribe(), CancellationToken::new());
+        tokio::spawn(reflector.run(stop.clone()));
+        tokio::spawn(async move {
+            while events.recv().await.is_some() {
+                changed.notify_one();
+            }
+        });
+        &self.running.insert((store, stop.drop_guard())).0
+    }
+}
+
+impl Feeds {
+    pub fn new(source: &Source) -> Self {
+        Self {
+            ingress_classes: source.all(),
+            ingresses: source.all(),
+            definitions: source.feed(|client| {
+                Reflector::of_type(client, &type_of::<CustomResourceDefinition>(), Scope::default())
+                    .trim(|definition| *definition = PartialObject::default())
+            }),
+            gateway_classes: source.all(),
+            gateways: source.all(),
+            routes: source.all(),
+            grants: source.all(),
+            namespaces: source.all(),
+            services: source.all(),
+            slices: source.feed(|client| {
+                Reflector::digesting(client, Scope::default(), Slice::of)
+                    .index(BY_SERVICE, |slice| vec![slice.service.clone()])
+            }),
+            secrets: source.feed(|client| {
+                let scope = Scope { field_selector: "type=kubernetes.io/tls".to_owned(), ..Scope::default() };
+                Reflector::digesting(client, scope, TlsSecret::of)
+            }),
+            users: source.feed(|client| {
+                let scope = Scope { field_selector: "type=Opaque".to_owned(), ..Scope::default() };
+                Reflector::digesting(client, scope, UserSecret::of)
+            }),
+        }
+    }
+
+    /// `None` while a watch is incomplete: a plan would take missing objects for deleted ones.
+    pub async fn world(&mut self) -> Option<World> {
+        let ingresses =
+            own_ingresses(&self.ingress_classes.read().await?.list(), self.ingresses.read().await?.list());
+        // CRDs that cannot be watched, such as those without v1, must not hold up Ingresses.
+        let gateway_api = self.gateway_objects().await.unwrap_or_default();
+        let is_serving = !ingresses.is_empty() || !gateway_api.gateways.is_empty();
+        let has_tls = ingresses.iter().flat_map(|ingress| &ingress.spec).any(|spec| spec.tls.is_some())
+            || gateway_api.gateways.iter().flat_map(|it| &it.spec.listeners).any(|it| it.protocol == "HTTPS");
+        // The plan does not wait for this watch: the former table would go on serving a path without its new password.
+        let users = self.users.read_if(ingresses.iter().any(|ingress| needs_users(ingress))).await;
+        Some(World {
+            users,
+            services: self.services.read_if(is_serving).await?,
+            slices: self.slices.read_if(is_serving).await?,
+            secrets: self.secrets.read_if(has_tls).await?,
+            ingresses,
+            gateway_api,
+        })
+    }
+
+    /// Finds an Ingress of any class.
+    pub fn ingress(&self, key: &ObjectKey) -> Option<Arc<Ingress>> {
+        self.ingresses.running.as_ref()?.0.get(key)
+    }
+
+    async fn gateway_objects(&mut self) -> Option<GatewayObjects> {
+        let definitions = self.definitions.read().await?;
+        let has = |plural: &str| definitions.get(&ObjectKey::new("", format!("{plural}.{GROUP}"))).is_some();
+        let mut classes = self.gateway_classes.read_if(has("gatewayclasses")).await?.list();
+        classes.retain(|class| class.spec.controller_name == CONTROLLER);
+        let has_class = !classes.is_empty();
+        let mut objects = GatewayObjects { classes, ..GatewayObjects::default() };
+        let mut gateways = self.gateways.read_if(has_class && has("gateways")).await?.list();
+        gateways.retain(|gateway| objects.class_of(gateway).is_some());
+        let has_gateway = !gateways.is_empty();
+        objects.gateways = oldest_first(gateways);
+        // Routes are read without a Gateway too, to remove a deleted one from their status.
+        objects.routes = oldest_first(self.routes.read_if(has_class && has("httproutes")).await?.list());
+        objects.grants = self.grants.read_if(has_gateway && has("referencegrants")).await?.list();
+        let namespaces = self.namespaces.read_if(has_gateway).await?.list();
+        objects.namespaces = namespaces.into_iter().map(|it| (ObjectKey::of(&*it).name, it)).collect();
+        Some(objects)
+    }
+}

@@ -1,0 +1,186 @@
+//! Reads the annotations of an Ingress: Balsa's own, and those of ingress-nginx that Balsa implements.
+//!
+//! An Ingress without a class may have been written for another controller. If an annotation is malformed, or restricts
+//! access in a way that Balsa does not implement, the Ingress's paths answer 503.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use balsa_client::ObjectKey;
+use http::{HeaderValue, StatusCode};
+use k8s_openapi::api::networking::v1::Ingress;
+
+use super::foreign::{self, Effect, NGINX};
+use super::{Fault, fault};
+use crate::access::{Access, Basic, Checks, Ranges};
+use crate::pattern::Template;
+use crate::world::{World, annotation};
+
+const SSL_REDIRECT: &str = "ingress.balsa.local/ssl-redirect";
+
+#[derive(Default)]
+pub struct Annotations {
+    pub access: Option<Arc<Access>>,
+    pub https: Https,
+    pub rewrite_target: Option<Template>,
+    pub uses_regex: bool,
+    pub body_bytes: Option<u64>,
+    pub faults: Vec<Fault>,
+}
+
+/// When requests without TLS are redirected.
+#[derive(Clone, Copy, Default)]
+pub enum Https {
+    #[default]
+    Never,
+    IfHostHasTls,
+    Always,
+}
+
+/// Takes each annotation out as it is read, so that the unknown ones remain.
+struct Reader<'a> {
+    unread: BTreeMap<&'a str, &'a str>,
+    /// The reasons why the Ingress is not served.
+    refusals: Vec<String>,
+}
+
+impl Annotations {
+    pub fn of(world: &World, ingress: &Ingress) -> Self {
+        let all = ingress.metadata.annotations.iter().flatten();
+        let unread = all.map(|(name, value)| (name.as_str(), value.trim())).collect();
+        let mut reader = Reader { unread, refusals: Vec::new() };
+        let rewrite_target = reader.nginx("rewrite-target", Template::parse);
+        let mut read = Self {
+            access: reader.checks(world, ingress).map(|checks| Arc::new(Access::Checked(checks))),
+            https: reader.https(),
+            uses_regex: reader.nginx("use-regex", boolean) == Some(true) || rewrite_target.is_some(),
+            rewrite_target,
+            body_bytes: reader.nginx("proxy-body-size", size).filter(|bytes| *bytes > 0),
+            faults: Vec::new(),
+        };
+        let mut ignored = Vec::new();
+        for (name, value) in reader.unread {
+            match foreign::effect(name, value) {
+                Effect::Restricts | Effect::RestrictsHost => reader
+                    .refusals
+                    .push(format!("{name} can restrict access, and Balsa does not implement it")),
+                Effect::RequiresTls => read.https = Https::Always,
+                Effect::Ignored => ignored.push(name),
+                Effect::Unrelated => {}
+            }
+        }
+        if !ignored.is_empty() {
+            let message =
+                format!("annotations of other controllers have no effect: {:.900}", ignored.join(", "));
+            read.faults.push(fault("UnsupportedValue", message));
+        }
+        if !reader.refusals.is_empty() {
+            read.access = Some(not_served());
+            let reasons = reader.refusals.join("; ");
+            let message = format!(
+                "its paths answer 503 until these annotations are corrected or removed: {reasons:.900}"
+            );
+            read.faults.push(fault("NotServed", message));
+        }
+        read
+    }
+}
+
+pub fn needs_users(ingress: &Ingress) -> bool {
+    annotation(ingress, &format!("{NGINX}/auth-secret")).is_some()
+}
+
+pub fn not_served() -> Arc<Access> {
+    Arc::new(Access::NotServed(StatusCode::SERVICE_UNAVAILABLE))
+}
+
+impl<'a> Reader<'a> {
+    fn take<T>(&mut self, name: &str, parse: impl FnOnce(&'a str) -> Result<T, String>) -> Option<T> {
+        parse(self.unread.remove(name)?).map_err(|why| self.refusals.push(format!("{name}: {why}"))).ok()
+    }
+
+    fn nginx<T>(&mut self, name: &str, parse: impl FnOnce(&'a str) -> Result<T, String>) -> Option<T> {
+        self.take(&format!("{NGINX}/{name}"), parse)
+    }
+
+    fn https(&mut self) -> Https {
+        let forced = [self.take(SSL_REDIRECT, boolean), self.nginx("force-ssl-redirect", boolean)];
+        match (forced.contains(&Some(true)), self.nginx("ssl-redirect", boolean)) {
+            (true, _) => Https::Always,
+            (false, Some(true)) => Https::IfHostHasTls,
+            (false, _) => Https::Never,
+        }
+    }
+
+    fn checks(&mut self, world: &World, ingress: &Ingress) -> Option<Checks> {
+        let checks = Checks {
+            allowed: self.ranges("allowlist-source-range", "whitelist-source-range"),
+            denied: self.ranges("denylist-source-range", "blacklist-source-range"),
+            basic: self.basic(world, ingress),
+            satisfy_any: self.nginx("satisfy", one_of(&["all", "any"])) == Some("any"),
+        };
+        (checks.allowed.is_some() || checks.denied.is_some() || checks.basic.is_some()).then_some(checks)
+    }
+
+    /// The newer name wins, as in ingress-nginx.
+    fn ranges(&mut self, name: &str, older_name: &str) -> Option<Ranges> {
+        let older = self.nginx(older_name, Ranges::parse);
+        self.nginx(name, Ranges::parse).or(older)
+    }
+
+    fn basic(&mut self, world: &World, ingress: &Ingress) -> Option<Basic> {
+        let has = |name: &str| self.unread.contains_key(format!("{NGINX}/{name}").as_str());
+        if has("auth-type") != has("auth-secret") {
+            self.refusals.push(format!("{NGINX}/auth-type and auth-secret need each other"));
+        }
+        self.nginx("auth-type", one_of(&["basic"]));
+        let challenge = self.nginx("auth-realm", challenge);
+        let is_map = self.nginx("auth-secret-type", one_of(&["auth-file", "auth-map"])) == Some("auth-map");
+        let users = self.nginx("auth-secret", |name| {
+            let home = ObjectKey::of(ingress).namespace;
+            let name = match name.split_once('/') {
+                Some((namespace, _)) if namespace != home => {
+                    return Err("the Secret must be in the namespace of the Ingress".to_owned());
+                }
+                Some((_, name)) => name,
+                None => name,
+            };
+            let unusable = |why: &str| format!("the Secret {name:.253} cannot be used: {why}");
+            let secrets =
+                world.users.as_ref().ok_or_else(|| unusable("the API server has not sent it yet"))?;
+            let secret = secrets.get(&ObjectKey::new(home, name));
+            let secret = secret.ok_or_else(|| unusable("it is missing, or its type is not Opaque"))?;
+            (if is_map { &secret.map } else { &secret.file }).clone().map_err(|why| unusable(&why))
+        })?;
+        Some(Basic { users, challenge: challenge.unwrap_or(HeaderValue::from_static("Basic realm=\"\"")) })
+    }
+}
+
+fn boolean(text: &str) -> Result<bool, String> {
+    foreign::boolean(text).ok_or_else(|| "give true or false".to_owned())
+}
+
+fn one_of(words: &'static [&'static str]) -> impl FnOnce(&str) -> Result<&'static str, String> {
+    move |text| {
+        words.iter().copied().find(|word| *word == text).ok_or_else(|| format!("give {}", words.join(" or ")))
+    }
+}
+
+fn challenge(realm: &str) -> Result<HeaderValue, String> {
+    let quoted = realm.replace('\\', "\\\\").replace('"', "\\\"");
+    HeaderValue::try_from(format!("Basic realm=\"{quoted}\"")).or(Err("give one line of text".to_owned()))
+}
+
+fn size(text: &str) -> Result<u64, String> {
+    let (digits, unit) =
+        text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len()));
+    let factor = match unit {
+        "" | "b" | "B" => Some(1),
+        "k" | "K" => Some(1 << 10),
+        "m" | "M" => Some(1 << 20),
+        "g" | "G" => Some(1 << 30),
+        _ => None,
+    };
+    let bytes = factor.and_then(|factor| digits.parse::<u64>().ok()?.checked_mul(factor));
+    bytes.ok_or_else(|| "give a size such as 8m, or 0 for no limit".to_owned())
+}

@@ -1,0 +1,169 @@
+//! Translates the rules of an HTTPRoute.
+//!
+//! A rule with an unsupported filter answers 500: skipping the filter or the rule could skip an authentication.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use balsa_base::flags::duration;
+use http::header::CONTENT_LENGTH;
+use http::uri::PathAndQuery;
+use http::{HeaderName, HeaderValue, StatusCode};
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::networking::v1::ServiceBackendPort;
+
+use super::{Fault, fault, reference};
+use crate::access::Access;
+use crate::gateway_api::{
+    Field, Filter, HeaderModifier, HttpRoute, PathModifier, Reference, RouteMatch, RouteRule, Timeouts,
+};
+use crate::limits::LONGEST_TIMEOUT;
+use crate::proxy::HOP_BY_HOP;
+use crate::table::{Backend, Edit, Edits, Endpoints, Match, Route, Rule};
+use crate::world::World;
+
+/// The error names the part that is not supported.
+type Supported<T> = Result<T, String>;
+
+#[derive(Default)]
+pub struct Rules {
+    pub routes: Vec<Route>,
+    pub has_valid: bool,
+    /// The first fault of each kind.
+    pub unsupported: Option<Fault>,
+    pub unresolved: Option<Fault>,
+}
+
+impl Rules {
+    pub fn of(world: &World, route: &HttpRoute) -> Self {
+        let mut rules = Self::default();
+        for (index, given) in route.spec.rules.iter().enumerate() {
+            match rules.add(world, route, given) {
+                Ok(()) => rules.has_valid = true,
+                Err(part) => {
+                    // The API prescribes the first two words.
+                    let message = format!("Dropped Rule {index}: {part} is not supported");
+                    rules.unsupported.get_or_insert(fault("UnsupportedValue", message));
+                }
+            }
+        }
+        rules
+    }
+
+    fn add(&mut self, world: &World, route: &HttpRoute, given: &RouteRule) -> Supported<()> {
+        let all = given.matches.is_empty().then(RouteMatch::default);
+        let matches = given.matches.iter().chain(&all).map(matcher).collect::<Supported<Vec<_>>>()?;
+        let outcome = self.rule(world, route, given).map(Arc::new);
+        let rule = outcome.clone().unwrap_or_else(|_| {
+            let access = Some(Arc::new(Access::NotServed(StatusCode::INTERNAL_SERVER_ERROR)));
+            Arc::new(Rule { access, ..Rule::default() })
+        });
+        self.routes.extend(matches.into_iter().map(|when| Route { when, rule: rule.clone() }));
+        outcome.map(drop)
+    }
+
+    fn rule(&mut self, world: &World, route: &HttpRoute, given: &RouteRule) -> Supported<Rule> {
+        for (name, value) in [("retry", &given.retry), ("sessionPersistence", &given.session_persistence)] {
+            value.as_null().ok_or(name)?;
+        }
+        let mut rule = Rule { timeout: timeout(&given.timeouts)?, ..Rule::default() };
+        for filter in &given.filters {
+            check_path(&filter.request_redirect.path).and(check_path(&filter.url_rewrite.path))?;
+            match filter.r#type.as_str() {
+                "RequestRedirect" => rule.redirect = Some(filter.request_redirect.clone()),
+                "URLRewrite" => rule.rewrite = filter.url_rewrite.clone(),
+                _ => add_edits(&mut rule.edits, filter)?,
+            }
+        }
+        for backend in &given.backend_refs {
+            let mut edits = Edits::default();
+            for filter in &backend.filters {
+                add_edits(&mut edits, filter).map_err(|part| format!("{part} of a backend"))?;
+            }
+            let endpoints = endpoints(world, route, &backend.target).map_err(|fault| {
+                self.unresolved.get_or_insert(fault);
+                StatusCode::INTERNAL_SERVER_ERROR
+            });
+            rule.backends.push(Backend { weight: backend.weight.unwrap_or(1), endpoints, edits });
+        }
+        Ok(rule)
+    }
+}
+
+fn endpoints(world: &World, route: &HttpRoute, target: &Reference) -> Result<Endpoints, Fault> {
+    if !target.is::<Service>() {
+        return Err(fault("InvalidKind", format!("the backend {} must be a Service", target.name)));
+    }
+    let key = reference::permitted::<_, Service>(world, route, target)?;
+    reference::endpoints(world, &key, &ServiceBackendPort { name: None, number: target.port.map(i32::from) })
+}
+
+fn matcher(given: &RouteMatch) -> Supported<Match> {
+    let mut fields = given.path.iter().chain(&given.headers).chain(&given.query_params);
+    if let Some(field) = fields.find(|field| !matches!(field.r#type.as_str(), "" | "Exact" | "PathPrefix")) {
+        return Err(format!("the match type {}", field.r#type));
+    }
+    let (path, path_type) = given.path.as_ref().map_or(("/", ""), |path| (&path.value, &path.r#type));
+    // Of two entries with one name, the first counts.
+    let by_name = |fields: &[Field], spell: fn(&str) -> String| -> BTreeMap<String, String> {
+        fields.iter().rev().map(|field| (spell(&field.name), field.value.clone())).collect()
+    };
+    Ok(Match {
+        method: given.method.clone(),
+        headers: by_name(&given.headers, str::to_lowercase),
+        query: by_name(&given.query_params, str::to_owned),
+        ..Match::of_path(path, path_type).ok_or_else(|| format!("the path {path}"))?
+    })
+}
+
+/// A request is sent once, so both timeouts cover the same time. Zero switches one off.
+fn timeout(given: &Timeouts) -> Supported<Option<Duration>> {
+    let parse = |text: &String| match duration::parse(text) {
+        Ok(Duration::ZERO) => Ok(LONGEST_TIMEOUT),
+        Ok(parsed) => Ok(parsed.min(LONGEST_TIMEOUT)),
+        Err(_) => Err(format!("the timeout {text}")),
+    };
+    let both =
+        given.request.iter().chain(&given.backend_request).map(parse).collect::<Supported<Vec<_>>>()?;
+    Ok(both.into_iter().min())
+}
+
+fn check_path(modifier: &PathModifier) -> Supported<()> {
+    let is_path =
+        |text: &str| text.starts_with('/') && text.parse::<PathAndQuery>().is_ok_and(|it| it.path() == text);
+    let mut paths = modifier.replace_full_path.iter().chain(&modifier.replace_prefix_match);
+    paths
+        .find(|path| !path.is_empty() && !is_path(path))
+        .map_or(Ok(()), |path| Err(format!("the path {path:?}")))
+}
+
+fn add_edits(edits: &mut Edits, filter: &Filter) -> Supported<()> {
+    let (list, HeaderModifier { set, add, remove }) = match filter.r#type.as_str() {
+        "RequestHeaderModifier" => (&mut edits.request, &filter.request_header_modifier),
+        "ResponseHeaderModifier" => (&mut edits.response, &filter.response_header_modifier),
+        other => return Err(format!("the filter {other}")),
+    };
+    let value = |field: &Field| {
+        HeaderValue::from_str(&field.value).map_err(|_| format!("the value of {}", field.name))
+    };
+    for name in remove {
+        list.push(Edit::Remove(editable(name)?));
+    }
+    for field in set {
+        list.push(Edit::Set(editable(&field.name)?, value(field)?));
+    }
+    for field in add {
+        list.push(Edit::Add(editable(&field.name)?, value(field)?));
+    }
+    Ok(())
+}
+
+/// Routes share connections, so no route may change how messages are framed.
+fn editable(name: &str) -> Supported<HeaderName> {
+    let parsed = name
+        .parse::<HeaderName>()
+        .ok()
+        .filter(|name| name != CONTENT_LENGTH && !HOP_BY_HOP.contains(&name.as_str()));
+    parsed.ok_or_else(|| format!("changing the header {name:.256}"))
+}

@@ -1,0 +1,16 @@
+//! Code that every server needs: TLS, listeners, flags, files and retries. It knows no Kubernetes type.
+
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
+pub mod blocking;
+pub mod certified_key;
+pub mod client_cert;
+pub mod flags;
+pub mod grpc_target;
+mod lenient_cert;
+pub mod listener;
+pub mod named_certs;
+pub mod reloading_cert;
+pub mod server_cert;
+pub mod tls_choice;
+pub mod unverified;

@@ -1,0 +1,524 @@
+//! A reflector: list + watch of one kind into a [`Store`], with events for subscribers.
+//!
+//! ```text
+//!  start ──► initial (resourceVersion 0: ADDED…, synced) ──► following ──stream broke──► resume from last seen
+//!              ▲   keys not named again are deleted             │
+//!              └────────────────── compacted ◄──────────────────┘
+//! ```
+//! The contract is in the module above. Between two subscriptions there is a pause, which grows while they end at once.
+//! A store that was restored from a snapshot also shows as `compacted`: its revisions begin anew, below those seen before.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::api::{Client, decode};
+use super::error::Error;
+use super::object::{ObjectKey, PartialObject, Resource, ResourceType, target_of};
+use super::store::{self, IndexFn, Store, Writer};
+use super::watch::Subscription;
+use balsa_wire::resources::watch_event::Type;
+use balsa_wire::resources::watch_response::Response;
+use balsa_wire::resources::{Projection, Target, WatchCreate, WatchEvent};
+
+/// Events buffered per subscriber before the reflector waits for it.
+const EVENTS_PER_SUBSCRIBER: usize = 1024;
+/// Wait after the server refused a subscription (for example before RBAC is there).
+const REFUSED_RETRY: Duration = Duration::from_millis(500);
+/// A few refusals are normal while a cluster starts.
+const REFUSALS_BEFORE_WARNING: u64 = 10;
+/// First and longest pause before a subscription is made again. A server that ends each of them would otherwise be asked
+/// thousands of times a second.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// A subscription that lived this long did not end at once.
+const LASTING: Duration = Duration::from_secs(5);
+
+/// What changed.
+#[derive(Debug)]
+pub enum Event<K> {
+    Applied {
+        old: Option<Arc<K>>,
+        new: Arc<K>,
+    },
+    /// The last state that was seen.
+    Deleted(Arc<K>),
+    /// What was seen is no longer known to be so: all that exists is told again, up to the next `Synced`.
+    Restarted,
+    /// The store holds everything that existed at this revision. It may be below those that were seen before a `Restarted`.
+    Synced(u64),
+}
+
+impl<K> Clone for Event<K> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Applied { old, new } => Self::Applied { old: old.clone(), new: new.clone() },
+            Self::Deleted(object) => Self::Deleted(object.clone()),
+            Self::Restarted => Self::Restarted,
+            Self::Synced(revision) => Self::Synced(*revision),
+        }
+    }
+}
+
+/// Which objects of a kind; empty strings mean all.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    pub namespace: String,
+    pub label_selector: String,
+    pub field_selector: String,
+}
+
+/// Keeps a store of `K` up to date while [`Reflector::run`] runs.
+pub struct Reflector<K> {
+    client: Client,
+    target: Target,
+    scope: Scope,
+    projection: Projection,
+    read: Read<K>,
+    trim: fn(&mut K),
+    indexes: Vec<(&'static str, IndexFn<K>)>,
+    built: Option<(Writer<K>, Store<K>)>,
+    subscribers: Vec<mpsc::Sender<Event<K>>>,
+}
+
+/// Turns the JSON of an event into the key and the value to store.
+type Read<K> = Box<dyn Fn(&[u8]) -> Result<(ObjectKey, K), Error> + Send + Sync>;
+
+/// A reflector that sees only metadata, of any resource type.
+pub type MetadataReflector = Reflector<PartialObject>;
+
+impl<K: Resource> Reflector<K> {
+    pub fn new(client: Client, scope: Scope) -> Self {
+        Self::digesting(client, scope, std::convert::identity::<K>)
+    }
+}
+
+impl MetadataReflector {
+    pub fn of_type(client: Client, ty: &ResourceType, scope: Scope) -> Self {
+        let target = ty.target(&scope.namespace, "");
+        let read = |json: &[u8]| {
+            decode("watch event", json)
+                .map(|object: PartialObject| (ObjectKey::of_meta(&object.metadata), object))
+        };
+        Self::build(client, target, scope, Projection::Metadata, Box::new(read))
+    }
+}
+
+impl<K: Send + Sync + 'static> Reflector<K> {
+    /// Watches the kind `R`, but stores and publishes only the digest of each object.
+    pub fn digesting<R: Resource>(
+        client: Client,
+        scope: Scope,
+        digest: impl Fn(R) -> K + Send + Sync + 'static,
+    ) -> Self {
+        let target = target_of::<R>(&scope.namespace, "", "");
+        let read = move |json: &[u8]| {
+            decode("watch event", json).map(|object: R| (ObjectKey::of(&object), digest(object)))
+        };
+        Self::build(client, target, scope, Projection::Full, Box::new(read))
+    }
+
+    fn build(client: Client, target: Target, scope: Scope, projection: Projection, read: Read<K>) -> Self {
+        Self {
+            client,
+            target,
+            scope,
+            projection,
+            read,
+            trim: |_| {},
+            indexes: Vec::new(),
+            built: None,
+            subscribers: Vec::new(),
+        }
+    }
+
+    /// Removes from each object, before it is stored, what no reader needs.
+    pub fn trim(self, trim: fn(&mut K)) -> Self {
+        Self { trim, ..self }
+    }
+
+    /// Declares an index. Must come before the first [`Reflector::store`].
+    pub fn index(
+        mut self,
+        name: &'static str,
+        values: impl Fn(&K) -> Vec<String> + Send + Sync + 'static,
+    ) -> Self {
+        assert!(self.built.is_none(), "index {name} declared after the store was handed out");
+        self.indexes.push((name, Arc::new(values)));
+        self
+    }
+
+    /// The reading handle of the store.
+    pub fn store(&mut self) -> Store<K> {
+        self.built().1.clone()
+    }
+
+    fn built(&mut self) -> &(Writer<K>, Store<K>) {
+        let indexes = &mut self.indexes;
+        self.built.get_or_insert_with(|| store::new(std::mem::take(indexes)))
+    }
+
+    /// A lossless, bounded stream of events: a subscriber that stops reading stops the reflector.
+    pub fn subscribe(&mut self) -> mpsc::Receiver<Event<K>> {
+        let (sender, receiver) = mpsc::channel(EVENTS_PER_SUBSCRIBER);
+        self.subscribers.push(sender);
+        receiver
+    }
+
+    /// Runs until shutdown.
+    pub async fn run(mut self, shutdown: CancellationToken) {
+        self.built();
+        let Some((writer, store)) = self.built.take() else { return };
+        let following = Following {
+            writer,
+            // Kept so that the store outlives a reflector whose readers come later.
+            _store: store,
+            subscribers: self.subscribers,
+            read: self.read,
+            trim: self.trim,
+            over_rest: false,
+            refusals: 0,
+            kind: self.target.resource.clone(),
+            seen: Some(HashSet::new()),
+            announced: false,
+            resource_version: 0,
+        };
+        let create = WatchCreate {
+            watch_id: 0,
+            target: Some(self.target),
+            resource_version: 0,
+            label_selector: self.scope.label_selector,
+            field_selector: self.scope.field_selector,
+            projection: self.projection as i32,
+        };
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = following.follow(&self.client, create) => {}
+        }
+    }
+}
+
+/// The state between answers.
+struct Following<K> {
+    writer: Writer<K>,
+    _store: Store<K>,
+    subscribers: Vec<mpsc::Sender<Event<K>>>,
+    read: Read<K>,
+    trim: fn(&mut K),
+    /// The gRPC service does not know the resource; an aggregated server may.
+    over_rest: bool,
+    /// Subscriptions refused since the last one that synced.
+    refusals: u64,
+    kind: String,
+    /// Keys named since the initial set began; None once it is complete.
+    seen: Option<HashSet<ObjectKey>>,
+    announced: bool,
+    /// Where to resume; 0 asks for the initial set.
+    resource_version: u64,
+}
+
+/// What to do after an answer.
+enum Next {
+    Go,
+    /// Subscribe again, from `resource_version`.
+    Resubscribe,
+    /// Subscribe again after a pause.
+    Refused,
+}
+
+impl Next {
+    fn least_pause(&self) -> Duration {
+        match self {
+            Next::Go | Next::Resubscribe => PAUSE_MIN,
+            Next::Refused => REFUSED_RETRY,
+        }
+    }
+}
+
+impl<K: Send + Sync + 'static> Following<K> {
+    async fn follow(mut self, client: &Client, create: WatchCreate) {
+        let mut pause = PAUSE_MIN;
+        loop {
+            let began = Instant::now();
+            if self.resource_version == 0 {
+                self.seen = Some(HashSet::new());
+                if self.announced {
+                    self.publish(Event::Restarted).await;
+                }
+            }
+            let create = WatchCreate { resource_version: self.resource_version, ..create.clone() };
+            let link = if self.over_rest { client.rest_watches() } else { client.watches() };
+            let least = match link.subscribe(create).await {
+                Some(subscription) => self.drain(subscription).await.least_pause(),
+                // The stream could not be opened.
+                None => PAUSE_MIN,
+            };
+            pause = if began.elapsed() >= LASTING { PAUSE_MIN } else { (pause * 2).min(PAUSE_MAX) };
+            tokio::time::sleep(pause.max(least)).await;
+        }
+    }
+
+    async fn drain(&mut self, mut subscription: Subscription) -> Next {
+        while let Some(response) = subscription.next().await {
+            match self.take(response).await {
+                Next::Go => {}
+                end => return end,
+            }
+        }
+        Next::Resubscribe
+    }
+
+    async fn take(&mut self, response: Response) -> Next {
+        match response {
+            Response::Events(events) => {
+                for event in events.events {
+                    self.apply(event).await;
+                }
+                Next::Go
+            }
+            Response::Synced(mark) => {
+                self.finish_initial(mark.resource_version).await;
+                self.reached(mark.resource_version);
+                Next::Go
+            }
+            Response::Progress(mark) => {
+                self.reached(mark.resource_version);
+                Next::Go
+            }
+            Response::Compacted(_) => {
+                self.resource_version = 0;
+                Next::Resubscribe
+            }
+            Response::Ended(end) => {
+                let reason = String::from_utf8_lossy(&end.status).into_owned();
+                tracing::debug!(kind = %self.kind, reason, "watch refused or ended by the server");
+                self.refusals += 1;
+                if self.refusals == REFUSALS_BEFORE_WARNING {
+                    tracing::warn!(kind = %self.kind, reason, "the apiserver keeps refusing a watch");
+                }
+                let error = decode("status", &end.status).map(Error::Api);
+                self.over_rest |= error.is_ok_and(|error| error.is_unknown_resource());
+                self.resource_version = 0;
+                Next::Refused
+            }
+        }
+    }
+
+    async fn apply(&mut self, event: WatchEvent) {
+        let (key, mut object) = match (self.read)(&event.json) {
+            Ok(read) => read,
+            Err(error) => {
+                tracing::error!(kind = %self.kind, %error, "object skipped; its last readable state stays");
+                return self.skip(&event).await;
+            }
+        };
+        (self.trim)(&mut object);
+        let object = Arc::new(object);
+        if event.r#type == Type::Deleted as i32 {
+            self.writer.remove(&key);
+            self.note(event.resource_version);
+            return self.publish(Event::Deleted(object)).await;
+        }
+        if let Some(seen) = &mut self.seen {
+            seen.insert(key.clone());
+        }
+        let old = self.writer.apply(key, object.clone());
+        self.note(event.resource_version);
+        self.publish(Event::Applied { old, new: object }).await;
+    }
+
+    /// An object that cannot be read is there all the same: told as deleted, its dependents would go and others would take its
+    /// place.
+    async fn skip(&mut self, event: &WatchEvent) {
+        let Ok(object) = decode::<PartialObject>("metadata", &event.json) else { return };
+        let key = ObjectKey::of_meta(&object.metadata);
+        if event.r#type == Type::Deleted as i32 {
+            if let Some(last) = self.writer.remove(&key) {
+                self.publish(Event::Deleted(last)).await;
+            }
+        } else if let Some(seen) = &mut self.seen {
+            seen.insert(key);
+        }
+        self.note(event.resource_version);
+    }
+
+    /// Deletes what an initial set did not name, then announces it.
+    async fn finish_initial(&mut self, revision: u64) {
+        let Some(seen) = self.seen.take() else { return };
+        let mut gone = self.writer.keys();
+        gone.retain(|key| !seen.contains(key));
+        // A fixed order lets the simulator replay a run.
+        gone.sort();
+        for key in gone {
+            if let Some(object) = self.writer.remove(&key) {
+                self.publish(Event::Deleted(object)).await;
+            }
+        }
+        self.announced = true;
+        self.refusals = 0;
+        self.writer.set_synced();
+        self.publish(Event::Synced(revision)).await;
+    }
+
+    /// An event's own revision may only be resumed from once the initial set is complete.
+    fn note(&mut self, resource_version: u64) {
+        if self.seen.is_none() {
+            self.reached(resource_version);
+        }
+    }
+
+    fn reached(&mut self, resource_version: u64) {
+        self.resource_version = self.resource_version.max(resource_version);
+        self.writer.advance(resource_version);
+    }
+
+    async fn publish(&mut self, event: Event<K>) {
+        let mut gone = false;
+        for subscriber in &self.subscribers {
+            gone |= subscriber.send(event.clone()).await.is_err();
+        }
+        if gone {
+            self.subscribers.retain(|subscriber| !subscriber.is_closed());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use async_trait::async_trait;
+    use bytes::Bytes;
+    use futures::StreamExt;
+    use futures::stream;
+    use k8s_openapi::api::core::v1::Pod;
+    use tokio_stream::wrappers::ReceiverStream;
+
+    use super::super::transport::{Transport, WatchStream};
+    use super::*;
+    use balsa_wire::resources::watch_request::Request;
+    use balsa_wire::resources::{
+        CreateRequest, DeleteRequest, GetRequest, ListRequest, PatchRequest, UpdateRequest, WatchEvents,
+        WatchMark, WatchRequest, WatchResponse,
+    };
+
+    /// What a server does with watches, and how often it was asked.
+    struct Server {
+        asked: AtomicUsize,
+        behaviour: Behaviour,
+    }
+
+    enum Behaviour {
+        Away,
+        HangsUp,
+        /// Answers the nth subscription.
+        Answers(fn(usize) -> Vec<Response>),
+    }
+
+    #[async_trait]
+    impl Transport for Arc<Server> {
+        async fn get(&self, _: GetRequest) -> Result<Bytes, Error> {
+            unimplemented()
+        }
+        async fn list(&self, _: ListRequest) -> Result<(Vec<Bytes>, u64), Error> {
+            unimplemented()
+        }
+        async fn create(&self, _: CreateRequest) -> Result<Bytes, Error> {
+            unimplemented()
+        }
+        async fn update(&self, _: UpdateRequest) -> Result<Bytes, Error> {
+            unimplemented()
+        }
+        async fn patch(&self, _: PatchRequest) -> Result<Bytes, Error> {
+            unimplemented()
+        }
+        async fn delete(&self, _: DeleteRequest) -> Result<Bytes, Error> {
+            unimplemented()
+        }
+        async fn discover(&self) -> Result<Vec<ResourceType>, Error> {
+            unimplemented()
+        }
+
+        async fn watch(&self, mut requests: mpsc::Receiver<WatchRequest>) -> Result<WatchStream, Error> {
+            let answers = match self.behaviour {
+                Behaviour::Answers(answers) => answers,
+                Behaviour::Away => {
+                    self.asked.fetch_add(1, Ordering::Relaxed);
+                    return Err(Error::Config("away".to_owned()));
+                }
+                Behaviour::HangsUp => {
+                    self.asked.fetch_add(1, Ordering::Relaxed);
+                    return Ok(stream::empty().boxed());
+                }
+            };
+            let (sender, stream) = mpsc::channel(16);
+            let server = self.clone();
+            tokio::spawn(async move {
+                while let Some(request) = requests.recv().await {
+                    let Some(Request::Create(create)) = request.request else { continue };
+                    for response in answers(server.asked.fetch_add(1, Ordering::Relaxed)) {
+                        let answer = WatchResponse { watch_id: create.watch_id, response: Some(response) };
+                        sender.send(Ok(answer)).await.expect("the client listens");
+                    }
+                }
+            });
+            Ok(ReceiverStream::new(stream).boxed())
+        }
+    }
+
+    fn unimplemented<T>() -> Result<T, Error> {
+        Err(Error::Config("only watches are served".to_owned()))
+    }
+
+    fn start(behaviour: Behaviour) -> (Arc<Server>, mpsc::Receiver<Event<Pod>>) {
+        let server = Arc::new(Server { asked: AtomicUsize::new(0), behaviour });
+        let client = Client::over(Arc::new(server.clone()), "test");
+        let mut reflector = Reflector::<Pod>::new(client, Scope::default());
+        let events = reflector.subscribe();
+        tokio::spawn(reflector.run(CancellationToken::new()));
+        (server, events)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_server_that_ends_each_watch_at_once_is_not_asked_without_a_pause() {
+        let compacted = |_| vec![Response::Compacted(WatchMark::default())];
+        for behaviour in [Behaviour::Away, Behaviour::HangsUp, Behaviour::Answers(compacted)] {
+            let (server, _events) = start(behaviour);
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            let asked = server.asked.load(Ordering::Relaxed);
+            assert!((5..100).contains(&asked), "asked {asked} times in a minute");
+        }
+    }
+
+    fn answers(json: &'static str) -> Vec<Response> {
+        let event = WatchEvent {
+            r#type: Type::Added as i32,
+            json: Bytes::from_static(json.as_bytes()),
+            resource_version: 1,
+        };
+        vec![
+            Response::Events(WatchEvents { events: vec![event] }),
+            Response::Synced(WatchMark { resource_version: 1 }),
+            Response::Compacted(WatchMark::default()),
+        ]
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_object_that_cannot_be_read_is_not_told_as_deleted() {
+        let (_server, mut events) = start(Behaviour::Answers(|asked| match asked {
+            0 => answers(r#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a","namespace":"b"}}"#),
+            _ => answers(
+                r#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a","namespace":"b"},"spec":7}"#,
+            ),
+        }));
+        assert!(matches!(events.recv().await, Some(Event::Applied { .. })));
+        for _ in 0..3 {
+            assert!(matches!(events.recv().await, Some(Event::Synced(1))));
+            assert!(matches!(events.recv().await, Some(Event::Restarted)));
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! Rules of the Kubernetes API on which several components must agree.
+
+pub mod cron;
+pub mod field_selector;
+pub mod json;
+pub mod names;
+pub mod quantity;
+pub mod quota;
+pub mod selector;
+pub mod signing_request;
+
+pub use field_selector::FieldSelector;
+pub use quantity::Quantity;
+pub use selector::Selector;
