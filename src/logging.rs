@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use anyhow::Context;
 use balsa_base::flags::kubernetes::LogFlags;
+use balsa_base::log_file::{self, LogFile, Rotation};
 use balsa_store::flags::{LogFormat, LogOutput, LogSettings};
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
@@ -20,8 +21,6 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFields};
 use tracing_subscriber::registry::LookupSpan;
-
-use crate::log_file::{self, RotatingFile};
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum Format {
@@ -50,11 +49,18 @@ pub fn init(level: &str, settings: &LogSettings) -> anyhow::Result<()> {
                 let failed = || format!("--log-outputs: {} cannot be written", path.display());
                 match &settings.rotation {
                     None => {
-                        let file = log_file::open(path).with_context(failed)?;
+                        let file = log_file::append_to(path, 0o600).with_context(failed)?;
                         BoxMakeWriter::new(writer.and(Arc::new(file)))
                     }
                     Some(rotation) => {
-                        let file = RotatingFile::open(path, rotation.clone()).with_context(failed)?;
+                        let rotation = Rotation {
+                            most_bytes: rotation.max_megabytes.saturating_mul(1 << 20),
+                            most_backups: rotation.max_backups,
+                            most_days: u32::try_from(rotation.max_days).unwrap_or(u32::MAX),
+                            compresses: rotation.compress,
+                            local_time: rotation.local_time,
+                        };
+                        let file = LogFile::open(path, rotation).with_context(failed)?;
                         BoxMakeWriter::new(writer.and(Mutex::new(file)))
                     }
                 }

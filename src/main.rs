@@ -6,7 +6,6 @@ mod backup;
 mod certs;
 mod down;
 mod join;
-mod log_file;
 mod logging;
 mod machine;
 mod manual;

@@ -88,8 +88,6 @@ mod pod;
 mod recorder;
 mod remote;
 mod revision;
-mod selector;
-mod taint;
 mod template;
 mod unchanged;
 mod volume;

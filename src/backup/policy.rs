@@ -4,7 +4,6 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use jiff::{Span, SpanRelativeTo};
 use serde::{Deserialize, Serialize};
 
 use super::destination::Destination;
@@ -104,12 +103,8 @@ fn place(text: &str) -> Result<String> {
 }
 
 fn duration(text: &str) -> Result<Duration> {
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let signed = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
-    let parsed = signed.and_then(Duration::try_from).ok();
-    parsed
+    balsa_base::flags::duration::parse(text)
+        .ok()
         .filter(|time| time.is_zero() || (SHORTEST_PERIOD..=LONGEST_DURATION).contains(time))
         .context("give 0, or a time from 1s to 3650d, such as 30m, 6h or 7d")
 }

@@ -22,7 +22,7 @@ pub mod data_dir;
 pub mod error;
 pub mod failpoint;
 pub mod flags;
-mod former;
+mod compat;
 pub mod gateway;
 pub mod host;
 pub mod http;
@@ -46,5 +46,5 @@ pub use args::Args;
 pub use config::Config;
 pub use error::Error;
 #[allow(deprecated)]
-pub use former::{server, status};
+pub use compat::{server, status};
 pub use run::{StartError, run};

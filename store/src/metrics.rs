@@ -4,11 +4,10 @@
 //! taken when the page is requested.
 
 pub(crate) mod health_checks;
-pub mod instrument;
-pub mod page;
 pub mod peers;
 pub(crate) mod process;
 
+pub use balsa_base::metrics::{instrument, page};
 pub use health_checks::HealthChecks;
 pub use instrument::{Counter, Gauge, Histogram};
 pub use page::Page;

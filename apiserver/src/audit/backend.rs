@@ -10,10 +10,10 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::log_file::LogFile;
 use super::sink::{BackendState, Queued};
 use super::webhook::AuditWebhook;
 use crate::limits;
+use balsa_base::log_file::LogFile;
 
 pub struct Backend {
     pub queue: mpsc::Receiver<Queued>,

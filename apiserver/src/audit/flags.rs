@@ -7,12 +7,12 @@ use balsa_base::flags::duration;
 use clap::ArgAction;
 
 use super::backend::{Batching, Throttle};
-use super::log_file::{LogFile, Rotation};
 use super::policy::Policy;
 use super::sink::{Form, Mode};
 use super::webhook::AuditWebhook;
 use crate::limits;
 use crate::remote::{RemoteWebhook, with_causes};
+use balsa_base::log_file::{LogFile, Rotation};
 
 const ONLY_VERSION: &str = "audit.k8s.io/v1";
 
@@ -212,6 +212,7 @@ impl AuditArgs {
             most_backups: self.audit_log_maxbackup,
             most_days: self.audit_log_maxage,
             compresses: self.audit_log_compress,
+            local_time: false,
         };
         let open = || {
             let file = LogFile::open(path, rotation);

@@ -13,7 +13,6 @@ mod context;
 mod event;
 mod flags;
 mod level;
-mod log_file;
 mod metrics;
 mod object;
 mod policy;

@@ -12,7 +12,6 @@ mod peak;
 mod process;
 mod requests;
 mod store;
-mod text;
 mod watches;
 
 use prometheus_client::encoding::text::encode;
@@ -115,7 +114,7 @@ fn written(registry: &Registry, form: Form) -> String {
     let mut text = String::new();
     encode(&mut text, registry).expect("writing into a String does not fail");
     match form {
-        Form::Text => text::prometheus(&text),
+        Form::Text => balsa_base::metrics::text::prometheus(&text),
         Form::OpenMetrics => text,
     }
 }

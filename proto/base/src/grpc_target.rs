@@ -11,7 +11,6 @@ use futures::future::BoxFuture;
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
@@ -20,7 +19,7 @@ use tokio_util::either::Either;
 use tonic::transport::{Channel, Endpoint, Error};
 use tower::Service;
 
-use crate::certified_key::client_identity;
+use crate::tls_client;
 
 const HTTPS_PORT: u16 = 443;
 /// For TCP and TLS together, unless the endpoint sets its own.
@@ -42,14 +41,7 @@ impl Tls {
         verifier: Arc<dyn ServerCertVerifier>,
         identity: Option<&(Vec<u8>, Vec<u8>)>,
     ) -> Result<Self, rustls::Error> {
-        let builder = rustls::ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .dangerous()
-            .with_custom_certificate_verifier(verifier);
-        let mut config = match identity {
-            Some((chain, key)) => builder.with_client_cert_resolver(client_identity(chain, key)?),
-            None => builder.with_no_client_auth(),
-        };
+        let mut config = tls_client::config(verifier, identity.map(|(chain, key)| (&chain[..], &key[..])))?;
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Self { connector: Arc::new(config).into(), socket: None })
     }

@@ -2,15 +2,21 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+pub mod atomic_file;
+pub mod backoff;
 pub mod blocking;
 pub mod certified_key;
 pub mod client_cert;
 pub mod flags;
 pub mod grpc_target;
+pub mod http_client;
 mod lenient_cert;
 pub mod listener;
+pub mod log_file;
+pub mod metrics;
 pub mod named_certs;
 pub mod reloading_cert;
 pub mod server_cert;
 pub mod tls_choice;
+pub mod tls_client;
 pub mod unverified;

@@ -12,6 +12,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::{Backoff, jittered};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -33,8 +34,7 @@ const REFUSED_RETRY: Duration = Duration::from_millis(500);
 const REFUSALS_BEFORE_WARNING: u64 = 10;
 /// First and longest pause before a subscription is made again. A server that ends each of them would otherwise be asked
 /// thousands of times a second.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const PAUSE: Backoff = Backoff { first: Duration::from_millis(10), longest: Duration::from_secs(1) };
 /// A subscription that lived this long did not end at once.
 const LASTING: Duration = Duration::from_secs(5);
 
@@ -233,7 +233,7 @@ enum Next {
 impl Next {
     fn least_pause(&self) -> Duration {
         match self {
-            Next::Go | Next::Resubscribe => PAUSE_MIN,
+            Next::Go | Next::Resubscribe => PAUSE.first,
             Next::Refused => REFUSED_RETRY,
         }
     }
@@ -241,7 +241,7 @@ impl Next {
 
 impl<K: Send + Sync + 'static> Following<K> {
     async fn follow(mut self, client: &Client, create: WatchCreate) {
-        let mut pause = PAUSE_MIN;
+        let mut pause = PAUSE.first;
         loop {
             let began = Instant::now();
             if self.resource_version == 0 {
@@ -255,10 +255,10 @@ impl<K: Send + Sync + 'static> Following<K> {
             let least = match link.subscribe(create).await {
                 Some(subscription) => self.drain(subscription).await.least_pause(),
                 // The stream could not be opened.
-                None => PAUSE_MIN,
+                None => PAUSE.first,
             };
-            pause = if began.elapsed() >= LASTING { PAUSE_MIN } else { (pause * 2).min(PAUSE_MAX) };
-            tokio::time::sleep(pause.max(least)).await;
+            pause = if began.elapsed() >= LASTING { PAUSE.first } else { PAUSE.after(pause) };
+            tokio::time::sleep(jittered(pause).max(least)).await;
         }
     }
 

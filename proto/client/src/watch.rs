@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::{Backoff, jittered};
 use futures::StreamExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -23,8 +24,7 @@ use balsa_wire::resources::{WatchCancel, WatchCreate, WatchRequest, WatchRespons
 const ANSWERS_PER_SUBSCRIPTION: usize = 256;
 const REQUESTS_IN_FLIGHT: usize = 256;
 /// First and longest wait before a broken stream is opened again.
-const RECONNECT_MIN: Duration = Duration::from_millis(50);
-const RECONNECT_MAX: Duration = Duration::from_secs(5);
+const RECONNECT: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(5) };
 /// A stream that lived this long was a good one: the waits begin anew.
 const LASTING: Duration = Duration::from_secs(5);
 
@@ -84,7 +84,7 @@ impl Driver {
     }
 
     async fn run(mut self) {
-        let mut wait = RECONNECT_MIN;
+        let mut wait = RECONNECT.first;
         // A stream is opened only when somebody wants it.
         while let Some(first) = self.commands.recv().await {
             let (requests, outgoing) = mpsc::channel(REQUESTS_IN_FLIGHT);
@@ -96,7 +96,7 @@ impl Driver {
                     self.serve(stream, requests, first).await;
                     self.subscriptions.clear();
                     if opened.elapsed() >= LASTING {
-                        wait = RECONNECT_MIN;
+                        wait = RECONNECT.first;
                     }
                 }
                 Err(error) => {
@@ -104,8 +104,8 @@ impl Driver {
                     drop(first);
                 }
             }
-            tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(RECONNECT_MAX);
+            tokio::time::sleep(jittered(wait)).await;
+            wait = RECONNECT.after(wait);
         }
     }
 

@@ -8,13 +8,13 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// First and longest wait of the exponential back-off per key.
-const BACKOFF_MIN: Duration = Duration::from_millis(5);
-const BACKOFF_MAX: Duration = Duration::from_secs(1000);
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(5), longest: Duration::from_secs(1000) };
 
 /// What a queue reports for metrics.
 #[derive(Clone, Copy, Debug)]
@@ -208,8 +208,7 @@ impl<T: Clone + Eq + Hash> State<T> {
     fn next_backoff(&mut self, item: &T) -> Duration {
         (self.observer)(QueueEvent::Retried);
         let failures = self.failures.entry(item.clone()).or_insert(0);
-        let delay =
-            BACKOFF_MIN.saturating_mul(1u32.checked_shl(*failures).unwrap_or(u32::MAX)).min(BACKOFF_MAX);
+        let delay = BACKOFF.nth(*failures);
         *failures = failures.saturating_add(1).min(31);
         delay
     }
@@ -258,7 +257,7 @@ mod tests {
         }
         assert_eq!(waits, [5, 10, 20]);
         queue.forget(&"a");
-        assert_eq!(queue.state.lock().next_backoff(&"a"), BACKOFF_MIN);
+        assert_eq!(queue.state.lock().next_backoff(&"a"), BACKOFF.first);
     }
 
     #[tokio::test(start_paused = true)]

@@ -3,11 +3,14 @@
 pub mod cron;
 pub mod field_selector;
 pub mod json;
+pub mod labels;
 pub mod names;
+pub mod node_affinity;
 pub mod quantity;
 pub mod quota;
 pub mod selector;
 pub mod signing_request;
+pub mod taint;
 
 pub use field_selector::FieldSelector;
 pub use quantity::Quantity;

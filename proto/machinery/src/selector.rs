@@ -8,7 +8,7 @@ use std::fmt;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
-use super::names;
+use super::{labels, names};
 
 /// A conjunction of requirements on labels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -163,21 +163,14 @@ impl Requirement {
     }
 
     fn matches(&self, value: Option<&str>) -> bool {
-        match (&self.operator, value) {
-            (Operator::In(values), Some(value)) => values.iter().any(|wanted| wanted == value),
-            (Operator::NotIn(values), Some(value)) => values.iter().all(|unwanted| unwanted != value),
-            (Operator::NotIn(_) | Operator::DoesNotExist, None) => true,
-            (Operator::Exists, Some(_)) => true,
-            (Operator::GreaterThan(bound), Some(value)) => {
-                value.parse::<i64>().is_ok_and(|value| value > *bound)
-            }
-            (Operator::LessThan(bound), Some(value)) => {
-                value.parse::<i64>().is_ok_and(|value| value < *bound)
-            }
-            (Operator::DoesNotExist, Some(_)) => false,
-            (Operator::In(_) | Operator::Exists | Operator::GreaterThan(_) | Operator::LessThan(_), None) => {
-                false
-            }
+        let number = || value?.parse::<i64>().ok();
+        match &self.operator {
+            Operator::In(values) => labels::satisfies("In", values, value),
+            Operator::NotIn(values) => labels::satisfies("NotIn", values, value),
+            Operator::Exists => value.is_some(),
+            Operator::DoesNotExist => value.is_none(),
+            Operator::GreaterThan(bound) => number().is_some_and(|number| number > *bound),
+            Operator::LessThan(bound) => number().is_some_and(|number| number < *bound),
         }
     }
 }

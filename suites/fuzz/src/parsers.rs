@@ -21,5 +21,5 @@ pub(crate) mod selector;
 #[path = "../../../nodeagent/src/shutdown/message.rs"]
 pub(crate) mod dbus;
 
-use balsa_machinery::names;
+use balsa_machinery::{labels, names};
 use balsa_store::snapshot_file::FileError;

@@ -2,32 +2,69 @@
 
 use std::time::Duration;
 
-const UNITS: [(&str, f64); 6] =
-    [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0)];
+use jiff::{Span, SpanRelativeTo};
 
-/// For clap.
+const SECOND: i64 = 1_000_000_000;
+
+/// For flags and configuration files: Go's notation, and also days and weeks (`7d`, `2 weeks`). Refuses a negative duration.
 pub fn parse(text: &str) -> Result<Duration, String> {
-    let bad = || format!("time: invalid duration \"{text}\"");
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let mut rest = text;
-    let mut seconds = 0.0;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(bad)?;
-        let number: f64 = rest[..digits].parse().map_err(|_| bad())?;
-        let unit_end = rest[digits..].find(|c: char| c.is_ascii_digit()).map_or(rest.len(), |at| digits + at);
-        seconds += number * unit(&rest[digits..unit_end]).ok_or_else(bad)?;
-        rest = &rest[unit_end..];
-    }
-    if text.is_empty() { Err(bad()) } else { Duration::try_from_secs_f64(seconds).map_err(|_| bad()) }
+    let parsed = match go_nanos(text) {
+        Ok(nanos) => u64::try_from(nanos).ok().map(Duration::from_nanos),
+        Err(_) => {
+            let signed =
+                text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+            signed.and_then(Duration::try_from).ok()
+        }
+    };
+    parsed.ok_or_else(|| format!("time: invalid duration \"{text}\""))
 }
 
-fn unit(name: &str) -> Option<f64> {
-    if name == "h" {
-        return Some(3600.0);
+/// For API objects: exactly Go's notation (`1h30m`, `-1.5s`), with Go's error messages.
+pub fn go_nanos(text: &str) -> Result<i64, String> {
+    let invalid = || format!("time: invalid duration \"{text}\"");
+    let (negative, mut rest) = match text.as_bytes().first() {
+        Some(b'-') => (true, &text[1..]),
+        Some(b'+') => (false, &text[1..]),
+        _ => (false, text),
+    };
+    if rest == "0" {
+        return Ok(0);
     }
-    UNITS.iter().find(|(unit, _)| *unit == name).map(|(_, seconds)| *seconds)
+    if rest.is_empty() {
+        return Err(invalid());
+    }
+    let mut total = 0_i128;
+    while !rest.is_empty() {
+        let end = rest.find(|char: char| !char.is_ascii_digit() && char != '.').unwrap_or(rest.len());
+        let (number, after) = rest.split_at(end);
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') || whole.len() > 19 {
+            return Err(invalid());
+        }
+        let end = after.find(|char: char| char.is_ascii_digit() || char == '.').unwrap_or(after.len());
+        let (unit, next) = after.split_at(end);
+        let unit = match unit {
+            "ns" => 1,
+            "us" | "\u{b5}s" | "\u{3bc}s" => 1_000,
+            "ms" => 1_000_000,
+            "s" => SECOND,
+            "m" => 60 * SECOND,
+            "h" => 3600 * SECOND,
+            "" => return Err(format!("time: missing unit in duration \"{text}\"")),
+            _ => return Err(format!("time: unknown unit \"{unit}\" in duration \"{text}\"")),
+        };
+        let number = |digits: &str| {
+            if digits.is_empty() { Ok(0_i128) } else { digits.parse::<i128>().map_err(|_| invalid()) }
+        };
+        let fraction = &fraction[..fraction.len().min(18)];
+        total += number(whole)? * i128::from(unit)
+            + number(fraction)? * i128::from(unit) / 10_i128.pow(fraction.len() as u32);
+        if total > i128::from(i64::MAX) + i128::from(negative) {
+            return Err(invalid());
+        }
+        rest = next;
+    }
+    i64::try_from(if negative { -total } else { total }).map_err(|_| invalid())
 }
 
 /// As Go prints it.
@@ -65,6 +102,8 @@ mod tests {
     fn durations_read_and_print_as_go_does() {
         assert_eq!(parse("1m30s"), Ok(Duration::from_secs(90)));
         assert_eq!(parse("1.5h"), Ok(Duration::from_secs(5400)));
+        assert_eq!(parse("7d"), parse("168h"));
+        assert!(go_nanos("7d").is_err() && parse("-1s").is_err());
         assert!(parse("5").is_err() && parse("").is_err() && parse("x").is_err());
         assert_eq!(print(Duration::from_nanos(1_049_868)), "1.049868ms");
         assert_eq!(print(Duration::from_millis(90_500)), "1m30.5s");

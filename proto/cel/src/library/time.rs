@@ -136,50 +136,7 @@ pub fn from_seconds<'a>(seconds: i64) -> Outcome<'a> {
 
 /// Go's notation: `1h30m`, `-1.5s`, `300ms`. In nanoseconds.
 pub fn parse_duration(text: &str) -> Result<i64, EvalError> {
-    let invalid = || failed(format!("time: invalid duration \"{text}\""));
-    let (negative, mut rest) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
-    if rest == "0" {
-        return Ok(0);
-    }
-    if rest.is_empty() {
-        return Err(invalid());
-    }
-    let mut total = 0_i128;
-    while !rest.is_empty() {
-        let end = rest.find(|char: char| !char.is_ascii_digit() && char != '.').unwrap_or(rest.len());
-        let (number, after) = rest.split_at(end);
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') || whole.len() > 19 {
-            return Err(invalid());
-        }
-        let end = after.find(|char: char| char.is_ascii_digit() || char == '.').unwrap_or(after.len());
-        let (unit, next) = after.split_at(end);
-        let unit = match unit {
-            "ns" => 1,
-            "us" | "\u{b5}s" | "\u{3bc}s" => 1_000,
-            "ms" => 1_000_000,
-            "s" => SECOND,
-            "m" => MINUTE,
-            "h" => HOUR,
-            "" => return Err(failed(format!("time: missing unit in duration \"{text}\""))),
-            _ => return Err(failed(format!("time: unknown unit \"{unit}\" in duration \"{text}\""))),
-        };
-        let number = |digits: &str| {
-            if digits.is_empty() { Ok(0_i128) } else { digits.parse::<i128>().map_err(|_| invalid()) }
-        };
-        let fraction = &fraction[..fraction.len().min(18)];
-        total += number(whole)? * i128::from(unit)
-            + number(fraction)? * i128::from(unit) / 10_i128.pow(fraction.len() as u32);
-        if total > i128::from(i64::MAX) + i128::from(negative) {
-            return Err(invalid());
-        }
-        rest = next;
-    }
-    i64::try_from(if negative { -total } else { total }).map_err(|_| invalid())
+    balsa_base::flags::duration::go_nanos(text).map_err(failed)
 }
 
 /// Seconds, as `string(duration)` shows them: `90s`, `1.5s`.

@@ -6,15 +6,14 @@ use std::time::SystemTime;
 use http::{HeaderValue, Uri};
 use parking_lot::Mutex;
 use rustls::client::Resumption;
-use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
 use crate::config::{ClientConfig, Credential, Stamps};
 use crate::error::Error;
-use balsa_base::certified_key::client_identity;
 use balsa_base::reloading_cert::not_after;
 use balsa_base::server_cert;
+use balsa_base::tls_client;
 
 /// A configuration that was found usable.
 pub struct Access {
@@ -88,16 +87,11 @@ impl Access {
 }
 
 fn tls(config: &ClientConfig) -> Result<rustls::ClientConfig, Box<dyn std::error::Error>> {
-    let builder = rustls::ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .dangerous()
-        .with_custom_certificate_verifier(server_cert::verifier(server_cert::roots(&config.ca_pem)?));
-    let mut tls = match &config.credential {
-        Credential::ClientCert { cert_pem, key_pem } => {
-            builder.with_client_cert_resolver(client_identity(cert_pem, key_pem)?)
-        }
-        Credential::Token(_) => builder.with_no_client_auth(),
+    let identity = match &config.credential {
+        Credential::ClientCert { cert_pem, key_pem } => Some((&cert_pem[..], &key_pem[..])),
+        Credential::Token(_) => None,
     };
+    let mut tls = tls_client::config(server_cert::verifier(server_cert::roots(&config.ca_pem)?), identity)?;
     tls.alpn_protocols = vec![b"h2".to_vec()];
     // A resumed session would go on with the server's previous certificate.
     tls.resumption = Resumption::disabled();

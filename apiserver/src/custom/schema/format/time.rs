@@ -56,31 +56,7 @@ const UNITS: [&[&str]; 8] = [
 
 /// `1h30m` as Go has it, or `22 ns`, `3 days` as others do.
 pub(super) fn duration(text: &str) -> bool {
-    go_duration(text) || spelled_duration(text)
-}
-
-fn go_duration(text: &str) -> bool {
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if rest == "0" {
-        return true;
-    }
-    if rest.is_empty() {
-        return false;
-    }
-    while !rest.is_empty() {
-        let unit = rest.trim_start_matches(|char: char| char.is_ascii_digit() || char == '.');
-        let number = &rest[..rest.len() - unit.len()];
-        if !number.bytes().any(|byte| byte.is_ascii_digit()) || number.matches('.').count() > 1 {
-            return false;
-        }
-        let units = ["ns", "us", "µs", "μs", "ms", "s", "m", "h"];
-        let end = unit.find(|char: char| char.is_ascii_digit() || char == '.').unwrap_or(unit.len());
-        if !units.contains(&&unit[..end]) {
-            return false;
-        }
-        rest = &unit[end..];
-    }
-    true
+    balsa_base::flags::duration::go_nanos(text).is_ok() || spelled_duration(text)
 }
 
 /// One amount with a unit somewhere in the text is enough.

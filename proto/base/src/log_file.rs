@@ -1,11 +1,8 @@
-//! The audit log on disk: appended to, turned over at a size, old ones compressed and removed.
+//! A log file that is rotated at a size. Old files are compressed and removed in the background.
 //!
-//! Old files are named as the stock server names them, `audit-2026-01-31T12-00-00.000.log`, so that either goes on with the other's.
+//! They are named as etcd and kube-apiserver name theirs, `audit-2026-01-31T12-00-00.000.log`. No file of another name is touched.
 
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the log is opened at the start, and written on blocking threads"
-)]
+#![expect(clippy::disallowed_methods, reason = "a log blocks its writer, as standard error does")]
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -31,6 +28,14 @@ pub struct Rotation {
     pub most_backups: usize,
     pub most_days: u32,
     pub compresses: bool,
+    /// Old files are named by local time instead of UTC.
+    pub local_time: bool,
+}
+
+impl Rotation {
+    fn zone(&self) -> TimeZone {
+        if self.local_time { TimeZone::system() } else { TimeZone::UTC }
+    }
 }
 
 pub struct LogFile {
@@ -64,11 +69,18 @@ impl LogFile {
         Ok(log)
     }
 
+    /// Writes nothing if the file is full and cannot be rotated.
     pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
+        self.make_room(lines)?;
+        self.append(lines)
+    }
+
+    fn make_room(&mut self, lines: &[u8]) -> io::Result<()> {
         let is_full = self.size_bytes + lines.len() as u64 > self.rotation.most_bytes;
-        if self.rotation.most_bytes > 0 && is_full && self.size_bytes > 0 {
-            self.turn_over()?;
-        }
+        if self.rotation.most_bytes > 0 && is_full && self.size_bytes > 0 { self.turn_over() } else { Ok(()) }
+    }
+
+    fn append(&mut self, lines: &[u8]) -> io::Result<()> {
         if self.is_torn {
             self.file.write_all(b"\n")?;
             self.is_torn = false;
@@ -106,7 +118,8 @@ impl LogFile {
 
     fn backup_name(&self, time: Timestamp) -> PathBuf {
         let (start, end) = Self::name_parts(&self.path);
-        self.path.with_file_name(format!("{start}{}{end}", time.strftime(STAMP)))
+        self.path
+            .with_file_name(format!("{start}{}{end}", time.to_zoned(self.rotation.zone()).strftime(STAMP)))
     }
 
     /// Compressing takes seconds, which nobody should wait for.
@@ -115,21 +128,36 @@ impl LogFile {
         std::thread::spawn(move || {
             let _one = tidying.lock();
             if let Err(error) = tidy(&path, &rotation) {
-                tracing::warn!(%error, path = %path.display(), "old audit logs cannot be tidied up");
+                tracing::warn!(%error, path = %path.display(), "old logs cannot be compressed or removed");
             }
         });
     }
 }
 
-fn append_to(path: &Path, mode: u32) -> io::Result<File> {
+/// For a process's own log, which goes on in the full file if that cannot be rotated.
+impl Write for LogFile {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if let Err(error) = self.make_room(line) {
+            eprintln!("the log file {} is not rotated: {error}", self.path.display());
+        }
+        self.append(line).map(|()| line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Opens a log that is never rotated.
+pub fn append_to(path: &Path, mode: u32) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).mode(mode).open(path)
 }
 
 /// Removes the backups that are too many or too old, and compresses the others.
 fn tidy(path: &Path, rotation: &Rotation) -> io::Result<()> {
-    let mut backups = backups(path)?;
+    let mut backups = backups(path, &rotation.zone())?;
     backups.sort_by_key(|(time, _)| std::cmp::Reverse(*time));
-    let oldest = Timestamp::now() - DAY * rotation.most_days;
+    let oldest = Timestamp::now().checked_sub(DAY * rotation.most_days).unwrap_or(Timestamp::MIN);
     let mut times: Vec<Timestamp> = Vec::new();
     for (time, file) in backups {
         if times.last() != Some(&time) {
@@ -145,7 +173,7 @@ fn tidy(path: &Path, rotation: &Rotation) -> io::Result<()> {
     Ok(())
 }
 
-fn backups(path: &Path) -> io::Result<Vec<(Timestamp, PathBuf)>> {
+fn backups(path: &Path, zone: &TimeZone) -> io::Result<Vec<(Timestamp, PathBuf)>> {
     let (start, end) = LogFile::name_parts(path);
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut found = Vec::new();
@@ -155,7 +183,7 @@ fn backups(path: &Path) -> io::Result<Vec<(Timestamp, PathBuf)>> {
         let name = name.strip_suffix(".gz").unwrap_or(&name);
         let stamp = name.strip_prefix(&start).and_then(|rest| rest.strip_suffix(&end));
         let time = stamp.and_then(|stamp| DateTime::strptime(STAMP, stamp).ok());
-        let time = time.and_then(|time| time.to_zoned(TimeZone::UTC).ok());
+        let time = time.and_then(|time| time.to_zoned(zone.clone()).ok());
         found.extend(time.map(|time| (time.timestamp(), entry.path())));
     }
     Ok(found)
@@ -201,7 +229,7 @@ mod tests {
 
         fs::write(folder.join("audit-2020-01-31T12-00-00.000.log.gz"), "").expect("written");
         fs::write(folder.join("audit-of-another.log"), "").expect("written");
-        let keep = Rotation { most_days: 366, most_backups: 2, compresses: true, most_bytes: 0 };
+        let keep = Rotation { most_days: 366, most_backups: 2, compresses: true, ..Rotation::default() };
         tidy(&path, &keep).expect("tidied");
         let left = names(folder);
         assert_eq!(left.len(), 4, "{left:?}");

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 /// Metrics in Prometheus' text format 0.0.4. What differs: counters are announced by the names that their samples have, bounds of
 /// buckets are spelled as Go spells them, and there is no end mark.
-pub(super) fn prometheus(open_metrics: &str) -> String {
+pub fn prometheus(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
     let mut help = "";
     for line in open_metrics.lines() {

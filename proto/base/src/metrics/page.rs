@@ -1,4 +1,4 @@
-//! Prometheus' text format 0.0.4, as a stock member writes it: the same spelling of numbers, so that `le` labels match.
+//! Prometheus' text format 0.0.4, as etcd writes it: the same spelling of numbers, so that `le` labels match.
 
 use std::fmt::{Display, Write as _};
 

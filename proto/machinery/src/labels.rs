@@ -4,13 +4,15 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 pub type Labels = BTreeMap<String, String>;
 
 pub fn matches(selector: &LabelSelector, labels: Option<&Labels>) -> bool {
     includes(selector.match_labels.as_ref(), labels)
-        && selector.match_expressions.iter().flatten().all(|rule| satisfies(rule, labels))
+        && selector.match_expressions.iter().flatten().all(|rule| {
+            satisfies(&rule.operator, rule.values.as_deref().unwrap_or_default(), get(labels, &rule.key))
+        })
 }
 
 /// Whether `labels` has every pair of `wanted`.
@@ -26,10 +28,14 @@ pub fn is_empty(selector: &LabelSelector) -> bool {
         && selector.match_expressions.as_ref().is_none_or(Vec::is_empty)
 }
 
-fn satisfies(rule: &LabelSelectorRequirement, labels: Option<&Labels>) -> bool {
-    let have = labels.and_then(|labels| labels.get(&rule.key));
-    let listed = || have.is_some_and(|have| rule.values.iter().flatten().any(|value| value == have));
-    match rule.operator.as_str() {
+pub fn get<'a>(labels: Option<&'a Labels>, key: &str) -> Option<&'a str> {
+    labels?.get(key).map(String::as_str)
+}
+
+/// Evaluates one expression of a selector against the value of its label.
+pub fn satisfies(operator: &str, values: &[String], have: Option<&str>) -> bool {
+    let listed = || have.is_some_and(|have| values.iter().any(|value| value == have));
+    match operator {
         "In" => listed(),
         "NotIn" => !listed(),
         "Exists" => have.is_some(),
