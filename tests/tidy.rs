@@ -1,14 +1,17 @@
-//! The house rules that a compiler does not check: arrows between crates and between the store's modules, paths named in
-//! ARCHITECTURE.md, file heads.
+//! Rules that the compiler does not check: imports between crates and modules, paths named in the docs, and file headers.
 
 #[path = "tidy/imports.rs"]
 mod imports;
+#[path = "tidy/layers.rs"]
+mod layers;
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const FOLDERS: &str =
+    "apiserver benchmarks chaos-tests controllers docs examples nodeagent proto src store suites tests";
 
 /// Crate folder, and the crates of ours that it may depend on.
 const ARROWS: &[(&str, &[&str])] = &[
@@ -24,58 +27,6 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("suites", &["balsa-proto"]),
     ("suites/fuzz", &["balsa-proto", "balsa-store"]),
 ];
-
-/// The layers of `store/src`, lowest first. A module may import its own layer and those below; the longest name that fits counts.
-const STORE_LAYERS: &[&[&str]] = &[
-    &["limits", "revision", "failpoint", "host", "error"],
-    &["metrics"],
-    &["config"],
-    &["net"],
-    &["backend"],
-    // The applied state: keys, users and members.
-    &[
-        "mvcc",
-        "auth::ROOT",
-        "auth::state",
-        "auth::record",
-        "auth::user",
-        "auth::role",
-        "auth::ranges",
-        "membership::table",
-        "membership::level",
-        "membership::witness",
-    ],
-    &["lease", "watch", "auth"],
-    &["apply"],
-    &["consensus"],
-    &["context"],
-    // A running member's work beside the log.
-    &["membership", "lease::leader", "lease::revoker", "auth::authorizer", "maintenance", "overview"],
-    &["snapshot_file", "data_dir"],
-    &["middleware"],
-    &["services"],
-    &["gateway", "http"],
-    &["flags", "args"],
-    &["member", "run", "former"],
-];
-
-#[test]
-fn arrows_between_the_stores_modules_go_down() {
-    let layer = |path: &str| {
-        let named =
-            STORE_LAYERS.iter().enumerate().flat_map(|(at, names)| names.iter().map(move |name| (at, name)));
-        let fitting = named.filter(|(_, name)| format!("{path}::").starts_with(&format!("{name}::")));
-        fitting.max_by_key(|(_, name)| name.len()).unwrap_or_else(|| panic!("{path} is in no layer")).0
-    };
-    let imports = imports::of_crate(&Path::new(ROOT).join("store/src"), &sources());
-    assert!(
-        imports.len() > 500,
-        "only {} imports were found: is the test reading them right?",
-        imports.len()
-    );
-    let upward: Vec<_> = imports.iter().filter(|(from, to)| layer(from) < layer(to)).collect();
-    assert!(upward.is_empty(), "modules that import a higher layer: {upward:#?}");
-}
 
 #[test]
 fn arrows_between_crates_go_one_way() {
@@ -118,24 +69,8 @@ fn every_path_in_architecture_exists() {
 }
 
 fn looks_like_a_path(word: &str) -> bool {
-    let first = word.split('/').next().unwrap_or_default();
-    let rooms = [
-        "proto",
-        "cel",
-        "store",
-        "balsactl",
-        "apiserver",
-        "controllers",
-        "ingress",
-        "nodeagent",
-        "chaos-tests",
-        "suites",
-        "src",
-        "tests",
-        "docs",
-        "examples",
-    ];
-    word.contains('/') && rooms.contains(&first) && !word.contains(['*', '{', ' ', '<'])
+    word.split_once('/').is_some_and(|(first, _)| FOLDERS.split(' ').any(|folder| folder == first))
+        && !word.contains(['*', '{', ' ', '<'])
 }
 
 #[test]
@@ -150,24 +85,24 @@ fn every_source_file_says_what_it_is_for() {
     assert!(silent.is_empty(), "files that do not open with //!: {silent:#?}");
 }
 
+/// The name and folder of each package in the workspace.
+fn crates() -> Vec<(String, PathBuf)> {
+    let workspace = read(&Path::new(ROOT).join("Cargo.toml"));
+    let members =
+        workspace.split("members = [").nth(1).and_then(|rest| rest.split(']').next()).expect("members");
+    let folders =
+        members.split('"').skip(1).step_by(2).chain([""]).map(|folder| Path::new(ROOT).join(folder));
+    let name = |folder: &Path| {
+        let manifest = read(&folder.join("Cargo.toml"));
+        manifest.lines().find_map(|line| line.strip_prefix("name = ")).expect("a name").replace('"', "")
+    };
+    folders.map(|folder| (name(&folder), folder)).collect()
+}
+
 /// Every Rust file of ours.
 fn sources() -> Vec<PathBuf> {
-    let rooms = [
-        "src",
-        "tests",
-        "proto",
-        "cel",
-        "store",
-        "balsactl",
-        "apiserver",
-        "controllers",
-        "ingress",
-        "nodeagent",
-        "chaos-tests",
-        "suites",
-    ];
     let mut found = Vec::new();
-    let mut open: Vec<PathBuf> = rooms.iter().map(|room| Path::new(ROOT).join(room)).collect();
+    let mut open: Vec<PathBuf> = FOLDERS.split(' ').map(|folder| Path::new(ROOT).join(folder)).collect();
     while let Some(folder) = open.pop() {
         for entry in
             fs::read_dir(&folder).unwrap_or_else(|error| panic!("list {}: {error}", folder.display()))

@@ -8,14 +8,22 @@ use regex::Regex;
 /// Returns pairs of a module and a path that it names, both from the crate's root. A re-exported item counts where it is defined.
 pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> {
     let path = Regex::new(r"\b(?:crate|super)::(?:\w+::)*(?:\w+|\{[^;]*\})").expect("a pattern");
-    let export = Regex::new(r"(?m)^pub use ([^;]*);").expect("a pattern");
+    let export = Regex::new(r"(?m)^ *pub use ([^;]*);").expect("a pattern");
     let (mut named, mut exports) = (BTreeSet::new(), BTreeMap::new());
-    let files = sources.iter().filter_map(|file| Some((file, module_of(file.strip_prefix(root).ok()?)?)));
-    for (module, code) in files.flat_map(|(file, module)| modules_in(module, &super::read(file))) {
+    let files = sources
+        .iter()
+        .filter_map(|file| Some((module_of(file.strip_prefix(root).ok()?)?, super::read(file))));
+    for (module, code) in without_tests(files.collect()).flat_map(|(module, text)| modules_in(module, &text))
+    {
+        // `compat::pod` holds the released paths of `pod`, which re-exports it. An import of such a path counts as one of `compat`.
+        let released = module.strip_prefix("compat").map(|rest| rest.trim_start_matches(':'));
         for tree in export.captures_iter(&code) {
             for origin in leaves(&tree[1]) {
                 let name = origin.rsplit("::").next().unwrap_or_default();
-                exports.insert(absolute(&module, name), absolute(&module, &origin));
+                match released {
+                    Some(former) => exports.insert(absolute(former, name), absolute(&module, name)),
+                    None => exports.insert(absolute(&module, name), absolute(&module, &origin)),
+                };
             }
         }
         for leaf in path.find_iter(&code).flat_map(|tree| leaves(tree.as_str())) {
@@ -30,13 +38,32 @@ pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> 
     named.into_iter().filter(|(from, _)| !from.is_empty()).map(|(from, to)| (from, defined(to))).collect()
 }
 
+/// Drops the files whose module, or a parent of it, is declared under `#[cfg(test)]`.
+fn without_tests(files: Vec<(String, String)>) -> impl Iterator<Item = (String, String)> {
+    let declared = Regex::new(r"#\[cfg\(test\)\]\n(?:pub\S* )?mod (\w+);").expect("a pattern");
+    let mut tests = Vec::new();
+    for (module, text) in &files {
+        tests.extend(declared.captures_iter(text).map(|name| absolute(module, &name[1]) + "::"));
+    }
+    files
+        .into_iter()
+        .filter(move |(module, _)| !tests.iter().any(|test| format!("{module}::").starts_with(test)))
+}
+
 /// Returns the code of a file's own module, and that of each module written inside it.
 fn modules_in(module: String, text: &str) -> Vec<(String, String)> {
     let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let (mut own, mut inner) = (String::new(), Vec::new());
-    let mut lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+    let mut lines = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//") && !line.starts_with("pub use crate::compat::"));
     while let Some(line) = lines.next() {
-        match line.trim_start_matches("pub ").strip_prefix("mod ").and_then(|rest| rest.strip_suffix(" {")) {
+        match line
+            .trim_start_matches("pub ")
+            .trim_start_matches("pub(crate) ")
+            .strip_prefix("mod ")
+            .and_then(|rest| rest.strip_suffix(" {"))
+        {
             Some(name) => {
                 let code: Vec<_> = lines.by_ref().take_while(|line| *line != "}").collect();
                 inner.push((absolute(&module, name), code.join("\n")));
@@ -49,8 +76,15 @@ fn modules_in(module: String, text: &str) -> Vec<(String, String)> {
 }
 
 fn module_of(file: &Path) -> Option<String> {
-    let name = file.to_str()?.strip_suffix(".rs").filter(|name| !name.ends_with("_test"))?;
-    Some(if name == "lib" { String::new() } else { name.trim_end_matches("/mod").replace('/', "::") })
+    let name = file
+        .to_str()?
+        .strip_suffix(".rs")
+        .filter(|name| !name.ends_with("_test") && !name.starts_with("bin/"))?;
+    Some(if name == "lib" || name == "main" {
+        String::new()
+    } else {
+        name.trim_end_matches("/mod").replace('/', "::")
+    })
 }
 
 fn absolute(module: &str, path: &str) -> String {
