@@ -1,4 +1,5 @@
-//! The variables of admission policies and match conditions. The API server evaluates with them, and a controller checks types.
+//! Declares the variables of admission policies and match conditions.
+//! The API server evaluates with them, and a controller checks types.
 
 use std::sync::{Arc, LazyLock};
 

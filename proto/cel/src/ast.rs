@@ -1,4 +1,4 @@
-//! The tree of an expression, with its macros expanded.
+//! Defines the syntax tree of an expression, with its macros expanded.
 
 use std::collections::HashSet;
 

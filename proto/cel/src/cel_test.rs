@@ -6,7 +6,7 @@ use std::sync::Arc;
 use expect_test::expect_file;
 use serde_json::Value as Json;
 
-use super::library::Opaque;
+use super::value::Opaque;
 use super::{CompileError, Cost, Environment, Program, Shape, Value, Variable, Variables, limits};
 
 /// The file holds expressions after `>>`, each with its result: the value and, after `#`, its cost. `vars` sets the

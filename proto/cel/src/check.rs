@@ -1,4 +1,4 @@
-//! Types of an expression: finds names that are not there, fields without a schema and calls that no function takes.
+//! Checks the names, fields and calls of an expression against their types.
 //!
 //! In: the tree, and the variables with their shapes. Out: for each node its type, and for each call which variants of
 //! the function can be meant. What is `dyn` is left to the evaluator. Source: cel-go 0.26 checker.

@@ -1,4 +1,4 @@
-//! The cost of evaluation, by stock's table, and the bounds that hold where that table does not.
+//! Charges an evaluation by upstream's cost table, and bounds the work that the table misses.
 //! Source: cel-go 0.26 interpreter/runtimecost.go, k8s.io/apiserver 0.36 pkg/cel/library/cost.go.
 
 use super::error::EvalError;

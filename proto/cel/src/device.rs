@@ -1,11 +1,11 @@
-//! The environment of device selectors: the variable `device`, and `cel.bind`. The sizes are the bounds of a ResourceSlice.
+//! Evaluates device selectors.
+//! Their environment has the variable `device` and `cel.bind`. The sizes are the bounds of a ResourceSlice.
 
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value as Json, json};
 
 use super::error::failed;
-use super::library::Opaque;
 use super::limits::PER_CALL_COST;
 use super::shape::{Field, Kind, Object, Shape};
 use super::{Cost, Environment, EvalError, Program, Value, Variable, Variables};
@@ -41,15 +41,6 @@ pub fn selects(selector: &Program, driver: &str, device: &Json) -> Result<bool, 
             Err(failed(format!("CEL result of type {} could not be converted to bool", other.type_name())))
         }
     }
-}
-
-pub(super) fn attribute(json: &Json) -> Result<Value<'_>, EvalError> {
-    if let Some(version) = json["version"].as_str() {
-        let version = version.parse().map_err(|error| failed(format!("parse semantic version: {error}")))?;
-        return Ok(Value::Opaque(Opaque::Semver(Arc::new(version))));
-    }
-    let value = ["int", "bool", "string"].iter().find_map(|ty| json.get(ty));
-    Value::of(value.ok_or_else(|| failed("unsupported attribute value"))?, Shape::any())
 }
 
 fn device() -> Arc<Shape> {

@@ -1,4 +1,4 @@
-//! The variables that an expression may name, with their types.
+//! Declares the variables that an expression may use, with their types.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Why an evaluation has no value.
+//! Defines the errors of an evaluation.
 
 /// Display is stock's text.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]

@@ -1,7 +1,7 @@
-//! Field names as expressions spell them: `my-field` is `self.my__dash__field`.
+//! Escapes field names for expressions: `my-field` is `self.my__dash__field`.
 //! Source: k8s.io/apiserver 0.36 pkg/cel/escaping.go.
 
-use super::parse::RESERVED;
+use super::lex::RESERVED;
 
 /// Words of the language that are no names either.
 const WORDS: [&str; 4] = ["true", "false", "null", "in"];

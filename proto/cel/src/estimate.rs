@@ -1,4 +1,4 @@
-//! The most that an expression can cost, for data as large as its schema and a request allow.
+//! Estimates the highest cost of an expression for the largest data that its schema allows.
 //!
 //! Definitions with rules that can cost too much are refused, so these must be stock's numbers, odd ones included.
 //! Source: cel-go 0.26 checker/cost.go, k8s.io/apiserver 0.36 pkg/cel/library/cost.go.

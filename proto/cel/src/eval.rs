@@ -1,4 +1,5 @@
-//! Runs the steps of a program. Every step is charged, so that it ends; it recurses once a level of the program, whose
+//! Runs the steps of a program.
+//! Every step is charged, so that it ends; it recurses once a level of the program, whose
 //! height the parser bounds.
 
 use std::collections::BTreeMap;
@@ -7,10 +8,10 @@ use std::sync::Arc;
 use super::cost::{Cost, Meter, Price};
 use super::error::{EvalError, failed, no_such_overload};
 use super::library::Native;
+use super::library::operators::{follow, missing, show};
 use super::limits;
-use super::message::Message;
 use super::plan::{Base, FoldStep, Link, LinkKey, Path, Step};
-use super::value::{Items, Key, List, Map, Value};
+use super::value::{Items, Key, List, Map, Message, Value};
 use super::variables::Variables;
 
 type Outcome<'a> = Result<Value<'a>, EvalError>;
@@ -346,7 +347,7 @@ impl<'a, 'v> Machine<'a, 'v> {
         let target = Arc::make_mut(&mut entries);
         for (key, value) in added {
             depth = depth.max(value.depth().saturating_add(1));
-            let shown = show_key(&key);
+            let shown = show(&key.clone().value());
             self.meter.work(shown.len() as u64 / limits::BYTES_PER_STEP)?;
             if target.insert(key, value).is_some() {
                 return Err(failed(format!("insert failed: key {shown} already exists")));
@@ -375,50 +376,6 @@ impl<'a, 'v> Machine<'a, 'v> {
         self.meter.charge(1)?;
         nested(Value::optional(result))
     }
-}
-
-/// `value.key` or `value[key]`; None if it is not there.
-pub fn follow<'a>(value: &Value<'a>, key: &Value<'a>) -> Result<Option<Value<'a>>, EvalError> {
-    match value {
-        Value::Map(map) => map.get(&Key::of(key).ok_or_else(no_such_overload)?).transpose(),
-        Value::Message(message) => Ok(Key::of(key).and_then(|key| message.fields.get(&key).cloned())),
-        Value::List(list) => {
-            let index = match key {
-                Value::Int(index) => i128::from(*index),
-                Value::Uint(index) => i128::from(*index),
-                Value::Double(index) if index.fract() == 0.0 => *index as i128,
-                Value::Double(index) => {
-                    return Err(failed(format!("unsupported index value {index} in list")));
-                }
-                other => {
-                    return Err(failed(format!("unsupported index type '{}' in list", other.type_name())));
-                }
-            };
-            usize::try_from(index).ok().and_then(|index| list.get(index)).transpose()
-        }
-        _ => Ok(None),
-    }
-}
-
-pub fn missing(value: &Value<'_>, key: &Value<'_>) -> EvalError {
-    let what = if matches!(value, Value::List(_)) { "index out of bounds" } else { "no such key" };
-    failed(format!("{what}: {}", show(key)))
-}
-
-/// A key or index as errors print it.
-fn show(key: &Value<'_>) -> String {
-    match key {
-        Value::Bool(bool) => bool.to_string(),
-        Value::Int(int) => int.to_string(),
-        Value::Uint(uint) => uint.to_string(),
-        Value::Double(double) => double.to_string(),
-        Value::String(text) => text.to_string(),
-        other => other.type_name().to_owned(),
-    }
-}
-
-fn show_key(key: &Key<'_>) -> String {
-    show(&key.clone().value())
 }
 
 /// Refuses values that nest too deeply to be compared, printed and dropped by recursion.

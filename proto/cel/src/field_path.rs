@@ -1,4 +1,4 @@
-//! Simple paths into a schema: the `fieldPath` of a rule and the `jsonPath` of a selectable field.
+//! Parses the `fieldPath` of a rule and the `jsonPath` of a selectable field.
 //!
 //! `.spec.labels['a.b']` names fields, and the keys of maps. Source: k8s.io/apiextensions-apiserver 0.36
 //! pkg/apiserver/schema/cel (ValidFieldPath).

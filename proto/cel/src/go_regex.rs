@@ -1,4 +1,5 @@
-//! How Balsa 0.1 rewrote a pattern for the crate `regex`. It gets some patterns wrong; use [`crate::pattern`] instead.
+//! Rewrites a pattern for the crate `regex`, as Balsa 0.1 did.
+//! It gets some patterns wrong; use [`crate::pattern`] instead.
 
 /// From Go's syntax to ours. They differ in classes, in braces that are no repetition, and in what a class may hold.
 pub fn translate(pattern: &str) -> String {

@@ -1,6 +1,28 @@
-//! Source text to tokens. Nothing here fails on odd characters alone: they become [`Token::Bad`], and the parser says where.
+//! Splits source text into tokens.
+//! An unexpected character becomes [`Token::Bad`], which the parser reports.
 
 use super::ast::Literal;
+
+/// Names that the language keeps for itself.
+pub(super) const RESERVED: [&str; 17] = [
+    "as",
+    "break",
+    "const",
+    "continue",
+    "else",
+    "for",
+    "function",
+    "if",
+    "import",
+    "let",
+    "loop",
+    "package",
+    "namespace",
+    "return",
+    "var",
+    "void",
+    "while",
+];
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Token {

@@ -10,7 +10,6 @@
 
 mod ast;
 mod lex;
-mod macros;
 mod message;
 mod parse;
 mod problem;
@@ -54,11 +53,11 @@ pub use cost::Cost;
 pub use environment::{Environment, Variable};
 pub use error::EvalError;
 pub use escape::escape;
-pub use library::authz::{Answer, Asked, Authorizer, Question};
 pub use library::url::is_request_uri;
 pub use message::{object_type, patches_type, to_json};
 pub use shape::{Shape, is_embedded};
 pub use types::Type;
+pub use value::authz::{Answer, Asked, Authorizer, Question};
 pub use value::{Text, Value};
 pub use variables::Variables;
 

@@ -1,4 +1,5 @@
-//! Every bound of CEL, with its unit and reason. Those marked *stock* are Kubernetes' own numbers: an expression that
+//! Lists every limit of CEL, with its unit and reason.
+//! Those marked *stock* are Kubernetes' own numbers: an expression that
 //! runs there runs here, and the same one is stopped at the same point.
 
 /// Cost units that one evaluation of one expression may use; about 0.1 seconds. *Stock.*

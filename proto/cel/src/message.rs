@@ -1,30 +1,16 @@
-//! Values for patches: `Object.spec{replicas: 3}`, a part of an object, and `JSONPatch{op: "remove", path: "/a"}`.
+//! Types the results of mutating policies and converts them to JSON.
+//! They are parts of an object, `Object.spec{replicas: 3}`, or patches, `JSONPatch{op: "remove", path: "/a"}`.
 //!
 //! The type of a part is named after its place below `Object`; its fields are anything. Source: k8s.io/apiserver 0.36 pkg/cel/mutation.
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map as JsonMap, Value as Json};
 
-use super::error::no_such_overload;
-use super::library::{Native, time};
+use super::library::time;
 use super::limits;
 use super::types::Type;
-use super::value::{Key, Map, Value, above};
-
-const OBJECT: &str = "Object";
-const JSON_PATCH: &str = "JSONPatch";
-
-#[derive(Clone, Debug)]
-pub struct Message<'a> {
-    pub name: Arc<str>,
-    pub fields: Arc<BTreeMap<Key<'a>, Value<'a>>>,
-    /// As that of a list.
-    pub depth: u16,
-}
+use super::value::{JSON_PATCH, Key, Map, Message, OBJECT, Value};
 
 pub fn is_type(name: &str) -> bool {
     name == JSON_PATCH
@@ -51,20 +37,7 @@ pub fn patches_type() -> Type {
     Type::list(Type::Message(JSON_PATCH.into()))
 }
 
-impl<'a> Message<'a> {
-    pub fn new(name: Arc<str>, fields: BTreeMap<Key<'a>, Value<'a>>) -> Message<'a> {
-        let depth = above(fields.values());
-        Message { name, fields: Arc::new(fields), depth }
-    }
-
-    pub fn type_name(&self) -> &'static str {
-        if &*self.name == JSON_PATCH { JSON_PATCH } else { OBJECT }
-    }
-
-    pub fn as_map(&self) -> Map<'a> {
-        Map::Values(self.fields.clone(), self.depth)
-    }
-
+impl Message<'_> {
     /// Errors in the names of the parts, each of which must name its place.
     fn misplaced(&self, place: &str, complaints: &mut Vec<String>) {
         if &*self.name != place && complaints.len() < limits::PROBLEMS {
@@ -161,19 +134,6 @@ fn members(map: &Map<'_>) -> Result<Json, String> {
         Ok((name, convert(&value)?))
     };
     Ok(Json::Object(map.keys().into_iter().map(member).collect::<Result<JsonMap<_, _>, String>>()?))
-}
-
-pub fn find(name: &str) -> Option<Native> {
-    match name {
-        "jsonpatch.escapeKey" => Some(|args, meter| match args {
-            [Value::String(key)] => {
-                meter.allocate(2 * key.len() as u64)?;
-                Ok(Value::text(key.replace('~', "~0").replace('/', "~1")))
-            }
-            _ => Err(no_such_overload()),
-        }),
-        _ => None,
-    }
 }
 
 #[cfg(test)]

@@ -1,32 +1,14 @@
-//! Tokens to a tree, by recursive descent with a bounded depth. The first error ends it.
+//! Parses tokens into a tree.
+//! The descent has a bounded depth, and stops at the first error.
+
+mod macros;
 
 use super::ast::{Entry, Expr, ExprKind, Field, Literal};
 use super::environment::Environment;
-use super::lex::{Placed, Token, tokens};
+use super::lex::{Placed, RESERVED, Token, tokens};
 use super::limits;
-use super::macros;
 use super::problem::Problem;
 
-/// Names that the language keeps for itself.
-pub(super) const RESERVED: [&str; 17] = [
-    "as",
-    "break",
-    "const",
-    "continue",
-    "else",
-    "for",
-    "function",
-    "if",
-    "import",
-    "let",
-    "loop",
-    "package",
-    "namespace",
-    "return",
-    "var",
-    "void",
-    "while",
-];
 const WANTS_EXPRESSION: &str = "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}";
 /// Binary operators by how strongly they bind, weakest first, below `&&`.
 const BINARY: [(&[&str], u8); 3] =

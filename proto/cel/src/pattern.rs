@@ -1,4 +1,5 @@
-//! Regular expressions in the syntax of Go (RE2), for `pattern` in schemas and for `matches`, `find` and `findAll`.
+//! Matches regular expressions in Go's syntax (RE2).
+//! It serves `pattern` in schemas, and `matches`, `find` and `findAll`.
 //!
 //! A pattern is parsed straight into a program over code points and run by a Pike VM. The crate `regex` is not used: its
 //! automata work on bytes and copy a Unicode class for each repetition, so `\pL{256}` takes megabytes, and a search cannot be

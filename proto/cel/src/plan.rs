@@ -1,4 +1,5 @@
-//! A checked tree to the steps that run: names become places, constant parts are computed, prices are attached.
+//! Turns a checked tree into the steps that run.
+//! Names are resolved, constant parts are computed, and prices are attached.
 //!
 //! Costs must be stock's, which has no table of nodes but counts what its interpreter happens to do: a chain
 //! `a.b[0]` costs one for each link and one for itself, which is not charged where it is a branch of `?:`, and `x in
@@ -11,12 +12,12 @@ use super::ast::{ACCUMULATOR, Entry, Expr, ExprKind, Fold, Literal};
 use super::check::{Call, Checked};
 use super::cost::{Meter, Price};
 use super::error::EvalError;
-use super::library::{self, Native, Opaque, regex};
+use super::library::{self, Native, regex};
 use super::limits;
 use super::pattern::Budget;
 use super::problem::Problem;
 use super::signatures;
-use super::value::{Key, Text, Value};
+use super::value::{Key, Opaque, Text, Value};
 
 pub enum Step {
     Constant(Value<'static>),

@@ -1,4 +1,4 @@
-//! An error in an expression and its place, in the form that stock shows it.
+//! Formats a compile error and its position as upstream does.
 
 use super::limits;
 

@@ -1,4 +1,4 @@
-//! The shape of data by its schema: how JSON becomes CEL values, which fields there are, and how large things can get.
+//! Describes the fields, types and largest size of the data of a schema.
 //! Made from the JSON of a structural schema. Source: k8s.io/apiserver 0.36 pkg/cel/common (schemas).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,6 @@ use serde_json::Value as Json;
 
 use super::escape::escape;
 use super::limits;
-use super::types::Type;
 
 #[derive(Debug)]
 pub struct Shape {
@@ -176,23 +175,6 @@ impl Shape {
             Kind::List(each, _) | Kind::Map(each) => each.places(),
             Kind::Object(object) => object.fields.values().map(|field| field.shape.places()).sum(),
             _ => 0,
-        }
-    }
-
-    pub fn ty(&self) -> Type {
-        match &self.kind {
-            Kind::Dyn | Kind::IntOrString | Kind::Attribute => Type::Dyn,
-            Kind::Bool => Type::Bool,
-            Kind::Int => Type::Int,
-            Kind::Double => Type::Double,
-            Kind::String => Type::String,
-            Kind::Bytes => Type::Bytes,
-            Kind::Duration => Type::Duration,
-            Kind::Date | Kind::Timestamp => Type::Timestamp,
-            Kind::Quantity => Type::Opaque("kubernetes.Quantity"),
-            Kind::List(items, _) => Type::list(items.ty()),
-            Kind::Map(each) | Kind::Domains(each) => Type::map(Type::String, each.ty()),
-            Kind::Object(object) => Type::Object(object.clone()),
         }
     }
 

@@ -1,4 +1,4 @@
-//! The types of all functions, read from `signatures.txt` once.
+//! Reads the types of all functions from `signatures.txt`.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;

@@ -1,11 +1,11 @@
-//! The types that the checker reasons about.
+//! Defines the types that the checker works with.
 
 use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
 use super::limits;
-use super::shape::Object;
+use super::shape::{Kind, Object, Shape};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Type {
@@ -302,5 +302,24 @@ impl fmt::Display for Type {
             return out.write_str(&name);
         }
         write!(out, "{}...", &name[..name.floor_char_boundary(limits::TYPE_NAME_BYTES)])
+    }
+}
+
+impl Shape {
+    pub fn ty(&self) -> Type {
+        match &self.kind {
+            Kind::Dyn | Kind::IntOrString | Kind::Attribute => Type::Dyn,
+            Kind::Bool => Type::Bool,
+            Kind::Int => Type::Int,
+            Kind::Double => Type::Double,
+            Kind::String => Type::String,
+            Kind::Bytes => Type::Bytes,
+            Kind::Duration => Type::Duration,
+            Kind::Date | Kind::Timestamp => Type::Timestamp,
+            Kind::Quantity => Type::Opaque("kubernetes.Quantity"),
+            Kind::List(items, _) => Type::list(items.ty()),
+            Kind::Map(each) | Kind::Domains(each) => Type::map(Type::String, each.ty()),
+            Kind::Object(object) => Type::Object(object.clone()),
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! Checks of literals before anything runs: durations, timestamps, patterns and format strings that are wrong, and
+//! Checks literals at compile time.
+//! It finds durations, timestamps, patterns and format strings that are wrong, and
 //! lists and maps whose elements are of several types.
 
 use super::ast::{Expr, ExprKind, Literal};

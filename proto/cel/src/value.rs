@@ -1,5 +1,10 @@
-//! The values of CEL. Data stays where it is: a list or map of JSON is a reference with its [`Shape`], and an element
+//! Defines the values of CEL.
+//! Data stays where it is: a list or map of JSON is a reference with its [`Shape`], and an element
 //! becomes a value when it is looked at.
+
+pub mod authz;
+pub mod formatted;
+mod opaque;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -7,9 +12,8 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+pub use self::opaque::{Format, Opaque, Pattern, Url};
 use super::error::{EvalError, failed};
-use super::library::{Opaque, time};
-use super::message::Message;
 use super::shape::{Kind, ListKind, Shape};
 
 /// `'a` is the life of the variables and of the program, whose texts are borrowed too.
@@ -60,6 +64,17 @@ pub enum Map<'a> {
     Values(Arc<BTreeMap<Key<'a>, Value<'a>>>, u16),
 }
 
+pub const OBJECT: &str = "Object";
+pub const JSON_PATCH: &str = "JSONPatch";
+
+#[derive(Clone, Debug)]
+pub struct Message<'a> {
+    pub name: Arc<str>,
+    pub fields: Arc<BTreeMap<Key<'a>, Value<'a>>>,
+    /// As that of a list.
+    pub depth: u16,
+}
+
 /// Keys of maps. Numbers are equal across types.
 #[derive(Clone, Debug)]
 pub enum Key<'a> {
@@ -102,17 +117,17 @@ impl<'a> Value<'a> {
             },
             (Kind::Double, Json::Number(number)) => Value::Double(number.as_f64().unwrap_or(f64::NAN)),
             (Kind::String, Json::String(text)) => Value::String(Text::Borrowed(text)),
-            (Kind::Bytes, Json::String(text)) => time::base64_decode(text)?,
-            (Kind::Duration, Json::String(text)) => time::data_duration(text)?,
-            (Kind::Date, Json::String(text)) => time::data_date(text)?,
-            (Kind::Timestamp, Json::String(text)) => time::data_timestamp(text)?,
+            (Kind::Bytes, Json::String(text)) => formatted::bytes(text)?,
+            (Kind::Duration, Json::String(text)) => formatted::duration(text)?,
+            (Kind::Date, Json::String(text)) => formatted::date(text)?,
+            (Kind::Timestamp, Json::String(text)) => formatted::timestamp(text)?,
             (Kind::List(items, kind), Json::Array(elements)) => {
                 Value::List(List { items: Items::Json(elements, items), kind, depth: 0 })
             }
             (Kind::Map(_) | Kind::Domains(_) | Kind::Object(_), Json::Object(members)) => {
                 Value::Map(Map::Json(members, shape))
             }
-            (Kind::Attribute, _) => super::device::attribute(json)?,
+            (Kind::Attribute, _) => attribute(json)?,
             (Kind::Quantity, _) => match balsa_machinery::json::quantity(json) {
                 Some(quantity) => Value::Opaque(Opaque::Quantity(quantity)),
                 None => return invalid("quantity"),
@@ -242,7 +257,7 @@ impl<'a> Value<'a> {
     }
 }
 
-pub(super) fn above<'v, 'a: 'v>(values: impl Iterator<Item = &'v Value<'a>>) -> u16 {
+fn above<'v, 'a: 'v>(values: impl Iterator<Item = &'v Value<'a>>) -> u16 {
     values.map(Value::depth).max().unwrap_or(0).saturating_add(1)
 }
 
@@ -388,4 +403,29 @@ impl Ord for Key<'_> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.rank().cmp(&other.rank())
     }
+}
+
+impl<'a> Message<'a> {
+    pub fn new(name: Arc<str>, fields: BTreeMap<Key<'a>, Value<'a>>) -> Message<'a> {
+        let depth = above(fields.values());
+        Message { name, fields: Arc::new(fields), depth }
+    }
+
+    pub fn type_name(&self) -> &'static str {
+        if &*self.name == JSON_PATCH { JSON_PATCH } else { OBJECT }
+    }
+
+    pub fn as_map(&self) -> Map<'a> {
+        Map::Values(self.fields.clone(), self.depth)
+    }
+}
+
+/// Reads an attribute of a device.
+fn attribute(json: &Json) -> Result<Value<'_>, EvalError> {
+    if let Some(version) = json["version"].as_str() {
+        let version = version.parse().map_err(|error| failed(format!("parse semantic version: {error}")))?;
+        return Ok(Value::Opaque(Opaque::Semver(Arc::new(version))));
+    }
+    let value = ["int", "bool", "string"].iter().find_map(|ty| json.get(ty));
+    Value::of(value.ok_or_else(|| failed("unsupported attribute value"))?, Shape::any())
 }

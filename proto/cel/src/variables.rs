@@ -1,4 +1,4 @@
-//! The values that an expression can name.
+//! Binds values to the variables of an expression.
 
 use std::cell::{Cell, OnceCell};
 

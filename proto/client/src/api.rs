@@ -1,4 +1,4 @@
-//! Typed calls: one function per verb.
+//! Offers one typed function for each verb of the API.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use super::config::ClientConfig;
 use super::connection::Connection;
 use super::error::Error;
 use super::fallback::FallbackTransport;
+use super::json::{decode, encode};
 use super::object::{ObjectRef, PartialObject, Resource, ResourceType, SubresourceRef, target_of};
 use super::rest::{Discovery, RestTransport};
 use super::transport::Transport;
@@ -295,14 +296,4 @@ fn list_request(target: Target, options: &ListOptions, projection: Projection) -
         field_selector: options.field_selector.clone(),
         projection: projection as i32,
     }
-}
-
-pub(super) fn decode<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Result<T, Error> {
-    serde_json::from_slice(json).map_err(|error| Error::Decode { what, message: error.to_string() })
-}
-
-fn encode<T: Serialize>(what: &'static str, value: &T) -> Result<Bytes, Error> {
-    serde_json::to_vec(value)
-        .map(Bytes::from)
-        .map_err(|error| Error::Encode { what, message: error.to_string() })
 }

@@ -1,4 +1,4 @@
-//! Where the apiserver is and who we are: from a kubeconfig file or from values in memory.
+//! Reads the API server's address and the client's credentials from a kubeconfig.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! A client's way to the apiservers: one HTTP/2 connection at a time, which gRPC and REST calls share.
+//! Keeps one HTTP/2 connection to a healthy API server, for both gRPC and REST calls.
 //!
 //! Promised: the client leaves a machine that lost power in about 3 s, and a server that hangs or is not ready about 3 s
 //! after a call met it (12 s if it only watches). A changed kubeconfig is in use within a second, and no connection outlives
@@ -25,9 +25,9 @@ use tonic::{Code, Status};
 
 use self::access::FollowedAccess;
 use self::driver::Handle;
+pub(super) use self::limits::REQUEST_TIMEOUT;
 use super::config::ClientConfig;
 use super::error::Error;
-use super::transport::REQUEST_TIMEOUT;
 
 /// Connects on first use and again after a failure. Clones share the connection.
 #[derive(Clone)]

@@ -1,4 +1,4 @@
-//! What a call can answer besides success.
+//! Defines the errors of a call.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 

@@ -1,4 +1,4 @@
-//! The transport of real clients: gRPC where the server serves a resource that way, else REST.
+//! Sends each call over gRPC if the server supports that, and over REST otherwise.
 //!
 //! A call is repeated over REST in two cases, and in both the server has not executed it: the server is not Balsa's, or the
 //! resource is unknown to the gRPC service, which does not forward to aggregated API servers.

@@ -1,4 +1,4 @@
-//! Leader election by a `coordination.k8s.io/v1` Lease, as the stock components do it (15 s / 10 s / 2 s).
+//! Elects a leader with a Lease, by default with upstream's timing (15 s, 10 s, 2 s).
 //!
 //! ```text
 //!  waiting ──lease free, expired, or ours──► leading ──renewal failed for 10 s──► lost

@@ -20,6 +20,7 @@ pub mod config;
 mod connection;
 pub mod error;
 mod fallback;
+mod json;
 pub mod lease_lock;
 pub mod object;
 pub mod reflector;

@@ -1,4 +1,4 @@
-//! How the client names things: keys, references, resource types, and the typed objects it accepts.
+//! Defines the keys, references and resource types that name objects.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::de::DeserializeOwned;

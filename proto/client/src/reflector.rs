@@ -1,4 +1,4 @@
-//! A reflector: list + watch of one kind into a [`Store`], with events for subscribers.
+//! Lists and watches one kind into a cache, and sends events to subscribers.
 //!
 //! ```text
 //!  start ──► initial (resourceVersion 0: ADDED…, synced) ──► following ──stream broke──► resume from last seen
@@ -17,8 +17,9 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::api::{Client, decode};
+use super::api::Client;
 use super::error::Error;
+use super::json::decode;
 use super::object::{ObjectKey, PartialObject, Resource, ResourceType, target_of};
 use super::store::{self, IndexFn, Store, Writer};
 use super::watch::Subscription;

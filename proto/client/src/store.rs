@@ -1,4 +1,4 @@
-//! The local copy that a reflector keeps: objects by key, and by any number of indexes.
+//! Caches a reflector's objects by key and by index.
 //!
 //! Readers share `Arc`s and never see half an update: an object and its index entries change under one lock.
 

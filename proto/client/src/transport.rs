@@ -1,7 +1,6 @@
-//! How requests reach an apiserver: an I/O seam, so that reflectors and controllers run against a fake in tests and
+//! Defines the transport of requests, and implements it for gRPC.
+//! It is an I/O seam, so that reflectors and controllers run against a fake in tests and
 //! against a stock apiserver over REST.
-
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -11,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::config::ClientConfig;
-use super::connection::Connection;
+use super::connection::{Connection, REQUEST_TIMEOUT};
 use super::error::Error;
 use balsa_wire::resources::resources_client::ResourcesClient;
 use balsa_wire::resources::{
@@ -21,8 +20,6 @@ use balsa_wire::resources::{
 
 /// Largest message either side sends: an object is at most 3 MiB, a chunk of a list 4 MiB.
 pub(super) const MESSAGE_LIMIT_BYTES: usize = 16 << 20;
-/// Upstream's request timeout; watches have none.
-pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A stream of watch answers.
 pub type WatchStream = BoxStream<'static, Result<WatchResponse, Error>>;

@@ -1,4 +1,4 @@
-//! The watch link: many subscriptions over one bidirectional stream.
+//! Carries many watches over one bidirectional stream.
 //!
 //! In: subscriptions. Out: one bounded channel of answers per subscription.
 //! Promised: answers of a subscription arrive in order; a channel that closes without an answer that ends the

@@ -1,4 +1,4 @@
-//! A work queue: keys to look at again, each at most once in the queue and never in two hands.
+//! Queues keys without duplicates, and gives each to one worker at a time.
 //!
 //! Promised: a key added while it is being worked on is handed out again after `done`; adding twice before it is
 //! taken is one piece of work. Source: client-go's workqueue contract.

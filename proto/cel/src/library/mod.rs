@@ -1,15 +1,17 @@
-//! The functions, one file for each library. Each takes what it can and says `no such overload` to the rest, since what
+//! Implements the functions, one file for each library.
+//! Each takes what it can and says `no such overload` to the rest, since what
 //! has no schema has no type before it runs. Their types are in `signatures.txt`.
 
-pub mod authz;
+mod authz;
 mod compare;
 mod convert;
 pub mod format;
 mod index;
+mod jsonpatch;
 mod lists;
 mod named;
 mod net;
-mod operators;
+pub mod operators;
 mod optional;
 mod quantity;
 pub mod regex;
@@ -18,14 +20,9 @@ mod strings;
 pub mod time;
 pub mod url;
 
-use std::sync::Arc;
-
-use balsa_machinery::Quantity;
-
 use super::cost::Meter;
 use super::error::EvalError;
-use super::message;
-use super::value::{Text, Value};
+use super::value::{Opaque, Text, Value};
 
 pub type Outcome<'a> = Result<Value<'a>, EvalError>;
 pub type Native = for<'a> fn(&[Value<'a>], &mut Meter) -> Outcome<'a>;
@@ -47,54 +44,9 @@ pub fn find(name: &str) -> Option<Native> {
         named::find,
         format::find,
         authz::find,
-        message::find,
+        jsonpatch::find,
     ];
     libraries.into_iter().find_map(|library| library(name))
-}
-
-/// Values that only their library looks into.
-#[derive(Clone, Debug)]
-pub enum Opaque {
-    Quantity(Quantity),
-    Ip(std::net::IpAddr),
-    Cidr(ipnet::IpNet),
-    Url(Arc<url::Url>),
-    Semver(Arc<::semver::Version>),
-    Format(&'static named::Format),
-    Authorization(Arc<authz::Asked>),
-    /// A constant pattern, compiled once.
-    Regex(Arc<regex::Pattern>),
-}
-
-impl Opaque {
-    pub fn type_name(&self) -> &'static str {
-        match self {
-            Opaque::Quantity(_) => "kubernetes.Quantity",
-            Opaque::Ip(_) => "net.IP",
-            Opaque::Cidr(_) => "net.CIDR",
-            Opaque::Url(_) => "kubernetes.URL",
-            Opaque::Semver(_) => "kubernetes.Semver",
-            Opaque::Format(_) => "kubernetes.NamedFormat",
-            Opaque::Authorization(asked) => asked.type_name(),
-            Opaque::Regex(_) => "string",
-        }
-    }
-
-    pub fn size(&self) -> u64 {
-        match self {
-            Opaque::Ip(ip) => {
-                if ip.is_ipv4() {
-                    4
-                } else {
-                    16
-                }
-            }
-            Opaque::Cidr(cidr) => u64::from(cidr.prefix_len()).div_ceil(8),
-            Opaque::Regex(pattern) => pattern.chars,
-            Opaque::Format(format) => format.regex_chars,
-            Opaque::Quantity(_) | Opaque::Url(_) | Opaque::Semver(_) | Opaque::Authorization(_) => 1,
-        }
-    }
 }
 
 /// A text that was made, once there is room for it.

@@ -4,16 +4,8 @@ use balsa_machinery::names;
 use base64::Engine;
 
 use super::super::error::no_such_overload;
-use super::super::value::Value;
-use super::{Native, Opaque, time, url};
-
-#[derive(Debug)]
-pub struct Format {
-    pub name: &'static str,
-    /// As long as stock's regular expression for it, which sets the cost.
-    pub regex_chars: u64,
-    complaints: fn(&str) -> Vec<String>,
-}
+use super::super::value::{Format, Value, formatted};
+use super::{Native, Opaque, url};
 
 macro_rules! formats {
     ($($name:ident $regex_chars:literal $complaints:expr;)*) => {
@@ -40,8 +32,8 @@ formats! {
     uri 1103 |text| url::parse(text).err().map(|reason| format!("parse \"{text}\": {reason}")).into_iter().collect();
     uuid 70 |text| unless(is_uuid(text), "does not match the UUID format");
     byte 84 |text| unless(!text.is_empty() && base64::engine::general_purpose::STANDARD.decode(text).is_ok(), "invalid base64");
-    date 71 |text| unless(time::data_date(text).is_ok(), "invalid date");
-    datetime 71 |text| unless(time::data_timestamp(text).is_ok(), "invalid datetime");
+    date 71 |text| unless(formatted::date(text).is_ok(), "invalid date");
+    datetime 71 |text| unless(formatted::timestamp(text).is_ok(), "invalid datetime");
 }
 
 pub fn find(name: &str) -> Option<Native> {

@@ -4,10 +4,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::super::cost::Meter;
-use super::super::error::{failed, no_such_overload};
-use super::super::eval::{follow, missing};
+use super::super::error::{EvalError, failed, no_such_overload};
 use super::super::shape::ListKind;
-use super::super::value::{Items, List, Text, Value, chars};
+use super::super::value::{Items, Key, List, Text, Value, chars};
 use super::compare::{contains, equal, order};
 use super::index::Index;
 use super::{Native, Outcome, time};
@@ -161,4 +160,44 @@ fn join<'a>(left: &List<'a>, right: &List<'a>, meter: &mut Meter) -> Outcome<'a>
     }
     joined.items = Items::Values(Arc::new(values));
     Ok(Value::List(joined))
+}
+
+/// `value.key` or `value[key]`; None if it is not there.
+pub fn follow<'a>(value: &Value<'a>, key: &Value<'a>) -> Result<Option<Value<'a>>, EvalError> {
+    match value {
+        Value::Map(map) => map.get(&Key::of(key).ok_or_else(no_such_overload)?).transpose(),
+        Value::Message(message) => Ok(Key::of(key).and_then(|key| message.fields.get(&key).cloned())),
+        Value::List(list) => {
+            let index = match key {
+                Value::Int(index) => i128::from(*index),
+                Value::Uint(index) => i128::from(*index),
+                Value::Double(index) if index.fract() == 0.0 => *index as i128,
+                Value::Double(index) => {
+                    return Err(failed(format!("unsupported index value {index} in list")));
+                }
+                other => {
+                    return Err(failed(format!("unsupported index type '{}' in list", other.type_name())));
+                }
+            };
+            usize::try_from(index).ok().and_then(|index| list.get(index)).transpose()
+        }
+        _ => Ok(None),
+    }
+}
+
+pub fn missing(value: &Value<'_>, key: &Value<'_>) -> EvalError {
+    let what = if matches!(value, Value::List(_)) { "index out of bounds" } else { "no such key" };
+    failed(format!("{what}: {}", show(key)))
+}
+
+/// A key or index as errors print it.
+pub fn show(key: &Value<'_>) -> String {
+    match key {
+        Value::Bool(bool) => bool.to_string(),
+        Value::Int(int) => int.to_string(),
+        Value::Uint(uint) => uint.to_string(),
+        Value::Double(double) => double.to_string(),
+        Value::String(text) => text.to_string(),
+        other => other.type_name().to_owned(),
+    }
 }

@@ -7,15 +7,8 @@ use super::super::cost::Meter;
 use super::super::error::{EvalError, failed, no_such_overload};
 use super::super::limits;
 use super::super::pattern::{self, Budget, Exhausted, PatternError};
-use super::super::value::{Text, Value, chars};
+use super::super::value::{Pattern, Text, Value, chars};
 use super::{Native, Opaque, part};
-
-/// A compiled expression; `chars` is the length of its source, for costs.
-#[derive(Debug)]
-pub struct Pattern {
-    pub compiled: pattern::Pattern,
-    pub chars: u64,
-}
 
 pub fn find(name: &str) -> Option<Native> {
     Some(match name {

@@ -6,18 +6,8 @@ use std::sync::Arc;
 
 use super::super::cost::Meter;
 use super::super::error::{failed, no_such_overload};
-use super::super::value::{Key, Text, Value};
+use super::super::value::{Key, Text, Url, Value};
 use super::{Native, Opaque, Outcome, text};
-
-/// The parts keep their escapes.
-#[derive(Debug, PartialEq)]
-pub struct Url {
-    scheme: String,
-    /// With the port, as in `[::1]:80`.
-    host: String,
-    path: String,
-    query: String,
-}
 
 pub fn find(name: &str) -> Option<Native> {
     Some(match name {

@@ -28,3 +28,5 @@ pub const WATCH_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub const DRAIN: Duration = Duration::from_secs(10);
 /// A connection takes no calls during this last part of a certificate's life.
 pub const EXPIRY_MARGIN: Duration = Duration::from_secs(4);
+/// Upstream's request timeout; watches have none.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -8,9 +8,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use tonic::body::Body;
 use tower::ServiceExt;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, REQUEST_TIMEOUT};
 use crate::error::Error;
-use crate::transport::REQUEST_TIMEOUT;
 use balsa_wire::resources::Target;
 
 pub const JSON: &str = "application/json";

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::RestTransport;
 use super::call::Call;
-use crate::api::decode;
 use crate::error::Error;
+use crate::json::decode;
 use balsa_wire::resources::ResourceType;
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";

@@ -1,4 +1,4 @@
-//! The REST transport: JSON over HTTP/2 to any Kubernetes API server, and through it to aggregated API servers.
+//! Sends JSON over HTTP/2 to any Kubernetes API server, including aggregated ones.
 
 mod call;
 mod discovery;
@@ -14,9 +14,9 @@ use tokio::sync::mpsc;
 
 use self::call::{Call, JSON};
 pub use self::discovery::Discovery;
-use super::api::decode;
 use super::connection::Connection;
 use super::error::Error;
+use super::json::decode;
 use super::transport::{Transport, WatchStream};
 use balsa_wire::resources::patch_request::Type as PatchType;
 use balsa_wire::resources::{

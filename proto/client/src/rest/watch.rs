@@ -20,9 +20,9 @@ use tokio_util::io::StreamReader;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{METADATA, RestTransport, selecting};
-use crate::api::decode;
 use crate::connection::Connection;
 use crate::error::Error;
+use crate::json::decode;
 use crate::transport::{MESSAGE_LIMIT_BYTES, WatchStream};
 use balsa_wire::resources::watch_event::Type;
 use balsa_wire::resources::watch_request::Request;

@@ -1,8 +1,8 @@
 //! Calls that are not functions: `has`, and all forms that iterate, become folds here.
 
-use super::ast::{ACCUMULATOR, Expr, ExprKind, Fold, Literal, SORTED};
-use super::parse::Parser;
-use super::problem::Problem;
+use super::super::ast::{ACCUMULATOR, Expr, ExprKind, Fold, Literal, SORTED};
+use super::super::problem::Problem;
+use super::Parser;
 
 /// `name(args)`, `at` its parenthesis.
 pub fn global_call(
