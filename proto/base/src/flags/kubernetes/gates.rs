@@ -81,11 +81,11 @@ const INSIDE: &str = "\
 
 static GATES: LazyLock<Vec<Gate>> = LazyLock::new(|| {
     let all = [
-        ("AllAlpha AllBeta", Some(false), "name the gates that you want"),
+        ("AllAlpha AllBeta", Some(false), "enable each gate by name"),
         (LOCKED_ON, Some(true), "the feature is locked to true"),
         (LOCKED_OFF, Some(false), "the feature is locked to false"),
-        (PRESENT, Some(true), "it is always on"),
-        (ABSENT, Some(false), "there is no such feature here; leave the gate out"),
+        (PRESENT, Some(true), "the feature is always enabled"),
+        (ABSENT, Some(false), "Balsa cannot enable this gate; remove it"),
         (INSIDE, None, ""),
     ];
     let gates = |(names, value, why): (&'static str, Option<bool>, &'static str)| {
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(
             parse("SidecarContainers=false,MemoryQoS=true,Nonsense=true,WatchList"),
             Err("SidecarContainers=false is not supported: the feature is locked to true; \
-                 MemoryQoS=true is not supported: there is no such feature here; leave the gate out; \
+                 MemoryQoS=true is not supported: Balsa cannot enable this gate; remove it; \
                  unrecognized feature gate: Nonsense; missing bool value for WatchList"
                 .to_owned())
         );

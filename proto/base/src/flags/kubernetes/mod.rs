@@ -10,10 +10,10 @@ pub use serving::ServingFlags;
 use super::refused::{Refusal, no};
 
 const OFF: &[&str] = &["false", ""];
-const LINES: &str = "each line is written at once, to stderr";
-const METRICS: &str = "there is one set of metrics; drop what you do not want where it is scraped";
-const VERSION: &str = "there is one API level, 1.36";
-const PROFILES: &str = "there are no Go profiles to serve; use `perf record -p PID`";
+const LINES: &str = "logs are written to stderr without buffering";
+const METRICS: &str = "the set of metrics is fixed; filter metrics in your scraper";
+const VERSION: &str = "Balsa implements only the API of Kubernetes 1.36";
+const PROFILES: &str = "Balsa has no Go profiler; use `perf record -p PID`";
 
 pub const REFUSALS: &[Refusal] = &[
     no("vmodule", &[""], "set RUST_LOG, as in RUST_LOG=info,balsa_apiserver::cache=debug"),
@@ -32,13 +32,13 @@ pub const REFUSALS: &[Refusal] = &[
     no("contention-profiling", OFF, PROFILES),
 ];
 
-/// What is logged, and how it looks.
+/// The logging flags.
 #[derive(Debug, Clone, clap::Args)]
 pub struct LogFlags {
-    /// How much is logged: from 4 on what helps to find an error, from 5 on everything. RUST_LOG wins
+    /// Log verbosity: 0 to 3 is info, 4 is debug, 5 or more is trace. RUST_LOG overrides it
     #[arg(short = 'v', long = "v", value_name = "LEVEL", default_value_t = 0)]
     pub verbosity: u32,
-    /// Lines of JSON, or lines for reading by eye
+    /// Log format
     #[arg(long, default_value = "json", value_parser = ["json", "text"])]
     pub logging_format: String,
 }

@@ -20,7 +20,7 @@ pub const REFUSALS: &[Refusal] = &[
     no(
         "disable-http2-serving",
         &["false", ""],
-        "the components of Balsa speak HTTP/2; clients may use HTTP/1.1",
+        "Balsa's components need HTTP/2; other clients can still use HTTP/1.1",
     ),
 ];
 
@@ -29,22 +29,22 @@ const BACKLOG: u32 = 1024;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct ServingFlags {
-    /// Cipher suites of TLS 1.2, by their IANA names; all that are safe if unset
+    /// TLS 1.2 cipher suites to allow, as comma-separated IANA names. Default: all supported suites
     #[arg(long, value_delimiter = ',')]
     pub tls_cipher_suites: Vec<String>,
-    /// The oldest version of TLS that is spoken: VersionTLS12 or VersionTLS13
+    /// Lowest TLS version to accept: VersionTLS12 or VersionTLS13
     #[arg(long, default_value = "VersionTLS12", value_parser = version)]
     pub tls_min_version: TlsVersion,
-    /// Key exchanges by their numbers in TLS, in order; all that are safe if unset
+    /// Key exchange groups to allow, as comma-separated IANA numbers in order of preference. Default: all supported groups
     #[arg(long, value_delimiter = ',')]
     pub tls_curve_preferences: Vec<u16>,
-    /// A further certificate for clients that ask for one of its names, or for one of these: CERT,KEY[:NAME,…]
+    /// Extra serving certificate, selected by SNI for the given names or else for the certificate's own. Repeatable
     #[arg(long, value_name = "CERT,KEY[:NAME,…]", value_parser = named_pair)]
     pub tls_sni_cert_key: Vec<NamedPair>,
-    /// Most streams on one HTTP/2 connection; 0 is 1000
+    /// Maximum concurrent streams per HTTP/2 connection; 0 means 1000
     #[arg(long, default_value_t = 0)]
     pub http2_max_streams_per_connection: u32,
-    /// Let other processes listen on the same address and port
+    /// Let other processes listen on the same address and port (SO_REUSEPORT)
     #[arg(long, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
     pub permit_port_sharing: bool,
@@ -107,8 +107,8 @@ fn version(name: &str) -> Result<TlsVersion, String> {
     match name {
         "VersionTLS12" | "" => Ok(TlsVersion::Tls12),
         "VersionTLS13" => Ok(TlsVersion::Tls13),
-        "VersionTLS10" | "VersionTLS11" => Err("it is not safe any more; use VersionTLS12".to_owned()),
-        _ => Err("it is VersionTLS12 or VersionTLS13".to_owned()),
+        "VersionTLS10" | "VersionTLS11" => Err("TLS 1.0 and 1.1 are insecure; use VersionTLS12".to_owned()),
+        _ => Err("expected VersionTLS12 or VersionTLS13".to_owned()),
     }
 }
 
