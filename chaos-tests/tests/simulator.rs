@@ -3,14 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use balsa_chaos_tests::history::Outcome as Answer;
-use balsa_chaos_tests::properties::{OF_CLUSTERS, Property};
+use balsa_chaos_engine::history::Outcome as Answer;
+use balsa_chaos_engine::properties::{OF_CLUSTERS, Property};
 use balsa_chaos_tests::sim::folder::{self, Session};
-use balsa_chaos_tests::sim::report;
 use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
 use balsa_chaos_tests::sim::sabotage::Sabotage;
 use balsa_chaos_tests::sim::schedule::{self, Closed, Fault, Target, Timed};
-use balsa_chaos_tests::sim::sightings;
+use balsa_chaos_tests::sim::{report, sightings};
 use clap::ValueEnum;
 
 /// Seeds of every test run; `./dev chaos sim` goes on with others.

@@ -1,3 +1,4 @@
 //! Checks of Balsa in which upstream's own binaries are the judge. This crate runs binaries and links no server.
 
+pub mod conformance;
 pub mod differ;

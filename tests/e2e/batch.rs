@@ -1,7 +1,7 @@
 //! Jobs run to their end, one by one or numbered; cron jobs make them; stateful sets keep names and order.
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::hello::RUNNING;
 

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, eventually};
 use balsa_client::{Client, ClientConfig};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, eventually};
 use balsa_nodeagent::rotation::Rotation;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
@@ -62,7 +62,7 @@ pub fn move_node_to(cluster: &Cluster, disk: &Path) -> Result<()> {
     let node = cluster.data_dir().join("node");
     std::fs::remove_dir_all(&node)?;
     std::os::unix::fs::symlink(disk, &node)?;
-    balsa_chaos_tests::lab::cluster::make_busybox_image(&node.join("runtime/images"))
+    balsa_lab::single_node::make_busybox_image(&node.join("runtime/images"))
 }
 
 fn only_the_pod_that_fills_the_disk_is_evicted(cluster: &Cluster) -> Result<()> {

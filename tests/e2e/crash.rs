@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::hello::{EXAMPLE, first_pod};
 use super::streams::port_forward;

@@ -1,7 +1,7 @@
 //! The static CPU and memory policies reach the kernel, and a plugin's manifest finds the agent's socket.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 use serde_json::json;
 
 use super::hello::RUNNING;

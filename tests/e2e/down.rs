@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, binary};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, binary};
 
 use super::hello::EXAMPLE;
 

@@ -10,10 +10,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
-use balsa_chaos_tests::lab::wait::timed;
-use balsa_chaos_tests::measure::machine::{forget_peak, peak_mib, resident_mib};
 use balsa_client::{Client, ClientConfig};
+use balsa_lab::Cluster;
+use balsa_lab::usage::{forget_peak, peak_mib, resident_mib};
+use balsa_lab::wait::timed;
 use k8s_openapi::api::core::v1::ConfigMap;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;

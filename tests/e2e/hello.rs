@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::{Cluster, Host, eventually};
+use balsa_lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
 

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 use balsa_apiserver::pki::{Authority, Usage};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, Host, Process, binary, eventually};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, Host, Process, binary, eventually};
 
 use super::clients::spread_over;
 use super::hello::{EXAMPLE, RUNNING};

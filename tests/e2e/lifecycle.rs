@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::hello::{EXAMPLE, RUNNING, first_pod};
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::{Cluster, eventually};
+use balsa_lab::{Cluster, eventually};
 use balsa_nodeagent::cgroup::Hierarchy;
 use balsa_nodeagent::node::capacity::Capacity;
 use serde_json::json;

@@ -41,7 +41,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use anyhow::Result;
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 use libtest_mimic::{Arguments, Failed, Trial};
 
 /// Started by the first trial that wants it, shared by the rest, stopped at the end.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::{Cluster, eventually};
+use balsa_lab::{Cluster, eventually};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

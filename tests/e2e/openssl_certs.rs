@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Host, Process, binary, eventually};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Host, Process, binary, eventually};
 
 const START: Duration = Duration::from_secs(60);
 /// A CA, and a client certificate of version 1, which newer releases of openssl no longer make.

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::binary;
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::binary;
+use balsa_lab::process::expect_success;
 
 pub fn packages_install_and_run() -> Result<()> {
     let folder = tempfile::tempdir_in("/tmp")?;

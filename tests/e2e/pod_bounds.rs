@@ -1,7 +1,7 @@
 //! Pods that replace or enlarge the agent's files, whose variables multiply, or whose numbers are huge, harm only themselves.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::config::PATIENCE;
 

@@ -1,8 +1,8 @@
 //! NetworkPolicy holds from a pod's first command on, follows labels, and leaves no rule behind.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, eventually};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, eventually};
 
 use super::hello::RUNNING;
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::hello::RUNNING;
 

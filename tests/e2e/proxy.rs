@@ -4,7 +4,7 @@ use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::{Cluster, Host, eventually};
+use balsa_lab::{Cluster, Host, eventually};
 use serde_json::json;
 
 use super::hello::RUNNING;

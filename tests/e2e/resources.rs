@@ -1,7 +1,7 @@
 //! A node refuses pods that do not fit, takes back the share of a pod that has ended, and resizes containers in place.
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 use serde_json::{Value, json};
 
 use super::hello::RUNNING;

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 use serde_json::Value;
 
 /// Client certificate arguments of curl.

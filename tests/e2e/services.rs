@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_chaos_tests::lab::host::{ip, run_in_namespace};
-use balsa_chaos_tests::lab::{Cluster, Host, eventually};
+use balsa_lab::host::{ip, run_in_namespace};
+use balsa_lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
 use super::hello::RUNNING;

@@ -1,7 +1,7 @@
 //! Static pods: a manifest in a folder becomes a pod and a mirror; edits replace it, deletion of the mirror does not.
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::hello::RUNNING;
 

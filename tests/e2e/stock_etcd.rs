@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, Process, binary, eventually};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, Process, binary, eventually};
 
 use super::unfit::refuses;
 

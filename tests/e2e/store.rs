@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, Process, binary, eventually};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, Process, binary, eventually};
 
 const SERVING: &str = "ready to serve client requests";
 

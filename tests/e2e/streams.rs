@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_chaos_tests::lab::{Cluster, Process};
+use balsa_lab::{Cluster, Process};
 
 use super::clients::http_get;
 use super::hello::RUNNING;

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
-use balsa_chaos_tests::lab::{Cluster, Host, binary};
+use balsa_lab::process::expect_success;
+use balsa_lab::{Cluster, Host, binary};
 
 /// What is done to the host before the start (a shell line in a mount namespace of its own), and what is then said.
 const UNFIT: [(&str, &str); 12] = [

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::{Cluster, eventually};
+use balsa_lab::{Cluster, eventually};
 use serde_json::Value;
 
 use super::hello::RUNNING;

@@ -1,7 +1,7 @@
 //! Claims work on a new cluster: the data outlives its pod and the agent, and goes with its claim.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::Cluster;
+use balsa_lab::Cluster;
 
 use super::hello::RUNNING;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::{Cluster, Process, binary};
+use balsa_lab::{Cluster, Process, binary};
 
 use super::hello::RUNNING;
 

@@ -1,7 +1,7 @@
 //! A machine reboots with another address, as after a new DHCP lease.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::Network;
+use balsa_lab::Network;
 
 use crate::harness::{Machine, until};
 

@@ -1,7 +1,7 @@
 //! Clusters with IPv6: a pod on one machine reaches a pod on another in each family, directly and through a Service.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, Site, run, says, until};
 

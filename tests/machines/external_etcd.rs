@@ -1,7 +1,7 @@
 //! Two control planes on a stock etcd that demands client certificates.
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::authority::{Authority, LONG};
+use balsa_lab::authority::{Authority, LONG};
 
 use crate::harness::{self, Site, until};
 

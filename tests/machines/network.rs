@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, run, says, until};
 

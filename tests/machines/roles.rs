@@ -3,7 +3,7 @@
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::Network;
+use balsa_lab::Network;
 
 use crate::harness::{self, Machine, says, until};
 

@@ -1,7 +1,7 @@
 //! A join that must be refused gets one sentence with a remedy, and changes neither the machine nor the cluster.
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, Site, until};
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::process::expect_success;
 use serde_json::{Value, json};
 
 use crate::harness::{self, Machine, Site, says, until};

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::{Release, Setup, StoreCluster, Target};
-use balsa_chaos_tests::workloads::client::MemberEndpoint;
-use balsa_chaos_tests::workloads::wire;
+use balsa_lab::workloads::client::MemberEndpoint;
+use balsa_lab::workloads::wire;
+use balsa_lab::{Release, Setup, StoreCluster, Target};
 use balsa_store::membership::{level, level_hold};
 use balsa_store::overview::{self, Overview};
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;

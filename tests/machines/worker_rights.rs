@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::CertInfo;
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, until};
 

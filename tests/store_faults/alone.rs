@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_chaos_tests::lab::Process;
+use balsa_lab::Process;
 use tempfile::TempDir;
 
 use crate::members::{SERVING, free_port};

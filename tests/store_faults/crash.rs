@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use balsa_chaos_tests::lab::eventually;
+use balsa_lab::eventually;
 use balsa_store::failpoint::Point;
 
 use crate::load::{self, Acknowledged, Load};

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::eventually;
+use balsa_lab::eventually;
 use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;

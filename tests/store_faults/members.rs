@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_chaos_tests::disk::{ForgetfulDisk, Metadata, Survivors};
-use balsa_chaos_tests::lab::{Process, eventually};
+use balsa_lab::disk::{ForgetfulDisk, Metadata, Survivors};
+use balsa_lab::{Process, eventually};
 use balsa_store::failpoint::{self, Point};
 use nix::sys::signal::Signal;
 use rand::rngs::StdRng;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::eventually;
+use balsa_lab::eventually;
 
 use crate::load;
 use crate::members::Members;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use balsa_chaos_tests::disk::{Metadata, Survivors};
+use balsa_lab::disk::{Metadata, Survivors};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 

@@ -1,7 +1,7 @@
 //! Where a process gets its settings from, and where its log goes, as stock 3.6 does it.
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::eventually;
+use balsa_lab::eventually;
 
 use crate::alone::{Place, text};
 use crate::load;

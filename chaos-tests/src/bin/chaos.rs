@@ -8,15 +8,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::cluster::sabotage::Sabotage;
-use balsa_chaos_tests::cluster::{self, ClusterScenario};
-use balsa_chaos_tests::history::History;
-use balsa_chaos_tests::lab::Target;
-use balsa_chaos_tests::report::verdict::Demands;
-use balsa_chaos_tests::report::{self, Heading, Verdict};
-use balsa_chaos_tests::scenario::run::{INTERRUPTED, Options, run, version, watch_for_interruption};
-use balsa_chaos_tests::scenario::{Scenario, duration, find, library};
+use balsa_chaos_engine::history::History;
+use balsa_chaos_engine::report::verdict::Demands;
+use balsa_chaos_engine::report::{self, Heading, Verdict};
 use balsa_chaos_tests::sim::folder as simulated;
+use balsa_lab::cluster::sabotage::Sabotage;
+use balsa_lab::cluster::{self, ClusterScenario};
+use balsa_lab::scenario::run::{INTERRUPTED, Options, run, version, watch_for_interruption};
+use balsa_lab::scenario::{Scenario, find, library};
+use balsa_lab::{Target, duration};
 use clap::{Parser, Subcommand, ValueEnum};
 use serde::{Deserialize, Serialize};
 

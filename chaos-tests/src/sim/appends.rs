@@ -1,9 +1,9 @@
-//! Append lists in the simulator: as `crate::workloads::append` has them, on few lists, so that clients meet.
+//! Append lists in the simulator: as `balsa_lab::workloads::append` has them, on few lists, so that clients meet.
 
+use balsa_lab::workloads::append;
 use rand::RngExt;
 
 use super::clients::Client;
-use crate::workloads::append;
 
 const LISTS: u64 = 2;
 

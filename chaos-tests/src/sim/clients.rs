@@ -5,6 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_chaos_engine::history::{Compare, Expected, History, Operation, Outcome, Record, Reply, Request};
+use balsa_lab::workloads::client::{execute, outcome};
 use balsa_store::consensus::peers::PeerChannel;
 use futures::FutureExt;
 use parking_lot::Mutex;
@@ -17,8 +19,6 @@ use tokio_util::task::TaskTracker;
 use super::network::{Network, Port};
 use super::trace::{CLIENTS, Place, Trace, name};
 use super::{appends, locks};
-use crate::history::{Compare, Expected, History, Operation, Outcome, Record, Reply, Request};
-use crate::workloads::client::{execute, outcome};
 
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 const REGISTERS: u32 = 4;

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_chaos_engine::history::{FinalState, Record};
+use balsa_lab::workloads::wire;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::{HashKvRequest, RangeRequest};
@@ -11,8 +13,6 @@ use tonic::Status;
 
 use super::clients::Desk;
 use super::trace::{CLIENTS, Place, name};
-use crate::history::{FinalState, Record};
-use crate::workloads::wire;
 
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 

@@ -15,14 +15,14 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use balsa_chaos_engine::history::History;
+use balsa_chaos_engine::report::verdict::Demands;
+use balsa_chaos_engine::report::{Heading, Verdict, make_folder, write_verdict};
 use serde::{Deserialize, Serialize};
 
 use super::run::{Options, run};
 use super::sightings::Sightings;
 use super::{controllers, report};
-use crate::history::History;
-use crate::report::verdict::Demands;
-use crate::report::{Heading, Verdict, make_folder, write_verdict};
 
 const NAME: &str = "sim";
 const RUN: &str = "run.json";

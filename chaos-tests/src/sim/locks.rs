@@ -1,13 +1,13 @@
-//! A lock and what it guards in the simulator: as `crate::workloads::lock` has them, with short leases. Some holders oversleep:
+//! A lock and what it guards in the simulator: as `balsa_lab::workloads::lock` has them, with short leases. Some holders oversleep:
 //! they act on when their lease has ended long ago.
 
 use std::time::Duration;
 
+use balsa_chaos_engine::history::{Reply, Request};
+use balsa_lab::workloads::lock::{self, Held};
 use rand::RngExt;
 
 use super::clients::Client;
-use crate::history::{Reply, Request};
-use crate::workloads::lock::{self, Held};
 
 const SLOT: u32 = 0;
 const TTL_SECONDS: i64 = 1;

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use balsa_chaos_engine::history::{History, Request};
+use balsa_chaos_engine::properties::Property;
 use parking_lot::Mutex;
 use tracing::subscriber::NoSubscriber;
 
@@ -17,8 +19,6 @@ use super::schedule::{self, Timed};
 use super::sightings::Sightings;
 use super::trace::{Event, Place};
 use super::world::World;
-use crate::history::{History, Request};
-use crate::properties::Property;
 
 /// A new cluster serves within this.
 const FORM_MAX_MS: u64 = 6_000;

@@ -2,11 +2,7 @@
 //!
 //! Each proves that the property of its row is looked at in earnest. The store itself has no switch for any of them.
 
-use bytes::Bytes;
-use clap::ValueEnum;
-use rand::rngs::SmallRng;
-use rand::{Rng, RngExt};
-
+use balsa_lab::workloads::{append, lock};
 use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use balsa_wire::etcd::etcdserverpb::{
     HashKvResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, PutRequest, RangeRequest, RangeResponse,
@@ -14,9 +10,12 @@ use balsa_wire::etcd::etcdserverpb::{
 };
 use balsa_wire::etcd::v3lockpb::LockRequest;
 use balsa_wire::store::{AppendRequest, RaftVote, VoteRequest, VoteResponse};
+use bytes::Bytes;
+use clap::ValueEnum;
+use rand::rngs::SmallRng;
+use rand::{Rng, RngExt};
 
 use super::grpc;
-use crate::workloads::{append, lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Sabotage {

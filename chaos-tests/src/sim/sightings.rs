@@ -15,12 +15,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use balsa_chaos_engine::properties::Check;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::trace::{Place, name};
-use crate::properties::Check;
 
 pub const ELECTION_SAFETY: &str = "election_safety";
 pub const LOG_MATCHING: &str = "log_matching";

@@ -3,6 +3,9 @@
 
 use std::time::Duration;
 
+use balsa_chaos_engine::history::{Record, WatchRecord, WatchSight};
+use balsa_lab::workloads::watch_stream::{self, End};
+use balsa_lab::workloads::witness;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
 use balsa_wire::etcd::etcdserverpb::{WatchRequest, WatchResponse};
 use rand::RngExt;
@@ -14,9 +17,6 @@ use tonic::Streaming;
 
 use super::clients::Desk;
 use super::trace::{Place, name};
-use crate::history::{Record, WatchRecord, WatchSight};
-use crate::workloads::watch_stream::{self, End};
-use crate::workloads::witness;
 
 const WATCHERS: u32 = 3;
 const FIRST_CLIENT: u32 = 100;

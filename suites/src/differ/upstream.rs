@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use tokio::process::Command;
 
-const MODULE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../chaos-tests/conformance");
+const MODULE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/conformance");
 
 pub(super) async fn build(folder: &Path) -> Result<PathBuf> {
     let binary = std::path::absolute(folder.join("kube-apiserver"))?;

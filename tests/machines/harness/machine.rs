@@ -7,11 +7,11 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::cluster::init::{BALSA_DIR, ETC_DIR};
-use balsa_chaos_tests::cluster::machine::{self as lab, Life};
-use balsa_chaos_tests::lab::Host;
-use balsa_chaos_tests::lab::cluster::make_busybox_image;
-use balsa_chaos_tests::lab::host::ip;
+use balsa_lab::Host;
+use balsa_lab::cluster::init::{BALSA_DIR, ETC_DIR};
+use balsa_lab::cluster::machine::{self as lab, Life};
+use balsa_lab::host::ip;
+use balsa_lab::single_node::make_busybox_image;
 use nix::sys::signal::Signal;
 
 use super::{PATIENCE, program, until};

@@ -10,7 +10,7 @@ mod verbs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
-use balsa_chaos_tests::lab::binary;
+use balsa_lab::binary;
 
 pub use machine::Machine;
 pub use site::{Site, run};

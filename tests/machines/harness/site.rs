@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result};
-use balsa_chaos_tests::lab::{Host, Network, sweep};
+use balsa_lab::{Host, Network, sweep};
 use tempfile::TempDir;
 
 use super::Machine;

@@ -4,7 +4,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-pub use balsa_chaos_tests::lab::wait::timed;
+pub use balsa_lab::wait::timed;
 
 /// Only an overloaded machine needs this long.
 pub const PATIENCE: Duration = Duration::from_secs(180);

@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use std::process::Output;
 
 use anyhow::{Context, Result, ensure};
-use balsa_chaos_tests::lab::cluster::expect_success;
+use balsa_lab::process::expect_success;
 
 use super::{Machine, until};
 

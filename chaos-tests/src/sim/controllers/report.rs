@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use balsa_chaos_engine::report::{Verdict, make_folder};
 use serde_json::json;
 
 use super::faults::Schedule;
 use super::properties::judge;
 use super::run::{Options, Outcome, run};
-use crate::report::{Verdict, make_folder};
 use crate::sim::folder::Session;
 
 pub const WRITES: &str = "writes.json";

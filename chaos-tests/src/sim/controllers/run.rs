@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
+use balsa_chaos_engine::report::Verdict;
+use balsa_chaos_engine::report::verdict::Ending;
 use parking_lot::Mutex;
 use tracing::subscriber::NoSubscriber;
 
@@ -12,8 +14,6 @@ use super::history::History;
 use super::properties::{self, desired_state, quiet_at_fixpoint};
 use super::sabotage::Sabotage;
 use super::{nodes, process, user};
-use crate::report::Verdict;
-use crate::report::verdict::Ending;
 use crate::sim::panics;
 
 pub(super) const LOAD_MS: u64 = 120_000;

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use balsa_chaos_engine::history::{History, Incident, Record};
 use balsa_store::Config;
 use parking_lot::Mutex;
 use tempfile::TempDir;
@@ -17,7 +18,6 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::history::{History, Incident, Record};
 use crate::sim::clients::Desk;
 use crate::sim::disk::SimDisk;
 use crate::sim::machine::{Clock, Machine, MakeRuntime};

@@ -1,7 +1,8 @@
 //! Faults as they strike, and how they end.
 
+use balsa_chaos_engine::history::{FaultRecord, Record};
+
 use super::{EXPLAINED_MS, Undo, World};
-use crate::history::{FaultRecord, Record};
 use crate::sim::disk::Trouble;
 use crate::sim::machine::Clock;
 use crate::sim::network::Weather;

@@ -1,7 +1,8 @@
 //! At no revision do two nodes have the same pod network, or two Services the same load balancer address.
 
+use balsa_chaos_engine::properties::Check;
+
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, name};
 
 pub fn check(history: &History, check: &mut Check) {

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use balsa_apiserver::pipeline::meta::is_deleting;
+use balsa_chaos_engine::properties::Check;
 use balsa_machinery::json::{items, text};
 use serde_json::Value;
 
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, Objects, Write, has_condition, owners, phase, uid};
 
 #[derive(Default)]

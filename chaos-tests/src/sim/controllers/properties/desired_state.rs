@@ -1,11 +1,11 @@
 //! After the healing, every object gets what its spec asks for, and nothing is left over.
 
 use balsa_apiserver::pipeline::meta::is_deleting;
+use balsa_chaos_engine::properties::Check;
 use balsa_machinery::json::{int, items, text};
 use serde_json::Value;
 
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{
     History, Objects, has_condition, has_ended, name, owners, phase, uid,
 };

@@ -9,9 +9,10 @@ mod owned_objects_kept;
 pub(super) mod quiet_at_fixpoint;
 mod volumes_bound_once;
 
+use balsa_chaos_engine::properties::Check;
+use balsa_chaos_engine::report::verdict::{Counts, Ending, Verdict};
+
 use super::history::History;
-use crate::properties::Check;
-use crate::report::verdict::{Counts, Ending, Verdict};
 
 type Judge = fn(&History, &mut Check);
 

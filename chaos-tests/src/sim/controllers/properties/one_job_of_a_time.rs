@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use balsa_apiserver::pipeline::meta::is_deleting;
+use balsa_chaos_engine::properties::Check;
 
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, owners, uid};
 
 pub fn check(history: &History, check: &mut Check) {

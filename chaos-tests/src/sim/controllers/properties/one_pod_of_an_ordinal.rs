@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use balsa_chaos_engine::properties::Check;
 use balsa_machinery::json::text;
 
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, has_ended, name, phase, uid};
 
 pub fn check(history: &History, check: &mut Check) {

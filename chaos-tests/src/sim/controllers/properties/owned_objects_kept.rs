@@ -1,9 +1,9 @@
 //! The garbage collector deletes no object that has a living owner.
 
 use balsa_apiserver::pipeline::meta::is_deleting;
+use balsa_chaos_engine::properties::Check;
 
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, owners};
 
 pub fn check(history: &History, check: &mut Check) {

@@ -1,7 +1,8 @@
 //! After the healing, a time comes when only the leases of nodes are written.
 
+use balsa_chaos_engine::properties::Check;
+
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, Write};
 
 /// Longer than the controllers' timers for silent nodes, missed nodes and own writes.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use balsa_chaos_engine::properties::Check;
+
 use super::require;
-use crate::properties::Check;
 use crate::sim::controllers::history::{History, phase, uid};
 
 pub fn check(history: &History, check: &mut Check) {

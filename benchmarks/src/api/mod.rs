@@ -1,0 +1,109 @@
+//! `./dev bench api`: our API server on our store beside a stock kube-apiserver on a stock etcd, row by row in turns.
+//!
+//! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
+
+mod load;
+mod watchers;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use balsa_lab::usage;
+use tokio::runtime::Runtime;
+
+use self::load::Operation;
+use super::report::{Report, Row};
+use super::sample::Sample;
+use super::servers::{Program, Side, given_or_built};
+
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// Short rounds.
+    pub quick: bool,
+    /// Only rows whose name holds this.
+    pub only: Option<String>,
+    /// The kube-apiserver to measure beside; unless it is given, it is built from the module of the conformance suite.
+    pub stock: Option<PathBuf>,
+    /// The etcd below it, likewise.
+    pub etcd: Option<PathBuf>,
+    /// Where the report goes; it is printed in any case.
+    pub write_to: Option<PathBuf>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Work {
+    Requests(Operation, usize),
+    Watchers { writers: usize },
+}
+
+const LINES: [(&str, Work, [&str; 2]); 8] = [
+    ("create a ConfigMap of 1 KB, 1 client", Work::Requests(Operation::Create, 1), ["≥ 2", ""]),
+    ("create a ConfigMap of 1 KB, 64 clients", Work::Requests(Operation::Create, 64), ["≥ 4", ""]),
+    ("get, 64 clients", Work::Requests(Operation::Get, 64), ["≥ 5", ""]),
+    ("merge patch, 64 clients", Work::Requests(Operation::Patch, 64), ["≥ 4", ""]),
+    ("list of 5,000 × 1 KB, 8 clients", Work::Requests(Operation::List, 8), ["≥ 10", ""]),
+    ("page of 500 of them, 8 clients", Work::Requests(Operation::Page, 8), ["≥ 10", ""]),
+    ("deliveries, 200 watchers × 500 changes of 1 client", Work::Watchers { writers: 1 }, ["≥ 5", "≤ 0.2"]),
+    (
+        "deliveries, 200 watchers × 500 changes of 20 clients",
+        Work::Watchers { writers: 20 },
+        ["≥ 5", "≤ 0.2"],
+    ),
+];
+
+pub fn run(options: &Options) -> Result<()> {
+    let (rounds, round) =
+        if options.quick { (2, Duration::from_secs(1)) } else { (5, Duration::from_secs(3)) };
+    // On a disk, not in memory: fsync is what is measured.
+    let dir = tempfile::Builder::new().prefix("balsa-bench-").tempdir_in("/var/tmp");
+    let dir = dir.context("make a data directory")?;
+    let runtime = Runtime::new().context("start a runtime")?;
+    let stock = Program::Stock {
+        server: given_or_built(&options.stock, "k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")?,
+        etcd: given_or_built(&options.etcd, "go.etcd.io/etcd/server/v3", "etcd")?,
+    };
+    let head = format!(
+        "Machine: {}. Stock: {}. One member of the store each, JSON over TLS, fsync on, all on this machine,\n\
+         {rounds} rounds of {} s in turns; a round of creates makes the same number of objects on both sides.",
+        usage::describe(),
+        stock.version()?,
+        round.as_secs_f64(),
+    );
+    let mut report = Report::new("api", "stock kube-apiserver", head);
+    report.begin();
+    let ours = Side::start(Program::Balsa, &dir.path().join("balsa"), &runtime)?;
+    let theirs = Side::start(stock, &dir.path().join("stock"), &runtime)?;
+    for side in [&ours, &theirs] {
+        runtime.block_on(load::fill(&side.access))?;
+    }
+    let wanted = |name: &str| options.only.as_ref().is_none_or(|part| name.contains(part.as_str()));
+    for (name, work, [aim, p99_aim]) in LINES.into_iter().filter(|(name, ..)| wanted(name)) {
+        let (mut of_ours, mut of_theirs) = (Vec::new(), Vec::new());
+        for _ in 0..rounds {
+            of_ours.push(measure(&ours, work, round, &runtime)?);
+            of_theirs.push(measure(&theirs, work, round, &runtime)?);
+        }
+        report.row(Row { name, aim, p99_aim, ours: of_ours, theirs: of_theirs });
+    }
+    let mut memory =
+        |name, aim, of: fn(u32) -> f64| report.figure(name, aim, ours.memory_mib(of), theirs.memory_mib(of));
+    memory("memory of server and store after this, MiB", "≤ 0.2", usage::resident_mib);
+    memory("the same without mapped files (programs, etcd's database), MiB", "", usage::anonymous_mib);
+    match &options.write_to {
+        Some(path) => report.write(path),
+        None => Ok(()),
+    }
+}
+
+fn measure(side: &Side, work: Work, round: Duration, runtime: &Runtime) -> Result<Sample> {
+    let before = side.cpu_seconds();
+    let mut sample = runtime.block_on(async {
+        match work {
+            Work::Requests(operation, clients) => load::run(&side.access, operation, clients, round).await,
+            Work::Watchers { writers } => watchers::run(&side.access, writers).await,
+        }
+    })?;
+    sample.cpu_us = (side.cpu_seconds() - before) * 1e6 / sample.operations.max(1) as f64;
+    Ok(sample)
+}

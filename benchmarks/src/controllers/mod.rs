@@ -1,0 +1,66 @@
+//! `./dev bench controllers`: the scheduler and the controllers on thousands of hollow nodes.
+
+mod binding;
+mod hollow;
+mod objects;
+mod requests;
+mod rest;
+
+use anyhow::{Context, Result};
+use balsa_lab::usage;
+use clap::{Parser, ValueEnum};
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+
+use super::scheduler;
+
+const PAGE: &str = "docs/benchmarks-controllers.md";
+
+#[derive(Debug, Parser)]
+#[command(bin_name = "bench controllers")]
+pub struct Options {
+    /// Use a tenth of the hollow nodes and their pods
+    #[arg(long)]
+    quick: bool,
+    /// Make only this table
+    #[arg(long)]
+    only: Option<Table>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+enum Table {
+    Decisions,
+    Binding,
+    Rest,
+}
+
+pub fn run(options: &Options) -> Result<()> {
+    let runtime = Runtime::new().context("start a runtime")?;
+    let divisor = if options.quick { 10 } else { 1 };
+    let mut page = format!(
+        "# Benchmarks of the controllers and the scheduler\n\n`./dev bench controllers` rewrites this page. Machine: {}.\n\
+         All programs and the load share it. The store has one member, with fsync on.\n",
+        usage::describe()
+    );
+    println!("{page}");
+    for table in
+        Table::value_variants().iter().filter(|table| options.only.is_none_or(|only| only == **table))
+    {
+        let text = match table {
+            Table::Decisions => scheduler::table(),
+            Table::Binding => binding::table(divisor, &runtime),
+            Table::Rest => rest::table(divisor, &runtime),
+        }?;
+        println!("{text}");
+        page = format!("{page}\n{text}");
+    }
+    if !options.quick && options.only.is_none() {
+        std::fs::write(PAGE, page).with_context(|| format!("write {PAGE}"))?;
+    }
+    Ok(())
+}
+
+/// The folder is on a disk, so that fsync has its real cost.
+fn data_dir() -> Result<TempDir> {
+    tempfile::Builder::new().prefix("balsa-bench-").tempdir_in("/var/tmp").context("make a data directory")
+}

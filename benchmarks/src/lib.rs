@@ -1,0 +1,15 @@
+//! Measurements: each prints rows of a table, medians with their spread.
+
+pub mod api;
+pub mod cluster;
+pub mod controllers;
+pub mod node;
+pub mod proxy;
+pub mod report;
+pub mod sample;
+pub mod scheduler;
+pub mod spread;
+pub mod store;
+
+mod connection;
+mod servers;

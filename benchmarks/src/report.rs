@@ -1,0 +1,123 @@
+//! The table, on the terminal while it grows and in a file once it is whole.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+
+use crate::sample::Sample;
+use crate::spread::Spread;
+
+pub struct Row {
+    pub name: &'static str,
+    /// Of the ratio of operations per second, and of the ratio of the 99th percentile.
+    pub aim: &'static str,
+    pub p99_aim: &'static str,
+    pub ours: Vec<Sample>,
+    pub theirs: Vec<Sample>,
+}
+
+pub struct Report {
+    /// The verb of `./dev bench` that makes it.
+    what: &'static str,
+    stock: &'static str,
+    head: String,
+    rows: Vec<String>,
+    figures: Vec<String>,
+    /// The head of the table and its lines.
+    profile: Vec<String>,
+}
+
+impl Report {
+    /// `head` says on what, beside what and how it was measured.
+    pub fn new(what: &'static str, stock: &'static str, head: String) -> Self {
+        Self { what, stock, head, rows: Vec::new(), figures: Vec::new(), profile: Vec::new() }
+    }
+
+    pub fn begin(&self) {
+        println!("{}\n\n{}", self.head, self.columns());
+    }
+
+    fn columns(&self) -> String {
+        format!(
+            "| per second, median (least to most) | balsa | {} | ratio | aim | p50 ms | p99 ms | p99 ratio | aim | longest ms | \
+             servers' CPU, µs each |\n|---|---|---|---|---|---|---|---|---|---|---|",
+            self.stock
+        )
+    }
+
+    pub fn row(&mut self, row: Row) {
+        let line = render(&row);
+        println!("{line}");
+        self.rows.push(line);
+    }
+
+    /// A figure that is not a rate; less is better.
+    pub fn figure(&mut self, name: &str, aim: &str, ours: Spread, theirs: Spread) {
+        let ratio = ours.median() / theirs.median();
+        let line = format!("| {name} | {ours} | {theirs} | {ratio:.2} | {aim} |");
+        println!("{line}");
+        self.figures.push(line);
+    }
+
+    pub fn profile(&mut self, head: String, line: String) {
+        self.profile.extend(self.profile.is_empty().then_some(head));
+        self.profile.push(line);
+    }
+
+    /// Prints the profile, whose lines would have broken the growing table.
+    pub fn end(&self) {
+        if !self.profile.is_empty() {
+            println!("\n{}", self.profile.join("\n"));
+        }
+    }
+
+    /// Keeps the page from its first `##` heading on, which is written by hand.
+    pub fn write(&self, path: &Path) -> Result<()> {
+        let what = self.what;
+        let mut text = format!(
+            "# Benchmarks of the {what}\n\nMade by `./dev bench {what}`, which rewrites this page. Ratios are ours to stock in the \
+             same run.\n\n",
+        );
+        let _ = writeln!(text, "{}\n\n{}\n{}", self.head, self.columns(), self.rows.join("\n"));
+        if !self.figures.is_empty() {
+            let head =
+                format!("| less is better | balsa | {} | ratio | aim |\n|---|---|---|---|---|", self.stock);
+            let _ = writeln!(text, "\n{head}\n{}", self.figures.join("\n"));
+        }
+        if !self.profile.is_empty() {
+            let _ = writeln!(text, "\n{}", self.profile.join("\n"));
+        }
+        let before = std::fs::read_to_string(path).unwrap_or_default();
+        text.push_str(before.find("\n## ").map_or("", |remarks| &before[remarks..]));
+        std::fs::write(path, text).with_context(|| format!("write {}", path.display()))
+    }
+}
+
+fn render(row: &Row) -> String {
+    let of = |samples: &[Sample], figure: fn(&Sample) -> f64| samples.iter().map(figure).collect::<Spread>();
+    let pair =
+        |figure: fn(&Sample) -> f64| (of(&row.ours, figure).median(), of(&row.theirs, figure).median());
+    let (ours, theirs) = (of(&row.ours, |s| s.per_second), of(&row.theirs, |s| s.per_second));
+    let (p50, p99, cpu) = (pair(|s| s.p50_ms), pair(|s| s.p99_ms), pair(|s| s.cpu_us));
+    let longest = pair(|s| s.longest_ms);
+    let mut cpu = if cpu.0 > 0.0 { format!("{:.0} : {:.0}", cpu.0, cpu.1) } else { String::new() };
+    let client = pair(|s| s.client_cpu_us).0;
+    if client > 0.0 {
+        let _ = write!(cpu, " (client {client:.0})");
+    }
+    format!(
+        "| {} | {ours} | {theirs} | {:.2} | {} | {:.2} : {:.2} | {:.2} : {:.2} | {:.2} | {} | {:.0} : {:.0} | {cpu} |",
+        row.name,
+        ours.median() / theirs.median(),
+        row.aim,
+        p50.0,
+        p50.1,
+        p99.0,
+        p99.1,
+        p99.0 / p99.1,
+        row.p99_aim,
+        longest.0,
+        longest.1,
+    )
+}

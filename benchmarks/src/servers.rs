@@ -1,0 +1,175 @@
+//! An API server on a store of its own: ours, or the stock ones.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use balsa_apiserver::pki::{Pki, PkiOptions};
+use balsa_lab::{Process, binary, eventually, usage};
+use balsa_suites::conformance::suite::Suite;
+use tokio::runtime::Runtime;
+
+use crate::connection::{Access, Connection};
+use crate::spread::Spread;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const SERVICES: &str = "10.96.0.0/16";
+
+#[derive(Clone)]
+pub enum Program {
+    Balsa,
+    Stock { server: PathBuf, etcd: PathBuf },
+}
+
+impl Program {
+    /// The first lines that the programs tell of themselves.
+    pub fn version(&self) -> Result<String> {
+        let first = |program: &Path| -> Result<String> {
+            let output = Command::new(program).arg("--version").output();
+            let output = output.with_context(|| format!("ask {} for its version", program.display()))?;
+            Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
+        };
+        match self {
+            Program::Balsa => first(&binary("balsa")?),
+            Program::Stock { server, etcd } => Ok(format!("{}, {}", first(server)?, first(etcd)?)),
+        }
+    }
+
+    fn base_port(&self) -> u16 {
+        match self {
+            Program::Balsa => 24_400,
+            Program::Stock { .. } => 25_400,
+        }
+    }
+
+    fn store(&self) -> Result<Command> {
+        match self {
+            Program::Balsa => {
+                let mut command = Command::new(binary("balsa")?);
+                command.arg("store");
+                Ok(command)
+            }
+            Program::Stock { etcd, .. } => Ok(Command::new(etcd)),
+        }
+    }
+
+    fn server(&self) -> Result<Command> {
+        match self {
+            Program::Balsa => {
+                let mut command = Command::new(binary("balsa")?);
+                command.arg("apiserver");
+                Ok(command)
+            }
+            Program::Stock { server, .. } => Ok(Command::new(server)),
+        }
+    }
+}
+
+pub struct Side {
+    pub access: Access,
+    pki: Pki,
+    port: u16,
+    dir: PathBuf,
+    store: Process,
+    server: Process,
+}
+
+impl Side {
+    /// Returns once the server says that it is ready.
+    pub fn start(program: Program, dir: &Path, runtime: &Runtime) -> Result<Self> {
+        std::fs::create_dir_all(dir).context("make a data directory")?;
+        let port = program.base_port();
+        let options = PkiOptions {
+            host_name: "localhost".into(),
+            advertise_address: [127, 0, 0, 1].into(),
+            service_address: [10, 96, 0, 1].into(),
+            cluster_domain: "cluster.local".into(),
+            extra_sans: Vec::new(),
+        };
+        let pki = Pki::ensure(&dir.join("pki"), &options).context("make certificates")?;
+        let (endpoint, peer) =
+            (format!("http://127.0.0.1:{}", port + 1), format!("http://127.0.0.1:{}", port + 2));
+        let mut store = program.store()?;
+        store.arg("--data-dir").arg(dir.join("store"));
+        store.args(["--name", "one", "--initial-cluster", &format!("one={peer}")]);
+        store.args(["--listen-client-urls", &endpoint, "--advertise-client-urls", &endpoint]);
+        store.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        let store = Process::start(&mut store, &dir.join("store.log"))?;
+
+        let serving = pki.serving_files();
+        let mut server = program.server()?;
+        server.args(["--etcd-servers", &endpoint, "--bind-address", "127.0.0.1"]);
+        server.args(["--secure-port", &port.to_string(), "--service-cluster-ip-range", SERVICES]);
+        server.args(["--service-account-issuer", "https://kubernetes.default.svc.cluster.local"]);
+        server.args(["--authorization-mode", "Node,RBAC"]);
+        server.args(["--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none"]);
+        server.arg("--cert-dir").arg(dir.join("pki"));
+        server.arg("--client-ca-file").arg(dir.join("pki/ca.crt"));
+        server.arg("--tls-cert-file").arg(serving.certificate).arg("--tls-private-key-file").arg(serving.key);
+        server.arg("--service-account-key-file").arg(dir.join("pki/sa.pub"));
+        server.arg("--service-account-signing-key-file").arg(dir.join("pki/sa.key"));
+        let server = Process::start(&mut server, &dir.join("server.log"))?;
+
+        let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
+        let access = Access::new(port, pki.ca_pem(), &admin)?;
+        let side = Self { access, pki, port, dir: dir.to_owned(), store, server };
+        eventually("the API server is ready", PATIENCE, || {
+            runtime.block_on(async {
+                let mut connection = Connection::open(&side.access).await?;
+                let answer = connection.ask("GET", "/readyz", "", "").await?;
+                ensure!(answer.code == 200, "it answers {}", answer.code);
+                Ok(())
+            })
+        })
+        .with_context(|| side.server.log_tail(10))?;
+        Ok(side)
+    }
+
+    /// Writes a kubeconfig for the user `system:NAME`.
+    pub fn kubeconfig(&self, name: &str, groups: &[&str]) -> Result<PathBuf> {
+        let (user, kubeconfig) = (format!("system:{name}"), self.dir.join(format!("{name}.kubeconfig")));
+        let credential = self.pki.issue_client(&user, groups).context("issue a certificate")?;
+        self.pki.write_kubeconfig(
+            &kubeconfig,
+            &format!("https://127.0.0.1:{}", self.port),
+            &user,
+            &credential,
+        )?;
+        Ok(kubeconfig)
+    }
+
+    /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
+    pub fn start_component(&self, name: &str, command: &mut Command) -> Result<Process> {
+        let kubeconfig = self.kubeconfig(name, &[])?;
+        command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
+        command.arg("--kube-api-qps=-1");
+        Process::start(command, &self.dir.join(format!("{name}.log")))
+    }
+
+    fn pids(&self) -> [u32; 2] {
+        [self.store.pid(), self.server.pid()]
+    }
+
+    pub fn cpu_seconds(&self) -> f64 {
+        self.pids().into_iter().map(usage::cpu_seconds).sum()
+    }
+
+    /// Of server and store together.
+    pub fn memory_mib(&self, of_process: fn(u32) -> f64) -> Spread {
+        std::iter::once(self.pids().into_iter().map(of_process).sum()).collect()
+    }
+}
+
+/// A stock program: the given one, or one built from the module of the conformance suite.
+pub fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Result<PathBuf> {
+    if let Some(path) = given {
+        return Ok(path.clone());
+    }
+    eprintln!("building {name} (some minutes the first time)");
+    let ours = binary("balsa")?.canonicalize().context("find the build folder")?;
+    let builds = ours.ancestors().nth(2).context("find the build folder")?;
+    Suite::build_one(&builds.join("conformance"), package, name).with_context(|| {
+        format!("build {name}: install Go (go.dev/dl); `bench api` also takes programs by --stock and --etcd")
+    })
+}
