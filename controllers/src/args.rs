@@ -4,9 +4,10 @@
 
 #[cfg(test)]
 mod args_test;
+pub mod cloud;
+mod cloud_refused;
 mod config_fields;
 mod config_file;
-mod election;
 mod refused;
 mod workers;
 
@@ -17,30 +18,25 @@ use std::time::Duration;
 use balsa_base::flags::kubernetes::{Features, LogFlags, gates};
 use balsa_base::flags::{Refused, duration, value};
 use balsa_client::ClientConfig;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::election::{self, LeaderElection};
+use balsa_controller_runtime::error::{Error, read_file};
+use balsa_controller_runtime::flags::autoscaler::AutoscalerFlags;
+use balsa_controller_runtime::flags::{self, client_config, number, period};
+use balsa_controller_runtime::health::{self, HealthConfig};
+use balsa_controller_runtime::token_key::TokenKey;
+use balsa_controller_runtime::world::provider::Cloud;
+use balsa_controller_runtime::world::settings::Settings;
 use clap::{ArgAction, Args};
 use ipnet::IpNet;
 use tracing::warn;
 
 use self::config_file::ConfigFile;
-pub use self::election::ElectionArgs;
 use self::refused::KubeControllerManager;
 use self::workers::Workers;
-use crate::autoscaler::AutoscalerFlags;
 use crate::catalog;
-use crate::certificates::SigningFlags;
-use crate::driver::Controller;
-use crate::error::{Error, read_file};
-use crate::health::HealthConfig;
-pub use crate::health::flags::HealthArgs;
-use crate::limits::{PERIOD_MAX, PERIOD_MIN};
-use crate::run::LeaderElection;
-pub use crate::scheduler::args::{SchedulerArgs, SchedulerConfig};
-use crate::settings::Settings;
-use crate::token_secret::TokenKey;
-
-/// Where kube-controller-manager and kube-scheduler answer health checks.
-pub const CONTROLLERS_PORT: u16 = 10257;
-pub const SCHEDULER_PORT: u16 = 10259;
+pub use crate::compat::args::*;
+use crate::identity::certificates::SigningFlags;
 
 #[derive(Args, Clone, Debug)]
 pub struct ControllersArgs {
@@ -58,9 +54,9 @@ pub struct ControllersArgs {
     #[arg(long, value_parser = catalog::check, default_value = "*", allow_hyphen_values = true)]
     pub controllers: Vec<String>,
     #[command(flatten)]
-    pub health: HealthArgs,
+    pub health: health::flags::HealthArgs,
     #[command(flatten)]
-    pub election: ElectionArgs,
+    pub election: election::ElectionArgs,
     /// Name of the lease of the leader
     #[arg(long, default_value = "kube-controller-manager")]
     pub leader_elect_resource_name: String,
@@ -181,7 +177,7 @@ impl ControllersArgs {
             cluster_name: self.cluster_name.clone(),
             uses_service_accounts: self.use_service_account_credentials,
             controllers: self.selected_controllers(),
-            health: self.health.config(CONTROLLERS_PORT),
+            health: self.health.config(flags::CONTROLLERS_PORT),
             leader_election: self.election.config(&self.leader_elect_resource_name),
         })
     }
@@ -210,7 +206,7 @@ impl ControllersArgs {
             features: Features::of(&self.feature_gates),
             provisions_volumes: self.enable_dynamic_provisioning,
             forces_detach: !self.disable_force_detach_on_timeout,
-            cloud: crate::cloud::Cloud::default(),
+            cloud: Cloud::default(),
             signing: self.signing.settings()?,
             autoscaler: self.autoscaler.clone(),
         })
@@ -254,28 +250,4 @@ impl ControllersArgs {
         let unusable = || Error::flag(flag, format!("{path} holds no RSA or ECDSA private key in PEM"));
         Ok(Some(Arc::new(TokenKey::from_pem(&read_file(flag, path)?).ok_or_else(unusable)?)))
     }
-}
-
-pub(crate) fn client_config(kubeconfig: Option<&PathBuf>, user_agent: &str) -> Result<ClientConfig, Error> {
-    let path = kubeconfig.ok_or(Error::NoKubeconfig)?;
-    ClientConfig::from_kubeconfig(path, user_agent)
-        .map_err(|source| Error::Kubeconfig { path: path.clone(), source })
-}
-
-/// A rate or a share.
-pub(crate) fn number<F: std::str::FromStr + Into<f64> + Copy>(text: &str) -> Result<F, String> {
-    let number: Result<F, _> = text.parse();
-    number
-        .ok()
-        .filter(|number| (0.0..f64::INFINITY).contains(&(*number).into()))
-        .ok_or_else(|| "not a number of at least 0, such as 0.1".to_owned())
-}
-
-/// A duration that paces a loop, or is added to the present time.
-pub(crate) fn period(text: &str) -> Result<Duration, String> {
-    let period = duration::parse(text)?;
-    if (PERIOD_MIN..=PERIOD_MAX).contains(&period) {
-        return Ok(period);
-    }
-    Err(format!("it must be from {} to {}", duration::print(PERIOD_MIN), duration::print(PERIOD_MAX)))
 }

@@ -1,17 +1,28 @@
 //! The controllers that kube-controller-manager 1.36 names, and which of them `--controllers` and `--feature-gates` select.
 
 use balsa_base::flags::kubernetes::{Feature, Features};
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::upstream_names::UpstreamNames;
+use balsa_controller_runtime::world::Source::{self, *};
 
-use crate::driver::Controller;
-use crate::world::Source::{self, *};
-use crate::{
-    attach_detach, autoscaler, bootstrap_token, certificates, cluster_role_aggregation, cronjob, daemonset,
-    deployment, device_taint_eviction, disruption, endpoints, endpointslice, endpointslice_mirroring,
-    ephemeral_volume, garbage, job, legacy_token, namespace, node_ipam, node_lifecycle, node_ttl,
-    pod_certificate_cleaner, pod_garbage, podgroup_protection, policy_status, pool_status, replicaset,
-    resourceclaim, resourcequota, root_ca, selinux_warning, service_cidr, serviceaccount, statefulset,
-    storage_migration, storage_version_garbage, taint_eviction, token_secret, trust_bundle,
-    ttl_after_finished, volume_binder, volume_expander, volume_protection,
+use crate::cleanup::{garbage, namespace, pod_garbage, storage_migration, storage_version_garbage};
+use crate::cloud;
+use crate::identity::{
+    bootstrap_token, certificates, cluster_role_aggregation, legacy_token, pod_certificate_cleaner, root_ca,
+    serviceaccount, token_secret, trust_bundle,
+};
+use crate::network::{endpoints, endpointslice, endpointslice_mirroring, node_ipam, service_cidr};
+use crate::nodes::{
+    device_taint_eviction, node_lifecycle, node_ttl, pool_status, resourceclaim, taint_eviction,
+};
+use crate::policy::{disruption, policy_status, resourcequota};
+use crate::storage::{
+    attach_detach, ephemeral_volume, local_volume, selinux_warning, volume_binder, volume_expander,
+    volume_protection,
+};
+use crate::workloads::{
+    autoscaler, cronjob, daemonset, deployment, job, podgroup_protection, replicaset, statefulset,
+    ttl_after_finished,
 };
 
 /// Stock's words for one controller. An empty one does not exist.
@@ -29,116 +40,72 @@ pub struct Entry {
     pub workers_flag: &'static str,
 }
 
-pub(crate) const fn entry(
-    controller: Controller,
-    sources: &'static [Source],
-    [alias, account, queue, workers_flag]: [&'static str; 4],
-) -> Entry {
+const fn entry(controller: Controller, sources: &'static [Source]) -> Entry {
+    let UpstreamNames { alias, account, queue, workers_flag } =
+        UpstreamNames::of(controller.name).expect("add a row to runtime/src/upstream_names.rs");
     Entry { controller, sources, alias, account, queue, workers_flag }
 }
 
 #[rustfmt::skip]
 pub const PRESENT: &[Entry] = &[
-    entry(deployment::CONTROLLER, &[Deployment, ReplicaSet, Pod],
-        ["deployment", "deployment-controller", "deployment", "concurrent-deployment-syncs"]),
-    entry(replicaset::CONTROLLER, &[ReplicaSet, Pod],
-        ["replicaset", "replicaset-controller", "replicaset", "concurrent-replicaset-syncs"]),
-    entry(replicaset::REPLICATION_CONTROLLER, &[ReplicationController, Pod],
-        ["replicationcontroller", "replication-controller", "replicationmanager", "concurrent-rc-syncs"]),
-    entry(daemonset::CONTROLLER, &[DaemonSet, ControllerRevision, Node, Pod],
-        ["daemonset", "daemon-set-controller", "daemonset", "concurrent-daemonset-syncs"]),
-    entry(statefulset::CONTROLLER, &[StatefulSet, ControllerRevision, PersistentVolumeClaim, Pod],
-        ["statefulset", "statefulset-controller", "statefulset", "concurrent-statefulset-syncs"]),
-    entry(job::CONTROLLER, &[Job, Pod],
-        ["job", "job-controller", "job", "concurrent-job-syncs"]),
-    entry(cronjob::CONTROLLER, &[CronJob, Job],
-        ["cronjob", "cronjob-controller", "cronjob", "concurrent-cron-job-syncs"]),
-    entry(ttl_after_finished::CONTROLLER, &[Job],
-        ["ttl-after-finished", "ttl-after-finished-controller", "ttl_jobs_to_delete", "concurrent-ttl-after-finished-syncs"]),
-    entry(autoscaler::CONTROLLER, &[HorizontalPodAutoscaler, Pod],
-        ["horizontalpodautoscaling", "horizontal-pod-autoscaler", "horizontalpodautoscaler", "concurrent-horizontal-pod-autoscaler-syncs"]),
-    entry(endpointslice::CONTROLLER, &[Service, EndpointSlice, Node, Pod],
-        ["endpointslice", "endpointslice-controller", "endpoint_slice", "concurrent-service-endpoint-syncs"]),
-    entry(endpointslice_mirroring::CONTROLLER, &[Service, Endpoints, EndpointSlice],
-        ["endpointslicemirroring", "endpointslicemirroring-controller", "endpoint_slice_mirroring", "mirroring-concurrent-service-endpoint-syncs"]),
-    entry(endpoints::CONTROLLER, &[Service, Endpoints, Pod],
-        ["endpoint", "endpoint-controller", "endpoint", "concurrent-endpoint-syncs"]),
-    entry(service_cidr::CONTROLLER, &[ServiceCIDR, Service],
-        ["", "service-cidrs-controller", "ipaddresses", ""]),
-    entry(serviceaccount::CONTROLLER, &[Namespace, ServiceAccount],
-        ["serviceaccount", "service-account-controller", "serviceaccount", ""]),
-    entry(token_secret::CONTROLLER, &[Secret, ServiceAccount],
-        ["serviceaccount-token", "", "serviceaccount_tokens_secret", "concurrent-serviceaccount-token-syncs"]),
-    entry(root_ca::CONTROLLER, &[Namespace, ConfigMap],
-        ["root-ca-cert-publisher", "root-ca-cert-publisher", "root_ca_cert_publisher", ""]),
-    entry(certificates::APPROVER, &[CertificateSigningRequest],
-        ["csrapproving", "certificate-controller", "certificate", ""]),
-    entry(certificates::SIGNER, &[CertificateSigningRequest],
-        ["csrsigning", "certificate-controller", "certificate", ""]),
-    entry(certificates::CLEANER, &[CertificateSigningRequest],
-        ["csrcleaner", "certificate-controller", "certificate", ""]),
-    entry(bootstrap_token::SIGNER, &[Secret, ConfigMap],
-        ["bootstrapsigner", "bootstrap-signer", "bootstrap_signer_queue", ""]),
-    entry(bootstrap_token::CLEANER, &[Secret],
-        ["tokencleaner", "token-cleaner", "token_cleaner", ""]),
-    entry(namespace::CONTROLLER, &[Namespace, Graph],
-        ["namespace", "namespace-controller", "namespace", "concurrent-namespace-syncs"]),
-    entry(garbage::CONTROLLER, &[Graph],
-        ["garbagecollector", "generic-garbage-collector", "garbage_collector_attempt_to_delete", "concurrent-gc-syncs"]),
-    entry(node_lifecycle::CONTROLLER, &[Node, Lease, Pod],
-        ["nodelifecycle", "node-controller", "node_lifecycle_controller", ""]),
-    entry(taint_eviction::CONTROLLER, &[Node, Pod],
-        ["", "node-controller", "noexec_taint_pod", ""]),
-    entry(node_ipam::CONTROLLER, &[Node],
-        ["nodeipam", "node-controller", "cidrallocator_node", ""]),
-    entry(node_ttl::CONTROLLER, &[Node],
-        ["ttl", "ttl-controller", "ttlcontroller", ""]),
-    entry(pod_garbage::CONTROLLER, &[Node, Pod],
-        ["podgc", "pod-garbage-collector", "orphaned_pods_nodes", ""]),
-    entry(cluster_role_aggregation::CONTROLLER, &[ClusterRole],
-        ["clusterrole-aggregation", "clusterrole-aggregation-controller", "ClusterRoleAggregator", ""]),
-    entry(disruption::CONTROLLER, &[PodDisruptionBudget, Deployment, ReplicaSet, StatefulSet, Pod],
-        ["disruption", "disruption-controller", "disruption", ""]),
-    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, ResourceClaim, DeviceClass, Graph],
-        ["resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"]),
-    entry(policy_status::CONTROLLER, &[ValidatingAdmissionPolicy],
-        ["", "validatingadmissionpolicy-status-controller", "validatingadmissionpolicy-status", "concurrent-validating-admission-policy-status-syncs"]),
-    entry(legacy_token::CONTROLLER, &[Secret, ServiceAccount, ConfigMap, Pod],
-        ["legacy-service-account-token-cleaner", "legacy-service-account-token-cleaner", "legacy_token_cleaner", ""]),
-    entry(trust_bundle::CONTROLLER, &[ClusterTrustBundle, Namespace],
-        ["", "kube-apiserver-serving-clustertrustbundle-publisher", "ca_cert_publisher_cluster_trust_bundles", ""]),
-    entry(pod_certificate_cleaner::CONTROLLER, &[PodCertificateRequest],
-        ["", "podcertificaterequestcleaner", "podcertificaterequest_cleaner", ""]),
-    entry(storage_migration::CONTROLLER, &[StorageVersionMigration],
-        ["svm", "storage-version-migrator-controller", "storage-version-migrator-controller", ""]),
-    entry(storage_version_garbage::CONTROLLER, &[StorageVersion, Lease],
-        ["storage-version-gc", "storage-version-garbage-collector", "storage_version_garbage_collector_storageversions", ""]),
-    entry(podgroup_protection::CONTROLLER, &[PodGroup, Pod],
-        ["", "podgroup-protection-controller", "podgroupprotection", ""]),
-    entry(device_taint_eviction::CONTROLLER, &[ResourceClaim, ResourceSlice, DeviceTaintRule, Pod],
-        ["", "device-taint-eviction-controller", "device-taint-eviction-controller", "concurrent-device-taint-eviction-syncs"]),
-    entry(pool_status::CONTROLLER, &[ResourcePoolStatusRequest, ResourceSlice, ResourceClaim],
-        ["", "resourcepoolstatusrequest-controller", "resourcepoolstatusrequest", ""]),
-    entry(selinux_warning::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, CSIDriver, Pod],
-        ["", "selinux-warning-controller", "selinux_warning", ""]),
-    entry(resourceclaim::CONTROLLER, &[ResourceClaim, ResourceClaimTemplate, Pod],
-        ["resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"]),
-    entry(volume_binder::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass],
-        ["persistentvolume-binder", "persistent-volume-binder", "claims", ""]),
-    entry(crate::local_volume::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass, CSIStorageCapacity, Node],
-        ["local-volume-provisioner", "local-volume-provisioner", "local_volume", ""]),
-    entry(volume_expander::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim],
-        ["persistentvolume-expander", "expand-controller", "volume_expand", ""]),
-    entry(attach_detach::CONTROLLER, &[VolumeAttachment, CSIDriver, PersistentVolume, PersistentVolumeClaim, Node, Pod],
-        ["attachdetach", "attachdetach-controller", "pvcs", ""]),
-    entry(ephemeral_volume::CONTROLLER, &[PersistentVolumeClaim, Pod],
-        ["ephemeral-volume", "ephemeral-volume-controller", "ephemeral_volume", "concurrent-ephemeralvolume-syncs"]),
-    entry(volume_protection::CLAIMS, &[PersistentVolumeClaim, Pod],
-        ["pvc-protection", "pvc-protection-controller", "pvcprotection", ""]),
-    entry(volume_protection::VOLUMES, &[PersistentVolume],
-        ["pv-protection", "pv-protection-controller", "pvprotection", ""]),
-    entry(volume_protection::ATTRIBUTES_CLASSES, &[VolumeAttributesClass, PersistentVolume, PersistentVolumeClaim],
-        ["", "volumeattributesclass-protection-controller", "vacprotection", ""]),
+    entry(deployment::CONTROLLER, &[Deployment, ReplicaSet, Pod]),
+    entry(replicaset::CONTROLLER, &[ReplicaSet, Pod]),
+    entry(replicaset::REPLICATION_CONTROLLER, &[ReplicationController, Pod]),
+    entry(daemonset::CONTROLLER, &[DaemonSet, ControllerRevision, Node, Pod]),
+    entry(statefulset::CONTROLLER, &[StatefulSet, ControllerRevision, PersistentVolumeClaim, Pod]),
+    entry(job::CONTROLLER, &[Job, Pod]),
+    entry(cronjob::CONTROLLER, &[CronJob, Job]),
+    entry(ttl_after_finished::CONTROLLER, &[Job]),
+    entry(autoscaler::CONTROLLER, &[HorizontalPodAutoscaler, Pod]),
+    entry(endpointslice::CONTROLLER, &[Service, EndpointSlice, Node, Pod]),
+    entry(endpointslice_mirroring::CONTROLLER, &[Service, Endpoints, EndpointSlice]),
+    entry(endpoints::CONTROLLER, &[Service, Endpoints, Pod]),
+    entry(service_cidr::CONTROLLER, &[ServiceCIDR, Service]),
+    entry(serviceaccount::CONTROLLER, &[Namespace, ServiceAccount]),
+    entry(token_secret::CONTROLLER, &[Secret, ServiceAccount]),
+    entry(root_ca::CONTROLLER, &[Namespace, ConfigMap]),
+    entry(certificates::APPROVER, &[CertificateSigningRequest]),
+    entry(certificates::SIGNER, &[CertificateSigningRequest]),
+    entry(certificates::CLEANER, &[CertificateSigningRequest]),
+    entry(bootstrap_token::SIGNER, &[Secret, ConfigMap]),
+    entry(bootstrap_token::CLEANER, &[Secret]),
+    entry(namespace::CONTROLLER, &[Namespace, Graph]),
+    entry(garbage::CONTROLLER, &[Graph]),
+    entry(node_lifecycle::CONTROLLER, &[Node, Lease, Pod]),
+    entry(taint_eviction::CONTROLLER, &[Node, Pod]),
+    entry(node_ipam::CONTROLLER, &[Node]),
+    entry(node_ttl::CONTROLLER, &[Node]),
+    entry(pod_garbage::CONTROLLER, &[Node, Pod]),
+    entry(cluster_role_aggregation::CONTROLLER, &[ClusterRole]),
+    entry(disruption::CONTROLLER, &[PodDisruptionBudget, Deployment, ReplicaSet, StatefulSet, Pod]),
+    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, ResourceClaim, DeviceClass, Graph]),
+    entry(policy_status::CONTROLLER, &[ValidatingAdmissionPolicy]),
+    entry(legacy_token::CONTROLLER, &[Secret, ServiceAccount, ConfigMap, Pod]),
+    entry(trust_bundle::CONTROLLER, &[ClusterTrustBundle, Namespace]),
+    entry(pod_certificate_cleaner::CONTROLLER, &[PodCertificateRequest]),
+    entry(storage_migration::CONTROLLER, &[StorageVersionMigration]),
+    entry(storage_version_garbage::CONTROLLER, &[StorageVersion, Lease]),
+    entry(podgroup_protection::CONTROLLER, &[PodGroup, Pod]),
+    entry(device_taint_eviction::CONTROLLER, &[ResourceClaim, ResourceSlice, DeviceTaintRule, Pod]),
+    entry(pool_status::CONTROLLER, &[ResourcePoolStatusRequest, ResourceSlice, ResourceClaim]),
+    entry(selinux_warning::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, CSIDriver, Pod]),
+    entry(resourceclaim::CONTROLLER, &[ResourceClaim, ResourceClaimTemplate, Pod]),
+    entry(volume_binder::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass]),
+    entry(local_volume::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim, StorageClass, CSIStorageCapacity, Node]),
+    entry(volume_expander::CONTROLLER, &[PersistentVolume, PersistentVolumeClaim]),
+    entry(attach_detach::CONTROLLER, &[VolumeAttachment, CSIDriver, PersistentVolume, PersistentVolumeClaim, Node, Pod]),
+    entry(ephemeral_volume::CONTROLLER, &[PersistentVolumeClaim, Pod]),
+    entry(volume_protection::CLAIMS, &[PersistentVolumeClaim, Pod]),
+    entry(volume_protection::VOLUMES, &[PersistentVolume]),
+    entry(volume_protection::ATTRIBUTES_CLASSES, &[VolumeAttributesClass, PersistentVolume, PersistentVolumeClaim]),
+];
+
+#[rustfmt::skip]
+pub const CLOUD_ENTRIES: &[Entry] = &[
+    entry(cloud::node::CONTROLLER, &[Node]),
+    entry(cloud::lifecycle::CONTROLLER, &[Node]),
+    entry(cloud::service::CONTROLLER, &[Service, IPAddress, Node]),
+    entry(cloud::route::CONTROLLER, &[Node]),
 ];
 
 /// `*` does not include these.
@@ -165,7 +132,7 @@ const CLOUD: [[&str; 2]; 3] = [
 
 /// By name or alias. The cloud controllers are found too.
 pub fn find(name: &str) -> Option<&'static Entry> {
-    PRESENT.iter().chain(crate::cloud::ENTRIES).find(|entry| entry.is_called(name))
+    PRESENT.iter().chain(CLOUD_ENTRIES).find(|entry| entry.is_called(name))
 }
 
 /// A controller that the catalog does not know may look at everything.

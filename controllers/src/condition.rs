@@ -1,9 +1,8 @@
 //! Builds, finds and replaces a `metav1.Condition`.
 
+use balsa_controller_runtime::object::api_time;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
-
-use crate::object::api_time;
 
 /// `words` are type, status, reason and message. The condition is about the present generation of `object`.
 pub fn new(object: &ObjectMeta, words: [&str; 4], now: Timestamp) -> Condition {

@@ -1,9 +1,8 @@
 //! Adds and removes the finalizer of a controller.
 
 use balsa_client::Resource;
-
-use crate::action::Action;
-use crate::object::{has_finalizer, is_deleting};
+use balsa_controller_runtime::object::{has_finalizer, is_deleting};
+use balsa_controller_runtime::world::action::Action;
 
 /// Whether only the finalizer keeps it, as far as this controller knows.
 pub fn waits<K: Resource>(object: &K, finalizer: &str) -> bool {

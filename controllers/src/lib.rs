@@ -1,12 +1,12 @@
-//! Level-triggered controllers and the scheduler.
+//! Runs the level-triggered controllers, grouped by what they look after.
 //!
 //! | step | file |
 //! |---|---|
-//! | a watch event enters the World | `world/feed.rs` |
+//! | a watch event enters the World | `runtime/src/world/feed.rs` |
 //! | the change names the keys to look at | `keys` in each controller's `mod.rs` |
 //! | a key is planned: `plan(&World, key, now) -> Vec<Action>`, free of I/O | each controller's `plan.rs` |
-//! | the actions are written, guarded by uid and resourceVersion | `act.rs`, the only writer |
-//! | the key is done when the World shows what was written | `act.rs`, `driver.rs` |
+//! | the actions are written, guarded by uid and resourceVersion | `runtime/src/act.rs`, the only writer |
+//! | the key is done when the World shows what was written | `runtime/src/act.rs`, `runtime/src/driver.rs` |
 //! | a pod without a node gets one | `scheduler/` |
 //!
 //! A controller at its fixpoint plans nothing that writes: `testing/settle.rs` proves it for each of them.
@@ -15,93 +15,36 @@
 
 pub mod args;
 pub mod catalog;
-pub mod error;
-pub mod health;
-pub mod limits;
 pub mod run;
-pub mod settings;
 
-pub mod act;
-pub mod action;
-pub mod ask;
-pub mod driver;
-pub mod world;
-
-pub mod attach_detach;
-pub mod autoscaler;
-pub mod bootstrap_token;
-pub mod certificates;
+mod cleanup;
 pub mod cloud;
-pub mod cluster_role_aggregation;
-pub mod cronjob;
-pub mod daemonset;
-pub mod deployment;
-pub mod device_taint_eviction;
-pub mod disruption;
-pub mod endpoints;
-pub mod endpointslice;
-pub mod endpointslice_mirroring;
-pub mod ephemeral_volume;
-pub mod garbage;
-pub mod job;
-pub mod legacy_token;
-pub mod local_volume;
-pub mod namespace;
-pub mod node_ipam;
-pub mod node_lifecycle;
-pub mod node_ttl;
-pub mod pod_certificate_cleaner;
-pub mod pod_garbage;
-pub mod podgroup_protection;
-pub mod policy_status;
-pub mod pool_status;
-pub mod replicaset;
-pub mod resourceclaim;
-pub mod resourcequota;
-pub mod root_ca;
-pub mod selinux_warning;
-pub mod service_cidr;
-pub mod serviceaccount;
-pub mod statefulset;
-pub mod storage_migration;
-pub mod storage_version_garbage;
-pub mod taint_eviction;
-pub mod token_secret;
-pub mod trust_bundle;
-pub mod ttl_after_finished;
-pub mod volume_binder;
-pub mod volume_expander;
-pub mod volume_protection;
+mod identity;
+mod network;
+mod nodes;
+mod policy;
+mod storage;
+mod workloads;
 
-pub mod scheduler;
-
-mod account;
-mod claim;
+mod compat;
 mod condition;
-mod device;
-mod endpoint_ports;
 mod finalizer;
-mod metrics;
-mod node;
-mod object;
-mod pod;
-mod recorder;
-mod remote;
-mod revision;
-mod template;
-mod unchanged;
-mod volume;
-mod writable;
+pub mod limits;
+mod percent;
 
-#[cfg(test)]
-mod act_test;
-#[cfg(test)]
-mod driver_test;
 #[cfg(test)]
 mod testing;
 
-pub use args::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
-pub use error::Error;
-pub use recorder::Recorder;
+pub use args::{ControllersArgs, ControllersConfig};
+pub use balsa_controller_runtime::error::Error;
+pub use compat::{
+    Recorder, SchedulerArgs, SchedulerConfig, act, action, ask, attach_detach, autoscaler, bootstrap_token,
+    certificates, cluster_role_aggregation, cronjob, daemonset, deployment, device_taint_eviction,
+    disruption, driver, endpoints, endpointslice, endpointslice_mirroring, ephemeral_volume, error, garbage,
+    health, job, legacy_token, local_volume, namespace, node_ipam, node_lifecycle, node_ttl,
+    pod_certificate_cleaner, pod_garbage, podgroup_protection, policy_status, pool_status, replicaset,
+    resourceclaim, resourcequota, root_ca, run_scheduler, scheduler, selinux_warning, service_cidr,
+    serviceaccount, settings, statefulset, storage_migration, storage_version_garbage, taint_eviction,
+    token_secret, trust_bundle, ttl_after_finished, volume_binder, volume_expander, volume_protection, world,
+};
 pub use run::run_controllers;
-pub use scheduler::run_scheduler;

@@ -4,8 +4,9 @@
 //! A write that fails does not stop the others of its step, but it ends the plan. Creates start slowly: 1, 2, 4, … at once until
 //! one fails, so that a used-up quota costs one request and not five hundred.
 
+mod account;
 mod awaited;
-pub(crate) mod step;
+pub mod step;
 mod write;
 
 use std::collections::VecDeque;
@@ -20,12 +21,12 @@ use parking_lot::Mutex;
 
 use self::awaited::Awaited;
 use self::step::Step;
-use crate::account::Account;
-use crate::action::Action;
-use crate::catalog;
+use crate::act::account::Account;
 use crate::limits::{REQUESTS_IN_FLIGHT, SLOW_START_FIRST};
 use crate::recorder::Recorder;
+use crate::upstream_names::UpstreamNames;
 use crate::world::World;
+use crate::world::action::Action;
 
 #[derive(Clone)]
 pub struct Actor {
@@ -107,7 +108,7 @@ impl Actor {
 
     /// The same, with events and writes in the name of a controller.
     pub fn of(&self, controller: &'static str) -> Self {
-        let name = catalog::find(controller).map(|entry| entry.account).filter(|name| !name.is_empty());
+        let name = UpstreamNames::of(controller).map(|names| names.account).filter(|name| !name.is_empty());
         let account =
             name.zip(self.account_config.as_ref()).map(|(name, config)| Arc::new(Account::new(name, config)));
         Self { account, recorder: self.recorder.of(event_source(controller)), ..self.clone() }

@@ -25,10 +25,11 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, error, error_span, warn};
 
 use crate::act::{Actor, Outcome};
-use crate::action::Action;
 use crate::limits::{LOOK_AGAIN_MIN, REST_MAX, REST_STEP, WRITES_WITHOUT_REST};
+use crate::metrics;
+use crate::upstream_names::UpstreamNames;
+use crate::world::action::Action;
 use crate::world::{Change, World};
-use crate::{catalog, metrics};
 
 /// A controller is a row: who looks again because of a change, and what is to be done for a key.
 #[derive(Clone, Copy)]
@@ -57,7 +58,7 @@ pub struct Driver {
 impl Driver {
     pub fn new(world: Arc<World>, controllers: Vec<Controller>) -> Self {
         let lane = |controller: Controller| {
-            let name = catalog::find(controller.name).map_or(controller.name, |entry| entry.queue);
+            let name = UpstreamNames::of(controller.name).map_or(controller.name, |names| names.queue);
             Arc::new(Lane {
                 controller,
                 queue: WorkQueue::observed(metrics::queue(name)),
@@ -116,14 +117,14 @@ impl Lane {
 
 /// A key that was taken out of its queue. It is given back however the work on it ends; if that was cut short, it is
 /// looked at again.
-struct KeyInHand<'a> {
+struct ActiveKey<'a> {
     queue: &'a WorkQueue<ObjectKey>,
     key: ObjectKey,
     /// Set at the end of the work: how long the key rests.
     rest: Option<Duration>,
 }
 
-impl Drop for KeyInHand<'_> {
+impl Drop for ActiveKey<'_> {
     fn drop(&mut self) {
         match self.rest {
             None => self.queue.add_rate_limited(self.key.clone()),
@@ -152,12 +153,12 @@ async fn worker(lane: Arc<Lane>, world: Arc<World>, actor: Actor, shutdown: Canc
         let Some(key) = key else { return };
         // At the level of errors, so that no filter takes the fields away from the lines that it lets through.
         let span = error_span!("reconcile", controller = lane.controller.name, %key);
-        let mut in_hand = KeyInHand { queue: &lane.queue, key: key.clone(), rest: None };
+        let mut active = ActiveKey { queue: &lane.queue, key: key.clone(), rest: None };
         tokio::select! {
             // A process that has lost its lease sends no further request.
             biased;
             () = shutdown.cancelled() => {}
-            rest = reconcile(&lane, &world, &actor, &key).instrument(span) => in_hand.rest = rest,
+            rest = reconcile(&lane, &world, &actor, &key).instrument(span) => active.rest = rest,
         }
     }
 }

@@ -48,13 +48,13 @@ pub enum Error {
 }
 
 impl Error {
-    pub(crate) fn flag(flag: &'static str, problem: impl ToString) -> Self {
+    pub fn flag(flag: &'static str, problem: impl ToString) -> Self {
         Self::Flag { flag, problem: problem.to_string() }
     }
 }
 
 /// Reads the file that a flag names.
 #[expect(clippy::disallowed_methods, reason = "runs at the start, or on a blocking thread")]
-pub(crate) fn read_file(flag: &'static str, path: &str) -> Result<String, Error> {
+pub fn read_file(flag: &'static str, path: &str) -> Result<String, Error> {
     std::fs::read_to_string(path).map_err(|error| Error::flag(flag, format!("cannot read {path}: {error}")))
 }

@@ -28,7 +28,7 @@ struct Metrics {
     cluster: Named<Gauge>,
     selinux_conflicts: Family<Labels, Gauge>,
     selinux_reader: Mutex<Option<SeriesReader>>,
-    registry: Registry,
+    registry: Mutex<Registry>,
 }
 
 impl Metrics {
@@ -42,7 +42,6 @@ impl Metrics {
         };
         let mut registry = Registry::default();
         let to = &mut registry;
-        crate::scheduler::metrics::register(to);
         Self {
             depth: add(to, "workqueue_depth", "Keys that wait", Named::default()),
             adds: add(to, "workqueue_adds", "Keys added", Named::default()),
@@ -58,9 +57,14 @@ impl Metrics {
                 Family::default(),
             ),
             selinux_reader: Mutex::default(),
-            registry,
+            registry: Mutex::new(registry),
         }
     }
+}
+
+/// Adds the metrics of another crate to `/metrics`.
+pub fn register(add: impl FnOnce(&mut Registry)) {
+    add(&mut METRICS.registry.lock());
 }
 
 /// The observer of a work queue.
@@ -104,7 +108,8 @@ pub fn text() -> String {
         METRICS.selinux_conflicts.get_or_create(&labels).set(1);
     }
     let mut text = String::new();
-    prometheus_client::encoding::text::encode(&mut text, &METRICS.registry).expect("a string takes all");
+    prometheus_client::encoding::text::encode(&mut text, &METRICS.registry.lock())
+        .expect("a string takes all");
     text
 }
 

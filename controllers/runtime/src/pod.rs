@@ -2,12 +2,11 @@
 //!
 //! Source: pod lifecycle of the Kubernetes documentation: phases, Ready, minReadySeconds.
 
+use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
-use serde_json::json;
 
-use crate::action::{Action, Target};
-use crate::object::{api_time, is_deleting, plus_seconds};
+use crate::object::{api_time, is_deleting, name_of, namespace_of, plus_seconds};
 
 pub const DISRUPTION_TARGET: &str = "DisruptionTarget";
 
@@ -78,14 +77,23 @@ pub fn disrupted(pod: &Pod, reason: &str, message: &str, fails: bool, now: Times
     pod
 }
 
-/// Writes the phase and the conditions of `pod`. Cached pods are trimmed, so an update would lose fields.
-pub fn patch_conditions(pod: &Pod) -> Action {
-    let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
-    let patch = json!({ "status": { "phase": phase(pod), "conditions": conditions } });
-    Action::Patch { target: Target::exactly(pod), subresource: "status", patch }
-}
-
 pub fn restarts(pod: &Pod) -> i32 {
     let statuses = pod.status.as_ref().and_then(|status| status.container_statuses.as_ref());
     statuses.into_iter().flatten().map(|container| container.restart_count).max().unwrap_or(0)
+}
+
+/// The claims that the pod names, those that were made for it included.
+pub fn names_of_claims(pod: &Pod) -> Vec<String> {
+    let volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
+    let named = volumes.filter_map(|volume| match &volume.persistent_volume_claim {
+        Some(source) => Some(source.claim_name.clone()),
+        None if volume.ephemeral.is_some() => Some(format!("{}-{}", name_of(&pod.metadata), volume.name)),
+        None => None,
+    });
+    named.collect()
+}
+
+pub fn group_of(pod: &Pod) -> Option<ObjectKey> {
+    let name = pod.spec.as_ref()?.scheduling_group.as_ref()?.pod_group_name.as_ref()?;
+    Some(ObjectKey::new(namespace_of(&pod.metadata), name))
 }

@@ -16,10 +16,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::action::{KindRef, Note, Severity};
 use crate::limits::{NOTE_WRITERS, NOTES_QUEUED, NOTES_REMEMBERED};
 use crate::object::api_time;
-use crate::remote::resource_type;
+use crate::target::{KindRef, resource_type};
+use crate::world::action::{Note, Severity};
 
 /// Hands notes to the recorder's tasks. The notes about one object go to one task, so they keep their order.
 #[derive(Clone)]

@@ -1,15 +1,18 @@
 //! Questions about persistent volumes and claims that several controllers ask.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_machinery::Quantity as Amount;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::storage::v1::CSIStorageCapacity;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use crate::object::{key_of, uid_of};
-use crate::world::World;
+use crate::object::annotation;
+
+/// Names the node of a volume or a capacity that the local provisioner made.
+pub const ON_NODE: &str = "volumes.balsa.local/node";
+pub const CAPACITY_NAMESPACE: &str = "kube-system";
 
 /// Empty if the claim names none.
 pub fn volume_name(claim: &PersistentVolumeClaim) -> &str {
@@ -24,12 +27,6 @@ pub fn reservation(volume: &PersistentVolume) -> Option<(ObjectKey, &str)> {
     Some((key, claim.uid.as_deref().unwrap_or_default()))
 }
 
-/// The volume of a claim, if the two name each other.
-pub fn bound_volume(world: &World, claim: &PersistentVolumeClaim) -> Option<Arc<PersistentVolume>> {
-    let volume = world.volumes.get("", volume_name(claim))?;
-    (reservation(&volume)? == (key_of(&claim.metadata), uid_of(&claim.metadata))).then_some(volume)
-}
-
 pub fn requested_bytes(claim: &PersistentVolumeClaim) -> i64 {
     storage_bytes(claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref()))
 }
@@ -42,4 +39,13 @@ fn storage_bytes(resources: Option<&BTreeMap<String, Quantity>>) -> i64 {
     resources
         .and_then(|resources| Amount::parse(&resources.get("storage")?.0).ok())
         .map_or(0, |amount| amount.value())
+}
+
+pub fn node_of_volume(volume: &PersistentVolume) -> Vec<String> {
+    annotation(&volume.metadata, ON_NODE).map(str::to_owned).into_iter().collect()
+}
+
+pub fn node_of_capacity(capacity: &CSIStorageCapacity) -> Vec<String> {
+    let is_ours = capacity.metadata.namespace.as_deref() == Some(CAPACITY_NAMESPACE);
+    annotation(&capacity.metadata, ON_NODE).filter(|_| is_ours).map(str::to_owned).into_iter().collect()
 }

@@ -1,4 +1,4 @@
-//! A typed object with its kind forgotten, so that one [`Action`](crate::action::Action) type serves all kinds.
+//! A typed object with its kind forgotten, so that one [`Action`](crate::world::action::Action) type serves all kinds.
 
 use std::fmt;
 

@@ -7,6 +7,10 @@ mod claims;
 use std::sync::Arc;
 
 use balsa_client::{Client, DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource, SubresourceRef};
+use balsa_controller_runtime::object::{annotation, api_time, revision_of, uid_of};
+use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition};
+use balsa_controller_runtime::recorder::Recorder;
+use balsa_controller_runtime::world::action::{Note, Severity};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod};
@@ -15,18 +19,14 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::config::Policy;
-use super::devices::Grant;
-use super::gang;
-use super::limits::{EVICTIONS_IN_FLIGHT, MESSAGE_BYTES, WRITE_TIMEOUT};
-use super::metrics::{Status, Stopwatch};
-use super::preempt;
-use super::snapshot::storage::{BOUND_BY_CONTROLLER, SELECTED_NODE};
-use super::snapshot::{Assumption, Footprint, PodFacts};
-use crate::action::{Note, Severity};
-use crate::object::{annotation, api_time, revision_of, uid_of};
-use crate::pod::{DISRUPTION_TARGET, condition};
-use crate::recorder::Recorder;
+use crate::config::Policy;
+use crate::devices::Grant;
+use crate::facts::{Footprint, PREEMPTED, PodFacts};
+use crate::gang;
+use crate::limits::{EVICTIONS_IN_FLIGHT, MESSAGE_BYTES, WRITE_TIMEOUT};
+use crate::metrics::{Status, Stopwatch};
+use crate::snapshot::Assumption;
+use crate::snapshot::storage::{BOUND_BY_CONTROLLER, SELECTED_NODE};
 
 pub struct Write {
     pub pod: Arc<PodFacts>,
@@ -204,7 +204,7 @@ impl Actor {
         let condition = json!({
             "type": DISRUPTION_TARGET,
             "status": "True",
-            "reason": preempt::REASON,
+            "reason": PREEMPTED,
             "message": message,
             "observedGeneration": victim.generation,
             "lastTransitionTime": api_time(Timestamp::now()),

@@ -9,15 +9,17 @@ use balsa_base::flags::kubernetes::{self, Features, LogFlags, gates, serving};
 use balsa_base::flags::refused::no;
 use balsa_base::flags::{Refusal, Refused, Table, duration};
 use balsa_client::ClientConfig;
+use balsa_controller_runtime::election::{ElectionArgs, LeaderElection};
+use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::flags::{SCHEDULER_PORT, client_config, period};
+use balsa_controller_runtime::health::HealthConfig;
+use balsa_controller_runtime::health::flags::HealthArgs;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
-use super::config::{self, ElectionEntry, File, NO_RATE, ONLY_JSON, Policy};
-use super::limits::WAIT_MAX;
-use crate::args::{ElectionArgs, HealthArgs, SCHEDULER_PORT, client_config, period};
-use crate::error::Error;
-use crate::health::HealthConfig;
-use crate::run::LeaderElection;
+use crate::config::{ElectionEntry, File, NO_RATE, ONLY_JSON, Policy};
+use crate::limits::WAIT_MAX;
+use crate::parse::{ensure, read};
 
 #[derive(Args, Clone, Debug)]
 pub struct SchedulerArgs {
@@ -90,11 +92,8 @@ impl SchedulerArgs {
     }
 
     fn apply_file(&mut self) -> Result<Policy, String> {
-        let file = if self.config.is_empty() {
-            File::default()
-        } else {
-            File::parse(&config::read(self.config.as_ref())?)?
-        };
+        let file =
+            if self.config.is_empty() { File::default() } else { File::parse(&read(self.config.as_ref())?)? };
         let mut policy = file.policy()?;
         policy.features = Features::of(&self.feature_gates);
         policy.timing.parked_max = self.pod_max_in_unschedulable_pods_duration.min(WAIT_MAX);
@@ -126,7 +125,7 @@ impl SchedulerArgs {
                 given.fill(flag, value, Some(period(&text).map_err(|error| format!("{text}: {error}"))?));
             }
         }
-        config::ensure(
+        ensure(
             timing.lease_duration > timing.renew_deadline && timing.renew_deadline > timing.retry_period,
             "leaseDuration must be longer than renewDeadline, and that longer than retryPeriod",
         )
@@ -199,7 +198,7 @@ mod tests {
         let fields = "clientConnection: {kubeconfig: k}\nleaderElection: {leaderElect: false, resourceName: second, retryPeriod: 3s}";
         std::fs::write(
             &file,
-            format!("apiVersion: {}\nkind: KubeSchedulerConfiguration\n{fields}", config::API_VERSION),
+            format!("apiVersion: {}\nkind: KubeSchedulerConfiguration\n{fields}", crate::parse::API_VERSION),
         )
         .unwrap();
         let mut args =

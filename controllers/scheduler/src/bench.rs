@@ -7,11 +7,11 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::act::Step;
-use super::config::Policy;
-use super::digest;
-use super::feed::apply;
-use super::state::State;
+use crate::act::Step;
+use crate::config::Policy;
+use crate::digest;
+use crate::feed::apply;
+use crate::state::State;
 
 const HOST: &str = "kubernetes.io/hostname";
 const ZONE: &str = "topology.kubernetes.io/zone";

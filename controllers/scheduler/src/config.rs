@@ -3,25 +3,23 @@
 //! Each field acts or is refused, and so is a field that does not exist. Errors are texts for the file's author.
 
 use std::collections::HashSet;
-use std::io::Read;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
 use balsa_base::flags::kubernetes::Features;
-use serde::de::{DeserializeOwned, Error};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
 
-use super::extender::{Extender, ExtenderEntry};
-use super::limits::{CONFIG_FILE_BYTES, WAIT_MAX};
-use super::plugin::Plugin;
-use super::plugins::DYNAMIC_RESOURCES;
-use super::profile::{DEFAULT_NAME, Profile, ProfileEntry};
-use super::queue::Timing;
-use super::snapshot::PodFacts;
+use crate::extender::{Extender, ExtenderEntry};
+use crate::facts::PodFacts;
+use crate::limits::WAIT_MAX;
+use crate::parse::{API_VERSION, decode, ensure};
+use crate::plugin::Plugin;
+use crate::plugins::DYNAMIC_RESOURCES;
+use crate::profile::{DEFAULT_NAME, Profile, ProfileEntry};
+use crate::queue::Timing;
 
-pub const API_VERSION: &str = "kubescheduler.config.k8s.io/v1";
 const KIND: &str = "KubeSchedulerConfiguration";
 
 pub const NO_RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
@@ -125,8 +123,10 @@ impl File {
     /// The error has one line for each wrong field, profile and extender.
     pub fn policy(&self) -> Result<Policy, String> {
         let timing = Timing {
-            backoff_first: Duration::from_secs(self.pod_initial_backoff_seconds.unwrap_or(1)),
-            backoff_max: Duration::from_secs(self.pod_max_backoff_seconds.unwrap_or(10)).min(WAIT_MAX),
+            backoff: Backoff {
+                first: Duration::from_secs(self.pod_initial_backoff_seconds.unwrap_or(1)),
+                longest: Duration::from_secs(self.pod_max_backoff_seconds.unwrap_or(10)).min(WAIT_MAX),
+            },
             parked_max: Duration::from_secs(5 * 60),
         };
         let mut policy =
@@ -166,9 +166,9 @@ impl File {
                 extenders.iter().filter(|extender| extender.binds()).count() <= 1,
                 "extenders: only one may have a bindVerb",
             ),
-            ensure(!timing.backoff_first.is_zero(), "podInitialBackoffSeconds must be above 0"),
+            ensure(!timing.backoff.first.is_zero(), "podInitialBackoffSeconds must be above 0"),
             ensure(
-                timing.backoff_first <= timing.backoff_max,
+                timing.backoff.first <= timing.backoff.longest,
                 "podMaxBackoffSeconds must be at least podInitialBackoffSeconds",
             ),
             // It bounds the threads of one decision, and a decision takes one.
@@ -186,56 +186,6 @@ impl File {
                 "leaderElection.resourceLock must be leases",
             ),
         ]
-    }
-}
-
-#[expect(clippy::disallowed_methods, reason = "runs before the scheduler starts")]
-pub fn read(path: &Path) -> Result<String, String> {
-    let mut text = String::new();
-    let bytes =
-        std::fs::File::open(path).and_then(|file| file.take(CONFIG_FILE_BYTES + 1).read_to_string(&mut text));
-    let bytes = bytes.map_err(|error| format!("read {}: {error}", path.display()))?;
-    ensure(
-        bytes as u64 <= CONFIG_FILE_BYTES,
-        format!("{} is larger than {CONFIG_FILE_BYTES} bytes", path.display()),
-    )?;
-    Ok(text)
-}
-
-pub fn ensure(holds: bool, complaint: impl Into<String>) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(complaint.into()) }
-}
-
-pub fn decode<T: DeserializeOwned>(value: Value) -> Result<T, String> {
-    serde_json::from_value(value).map_err(|error| error.to_string())
-}
-
-/// Reads Go's notation. As in stock, zero stands for the default.
-pub fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
-    let duration =
-        balsa_base::flags::duration::parse(&String::deserialize(deserializer)?).map_err(Error::custom)?;
-    Ok((!duration.is_zero()).then_some(duration.min(WAIT_MAX)))
-}
-
-/// Reads a type of the Kubernetes API and refuses unknown fields, which those types drop in silence.
-pub fn strict<'de, D: Deserializer<'de>, T: DeserializeOwned + Serialize>(
-    deserializer: D,
-) -> Result<T, D::Error> {
-    let given = Value::deserialize(deserializer)?;
-    let typed = T::deserialize(&given).map_err(Error::custom)?;
-    match dropped_field(&given, &serde_json::json!(typed)) {
-        Some(field) => Err(Error::custom(format!("unknown field `{field}`"))),
-        None => Ok(typed),
-    }
-}
-
-fn dropped_field<'a>(given: &'a Value, kept: &Value) -> Option<&'a str> {
-    match given {
-        Value::Object(fields) => fields.iter().find_map(|(name, value)| {
-            kept.get(name).map_or(Some(name.as_str()), |kept| dropped_field(value, kept))
-        }),
-        Value::Array(items) => items.iter().enumerate().find_map(|(at, item)| dropped_field(item, &kept[at])),
-        _ => None,
     }
 }
 

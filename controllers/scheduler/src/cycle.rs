@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use tracing::trace;
 
-use super::devices::Grant;
-use super::diagnosis::Diagnosis;
-use super::limits::NODES_COMPARED_MIN;
-use super::plugin::{Filter, Rejection};
-use super::profile::{Enabled, Profile};
-use super::snapshot::{Footprint, NodeInfo, PodFacts, Snapshot};
+use crate::devices::Grant;
+use crate::diagnosis::Diagnosis;
+use crate::facts::{Footprint, NodeInfo, PodFacts};
+use crate::limits::NODES_COMPARED_MIN;
+use crate::plugin::{Filter, Rejection};
+use crate::profile::{Enabled, Profile};
+use crate::snapshot::Snapshot;
 
 pub struct Cycle<'a> {
     pub pod: &'a PodFacts,

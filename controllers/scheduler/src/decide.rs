@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use super::config::Policy;
-use super::cycle::Cycle;
-use super::devices::Grant;
-use super::extender::Extender;
-use super::metrics::{self, Status, Stopwatch};
-use super::plugin::Plugin;
-use super::preempt::{self, Preemption};
-use super::profile::{Enabled, Profile};
-use super::snapshot::{Footprint, NodeInfo, Placement, PodFacts, Snapshot};
+use crate::config::Policy;
+use crate::cycle::Cycle;
+use crate::devices::Grant;
+use crate::extender::Extender;
+use crate::facts::{Footprint, NodeInfo, PodFacts};
+use crate::metrics::{self, Status, Stopwatch};
+use crate::plugin::Plugin;
+use crate::preempt;
+use crate::profile::{Enabled, Preemption, Profile};
+use crate::snapshot::{Placement, Snapshot};
 
 pub enum Decision {
     Place(Placement),

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::plugin::{Plugin, Rejection};
-use super::snapshot::NodeInfo;
+use crate::facts::NodeInfo;
+use crate::plugin::{Plugin, Rejection};
 
 #[derive(Default)]
 pub struct Diagnosis<'a> {

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use balsa_client::{ObjectKey, Resource};
+use balsa_controller_runtime::object::uid_of;
+use balsa_controller_runtime::pod::{is_terminated, node_name};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
 
-use super::config::Policy;
-use super::interner::Interner;
-use super::selector::Selector;
-use super::snapshot::{Footprint, Footprints, NodeFacts, PodFacts, Uid};
-use crate::object::uid_of;
-use crate::pod::{is_terminated, node_name};
+use crate::config::Policy;
+use crate::facts::{Footprint, Footprints, NodeFacts, PodFacts, Uid};
+use crate::interner::Interner;
+use crate::selector::Selector;
 
 /// An object as it is kept.
 pub trait Digest: Send + Sync + 'static {
@@ -104,8 +104,8 @@ impl Digest for Workload {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scheduler::config::decode;
-    use crate::scheduler::script_test::object;
+    use crate::parse::decode;
+    use crate::script_test::object;
 
     #[test]
     fn bound_pods_and_nodes_are_not_kept_whole_and_replicas_share_their_facts() {

@@ -10,10 +10,10 @@ use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::config::Policy;
-use super::digest::Digest;
-use super::limits::CHANGES_QUEUED;
-use super::state::{Intake, Kinds, State, watched_kinds};
+use crate::config::Policy;
+use crate::digest::Digest;
+use crate::limits::CHANGES_QUEUED;
+use crate::state::{Intake, Kinds, State, watched_kinds};
 
 pub enum Fed {
     Change(Box<dyn FnOnce(&mut State) + Send>),

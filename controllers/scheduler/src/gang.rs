@@ -9,11 +9,12 @@ use std::sync::Arc;
 use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::config::Policy;
-use super::decide::{Decision, Rotation, Unfit, decide};
-use super::limits::GANG_PASSES;
-use super::resources::{CPU, MEMORY};
-use super::snapshot::{Footprint, Placement, PodFacts, Snapshot};
+use crate::config::Policy;
+use crate::decide::{Decision, Rotation, Unfit, decide};
+use crate::facts::{Footprint, PodFacts};
+use crate::limits::GANG_PASSES;
+use crate::resources::{CPU, MEMORY};
+use crate::snapshot::{Placement, Snapshot};
 
 pub const SCHEDULED: &str = "PodGroupScheduled";
 

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::selector::Labels;
+use balsa_machinery::labels::Labels;
 
 pub struct Index<K, V>(BTreeMap<K, BTreeSet<V>>);
 

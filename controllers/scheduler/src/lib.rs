@@ -8,7 +8,9 @@
 //! One task owns queue and snapshot, so a decision never sees a half-applied change; writes run beside it. A pod counts on its
 //! node from the decision on, so the next decision sees it. Source: the Kubernetes documentation, "Scheduling Framework".
 
-pub(crate) mod args;
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
+mod args;
 mod config;
 mod limits;
 mod profile;
@@ -17,9 +19,9 @@ mod run;
 mod act;
 mod digest;
 mod feed;
-pub(crate) mod metrics;
+mod metrics;
 mod queue;
-pub(crate) mod snapshot;
+mod snapshot;
 mod state;
 
 mod cycle;
@@ -33,24 +35,21 @@ mod plugins;
 mod preempt;
 
 pub mod bench;
+mod facts;
 mod index;
 mod interner;
 mod node_selector;
+mod parse;
 mod resources;
 mod selector;
+mod table;
 
 #[cfg(test)]
 mod run_test;
 #[cfg(test)]
 mod script_test;
 
-/// The filters by which the daemon set controller judges nodes.
-pub(crate) mod filter {
-    pub use super::plugins::{node_affinity, taint_toleration};
-}
-
-pub use args::ArgsError;
+pub use args::{ArgsError, SchedulerArgs, SchedulerConfig};
 pub use config::Policy;
-pub use run::run_scheduler;
-#[cfg(test)]
-pub(crate) use run::run_with;
+pub use limits::WRITES_IN_FLIGHT;
+pub use run::{run_scheduler, run_with};

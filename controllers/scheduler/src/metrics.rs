@@ -23,15 +23,19 @@ struct Metrics {
     victims: Labelled<0, Histogram>,
 }
 
-static METRICS: LazyLock<Metrics> = LazyLock::new(|| Metrics {
-    attempts: Family::default(),
-    attempt_seconds: Family::new_with_constructor(|| doubling(0.001, 15)),
-    attempts_per_pod: Family::new_with_constructor(|| doubling(1.0, 5)),
-    point_seconds: Family::new_with_constructor(|| doubling(0.0001, 12)),
-    pending: Family::default(),
-    incoming: Family::default(),
-    preemptions: Family::default(),
-    victims: Family::new_with_constructor(|| doubling(1.0, 7)),
+static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
+    let all = Metrics {
+        attempts: Family::default(),
+        attempt_seconds: Family::new_with_constructor(|| doubling(0.001, 15)),
+        attempts_per_pod: Family::new_with_constructor(|| doubling(1.0, 5)),
+        point_seconds: Family::new_with_constructor(|| doubling(0.0001, 12)),
+        pending: Family::default(),
+        incoming: Family::default(),
+        preemptions: Family::default(),
+        victims: Family::new_with_constructor(|| doubling(1.0, 7)),
+    };
+    balsa_controller_runtime::metrics::register(|registry| register(&all, registry));
+    all
 });
 
 /// The end of an attempt, or of one of its extension points.
@@ -57,8 +61,8 @@ pub struct Stopwatch {
     since: Instant,
 }
 
-pub fn register(registry: &mut Registry) {
-    let (to, all) = (registry.sub_registry_with_prefix("scheduler"), &*METRICS);
+fn register(all: &Metrics, registry: &mut Registry) {
+    let to = registry.sub_registry_with_prefix("scheduler");
     to.register("schedule_attempts", "Attempts to place a pod", all.attempts.clone());
     to.register(
         "scheduling_attempt_duration_seconds",

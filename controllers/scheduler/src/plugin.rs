@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use balsa_client::ObjectKey;
 
-use super::devices::Grant;
-use super::snapshot::{Assumption, Footprint, NodeInfo, PodFacts, Snapshot};
+use crate::devices::Grant;
+use crate::facts::{Footprint, NodeInfo, PodFacts};
+use crate::snapshot::{Assumption, Snapshot};
 
 /// The highest score of one plugin, before its weight.
 pub const BEST: i64 = 100;

@@ -8,24 +8,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use serde::Deserialize;
-use serde_json::Value;
 
-use super::config::{decode, ensure};
-use super::cycle::Cycle;
-use super::diagnosis::Diagnosis;
-use super::plugin::{Rejection, require};
-use super::snapshot::{Footprint, NodeInfo, Snapshot};
-
-/// The reason in a victim's DisruptionTarget condition.
-pub const REASON: &str = "PreemptionByScheduler";
-
-#[derive(Deserialize)]
-#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
-pub struct Preemption {
-    min_candidate_nodes_percentage: usize,
-    min_candidate_nodes_absolute: usize,
-}
+use crate::cycle::Cycle;
+use crate::diagnosis::Diagnosis;
+use crate::facts::{Footprint, NodeInfo};
+use crate::plugin::{Rejection, require};
+use crate::profile::Preemption;
+use crate::snapshot::Snapshot;
 
 pub struct Candidate<'a> {
     pub node: &'a NodeInfo,
@@ -34,26 +23,7 @@ pub struct Candidate<'a> {
     pub violations: usize,
 }
 
-impl Default for Preemption {
-    fn default() -> Self {
-        Self { min_candidate_nodes_percentage: 10, min_candidate_nodes_absolute: 100 }
-    }
-}
-
 impl Preemption {
-    pub fn new(args: Value) -> Result<Self, String> {
-        let args: Self = decode(args)?;
-        ensure(
-            args.min_candidate_nodes_percentage <= 100,
-            "minCandidateNodesPercentage must be from 0 to 100",
-        )?;
-        ensure(
-            args.min_candidate_nodes_percentage > 0 || args.min_candidate_nodes_absolute > 0,
-            "minCandidateNodesPercentage or minCandidateNodesAbsolute must be above 0",
-        )?;
-        Ok(args)
-    }
-
     /// At least one candidate, or why there is none. `chance` picks the node to begin with.
     pub fn candidates<'a>(&self, cycle: &mut Cycle<'a>, chance: usize) -> Result<Vec<Candidate<'a>>, String> {
         let nodes = std::mem::take(&mut cycle.diagnosis.resolvable);

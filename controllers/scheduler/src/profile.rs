@@ -6,13 +6,12 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::config::{API_VERSION, ensure};
-use super::plugin::Plugin;
-use super::plugins::{
+use crate::facts::PodFacts;
+use crate::parse::{API_VERSION, decode, ensure};
+use crate::plugin::Plugin;
+use crate::plugins::{
     ALL, CEL_SCORE, DYNAMIC_RESOURCES, Definition, GANGS, GATES, PREEMPTION, RESOURCES_FIT,
 };
-use super::preempt::Preemption;
-use super::snapshot::PodFacts;
 
 pub const DEFAULT_NAME: &str = "default-scheduler";
 
@@ -230,4 +229,33 @@ fn find(name: &str) -> Result<&'static Definition, String> {
     found.ok_or_else(|| {
         format!("there is no plugin {name:?} here; leave it out, or serve its logic as an extender")
     })
+}
+
+/// The arguments of DefaultPreemption.
+#[derive(Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Preemption {
+    pub min_candidate_nodes_percentage: usize,
+    pub min_candidate_nodes_absolute: usize,
+}
+
+impl Default for Preemption {
+    fn default() -> Self {
+        Self { min_candidate_nodes_percentage: 10, min_candidate_nodes_absolute: 100 }
+    }
+}
+
+impl Preemption {
+    pub fn new(args: Value) -> Result<Self, String> {
+        let args: Self = decode(args)?;
+        ensure(
+            args.min_candidate_nodes_percentage <= 100,
+            "minCandidateNodesPercentage must be from 0 to 100",
+        )?;
+        ensure(
+            args.min_candidate_nodes_percentage > 0 || args.min_candidate_nodes_absolute > 0,
+            "minCandidateNodesPercentage or minCandidateNodesAbsolute must be above 0",
+        )?;
+        Ok(args)
+    }
 }

@@ -12,13 +12,15 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
 use balsa_client::ObjectKey;
 use tokio::time::Instant;
 
-use super::index::Index;
-use super::metrics::{self, Pending};
-use super::plugin::{Cause, Event, Plugin};
-use super::snapshot::{PodFacts, Snapshot, Uid};
+use crate::facts::{PodFacts, Uid};
+use crate::index::Index;
+use crate::metrics::{self, Pending};
+use crate::plugin::{Cause, Event, Plugin};
+use crate::snapshot::Snapshot;
 
 /// Values of the label `event` in the metrics.
 const FAILED: &str = "ScheduleAttemptFailure";
@@ -26,8 +28,7 @@ const FORCED: &str = "ForceActivate";
 
 #[derive(Clone, Copy)]
 pub struct Timing {
-    pub backoff_first: Duration,
-    pub backoff_max: Duration,
+    pub backoff: Backoff,
     /// After this time a parked pod tries again without an event, in case a hint was wrong.
     pub parked_max: Duration,
 }
@@ -219,7 +220,7 @@ impl Queue {
     /// Doubles with each attempt.
     fn backoff(&self, uid: &str) -> Duration {
         let doublings = self.entries.get(uid).map_or(0, |entry| entry.attempts.saturating_sub(1));
-        self.timing.backoff_first.saturating_mul(2_u32.saturating_pow(doublings)).min(self.timing.backoff_max)
+        self.timing.backoff.nth(doublings)
     }
 
     /// Moves a pod, and keeps the indexes in step.

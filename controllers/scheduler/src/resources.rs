@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::pod::condition;
 use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as ApiQuantity;
 
-use super::limits::AMOUNT_MAX;
-use crate::pod::condition;
+use crate::limits::AMOUNT_MAX;
 
 pub const CPU: &str = "cpu";
 pub const MEMORY: &str = "memory";

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use balsa_client::Client;
+use balsa_controller_runtime::election::lead;
+use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::health::open;
+use balsa_controller_runtime::recorder::Recorder;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinError, JoinSet};
@@ -10,15 +14,12 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use super::act::{Actor, Outcome, Write};
-use super::args::SchedulerConfig;
-use super::feed::{self, Fed};
-use super::limits::{CHANGES_QUEUED, SYNC_PATIENCE, TURN, WRITES_IN_FLIGHT};
-use super::metrics::{self, Pending};
-use super::state::State;
-use crate::error::Error;
-use crate::recorder::Recorder;
-use crate::run::{lead, open};
+use crate::act::{Actor, Outcome, Write};
+use crate::args::SchedulerConfig;
+use crate::feed::{self, Fed};
+use crate::limits::{CHANGES_QUEUED, SYNC_PATIENCE, TURN, WRITES_IN_FLIGHT};
+use crate::metrics::{self, Pending};
+use crate::state::State;
 
 /// Runs until `shutdown`. `ready` fires when all nodes and pods are known.
 ///
@@ -43,7 +44,7 @@ async fn connect_and_run(
 }
 
 /// The same over a client that is there already.
-pub(crate) async fn run_with(
+pub async fn run_with(
     client: Client,
     config: SchedulerConfig,
     ready: oneshot::Sender<()>,

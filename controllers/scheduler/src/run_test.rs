@@ -4,6 +4,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use balsa_client::{Client, ObjectKey};
+use balsa_controller_runtime::recorder::Recorder;
+use balsa_controller_testing::server::Server;
 use bytes::Bytes;
 use expect_test::expect;
 use http_body_util::{BodyExt, Full};
@@ -13,12 +15,11 @@ use serde_json::{Value, json};
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
-use super::act::Actor;
-use super::config::{File, Policy, decode};
-use super::run::schedule;
-use super::script_test::{object, run};
-use crate::recorder::Recorder;
-use crate::testing::Server;
+use crate::act::Actor;
+use crate::config::{File, Policy};
+use crate::parse::decode;
+use crate::run::schedule;
+use crate::script_test::{object, run};
 
 #[tokio::test(start_paused = true)]
 async fn a_victim_gets_its_condition_and_the_preemptor_its_room() {
@@ -162,7 +163,7 @@ async fn an_extenders_certificate_is_checked() {
 #[tokio::test]
 async fn attempts_are_counted_under_the_names_of_stock() {
     run("new {profiles: [{schedulerName: counted}]} ; Node a ; fail ; Pod p {schedulerName: counted} ; Pod q {cpu: 9, schedulerName: counted}\nwait 1").await;
-    let text = crate::metrics::text();
+    let text = balsa_controller_runtime::metrics::text();
     let counts = text
         .lines()
         .filter(|line| line.contains("counted") && (line.contains("_count{") || line.contains("_total{")));

@@ -25,18 +25,19 @@ use std::time::Duration;
 
 use balsa_base::flags::kubernetes::Features;
 use balsa_client::{ObjectKey, Resource};
+use balsa_controller_runtime::object::annotation;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::act::{Failure, Outcome, Report, Step, Write};
-use super::config::{API_VERSION, File};
-use super::devices::{Grant, allocation, extended};
-use super::digest::Digest;
-use super::feed;
-use super::snapshot::Assumption;
-use super::snapshot::storage::{SELECTED_NODE, claim_of};
-use super::state::{Intake, Kinds, State, watched_kinds};
-use crate::object::annotation;
+use crate::act::{Failure, Outcome, Report, Step, Write};
+use crate::config::File;
+use crate::devices::{Grant, allocation, extended};
+use crate::digest::Digest;
+use crate::feed;
+use crate::parse::API_VERSION;
+use crate::snapshot::Assumption;
+use crate::snapshot::storage::{SELECTED_NODE, claim_of};
+use crate::state::{Intake, Kinds, State, watched_kinds};
 
 const NAMESPACED: [&str; 7] = [
     "Pod",
@@ -50,7 +51,7 @@ const NAMESPACED: [&str; 7] = [
 
 #[tokio::test]
 async fn scripts() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/scheduler/testdata");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata");
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         expect_test::expect_file![&path].assert_eq(&run(&std::fs::read_to_string(&path).unwrap()).await);

@@ -1,9 +1,9 @@
 //! Label selectors in a form that can be combined, compared and filed in an index.
 
+use balsa_machinery::labels::Labels;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
-use super::index::Anchors;
-use crate::selector::Labels;
+use crate::index::Anchors;
 
 /// All rules must hold; the default selects everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

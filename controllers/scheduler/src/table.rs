@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 
-use crate::scheduler::index::Index;
+use crate::index::Index;
 
 pub struct Table<K> {
     by_key: HashMap<ObjectKey, Arc<K>>,

@@ -1,11 +1,12 @@
 //! The command lines that kubeadm 1.36 writes start both components, and every stock flag acts or is refused.
 
 use balsa_base::flags::Table;
+use balsa_controller_testing::pki::{TestCa, parse_flags};
+use balsa_scheduler::SchedulerArgs;
 use tokio_util::sync::CancellationToken;
 
 use super::config_fields::{Field, flatten};
 use super::*;
-use crate::testing::pki::{TestCa, parse_flags};
 
 const CONTROLLER_MANAGER: &str = "--allocate-node-cidrs=true --authentication-kubeconfig=@conf \
     --authorization-kubeconfig=@conf --bind-address=127.0.0.1 --client-ca-file=@ca.crt --cluster-cidr=10.244.0.0/16 \
@@ -73,7 +74,9 @@ async fn kubeadms_command_lines_start_both_components() {
         assert_eq!(address.port(), port);
         let any_port = HealthConfig::On { address: (address.ip(), 0).into(), flags };
         let (ready, _) = tokio::sync::oneshot::channel();
-        crate::run::open(&client, any_port, ready, &CancellationToken::new()).await.unwrap();
+        balsa_controller_runtime::health::open(&client, any_port, ready, &CancellationToken::new())
+            .await
+            .unwrap();
     }
 }
 

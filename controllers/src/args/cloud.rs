@@ -6,16 +6,20 @@ use std::time::Duration;
 
 use balsa_base::flags::kubernetes::{LogFlags, gates};
 use balsa_base::flags::{Refused, value};
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::election::ElectionArgs;
+use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::flags::{client_config, period};
+use balsa_controller_runtime::health::flags::HealthArgs;
+use balsa_controller_runtime::local_provider::{AddressRange, Local};
+use balsa_controller_runtime::world::provider::Cloud;
+use balsa_controller_runtime::world::settings::Settings;
 use clap::{ArgAction, Args, value_parser};
 use ipnet::Ipv4Net;
 
-use super::refused::CloudControllerManager;
-use super::{AddressRange, Cloud, ENTRIES, Local};
-use crate::args::{ControllersConfig, ElectionArgs, HealthArgs, client_config, period};
-use crate::catalog::Entry;
-use crate::driver::Controller;
-use crate::error::Error;
-use crate::settings::Settings;
+use super::ControllersConfig;
+use super::cloud_refused::CloudControllerManager;
+use crate::catalog::{CLOUD_ENTRIES, Entry};
 
 /// Where cloud-controller-manager answers health checks.
 pub const PORT: u16 = 10258;
@@ -100,7 +104,7 @@ impl CloudArgs {
         })
     }
 
-    pub(super) fn cloud(&self) -> Result<Cloud, Error> {
+    pub(crate) fn cloud(&self) -> Result<Cloud, Error> {
         let ranges = self.load_balancer_range.clone();
         if let Some(pods) = self.cluster_cidr.filter(|pods| ranges.iter().any(|range| range.overlaps(*pods)))
         {
@@ -128,16 +132,16 @@ impl CloudArgs {
             }
             _ => entry.controller,
         };
-        ENTRIES.iter().filter(|entry| entry.is_selected(&list)).map(with_workers).collect()
+        CLOUD_ENTRIES.iter().filter(|entry| entry.is_selected(&list)).map(with_workers).collect()
     }
 }
 
 fn controller(word: &str) -> Result<String, String> {
     let name = word.strip_prefix('-').unwrap_or(word);
-    if word == "*" || ENTRIES.iter().any(|entry| [entry.controller.name, entry.alias].contains(&name)) {
+    if word == "*" || CLOUD_ENTRIES.iter().any(|entry| [entry.controller.name, entry.alias].contains(&name)) {
         return Ok(word.to_owned());
     }
-    let known: Vec<_> = ENTRIES.iter().map(|entry| entry.controller.name).collect();
+    let known: Vec<_> = CLOUD_ENTRIES.iter().map(|entry| entry.controller.name).collect();
     Err(format!("\"{name}\" is not in the list of known controllers: {}", known.join(", ")))
 }
 
@@ -148,7 +152,7 @@ fn network(text: &str) -> Result<Ipv4Net, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::pki::parse_flags;
+    use balsa_controller_testing::pki::parse_flags;
 
     #[test]
     fn flags_select_controllers_and_workers() {

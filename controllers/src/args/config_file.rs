@@ -9,6 +9,8 @@ use std::io::Read;
 
 use balsa_base::flags::Refused;
 use balsa_base::flags::complaints::{self, first_part};
+use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::flags::{CONFIG_FILE_ID, config_file};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use serde_json::{Map, Value};
@@ -16,10 +18,8 @@ use serde_json::{Map, Value};
 use super::ControllersArgs;
 use super::config_fields::{Field, flatten};
 use super::refused::KubeControllerManager;
-use crate::error::Error;
 use crate::limits::CONFIG_FILE_BYTES;
 
-const ID: &str = "controllers-config";
 const GROUP: &str = "kubecontrollermanager.config.k8s.io";
 
 /// The path and the whole command line, if the flag is given. It must precede the fields that consume their flags.
@@ -27,10 +27,6 @@ const GROUP: &str = "kubecontrollermanager.config.k8s.io";
 pub struct ConfigFile(Option<(String, ArgMatches)>);
 
 impl ConfigFile {
-    pub fn path(line: &ArgMatches) -> Option<&String> {
-        line.try_get_one::<String>(ID).ok().flatten().filter(|path| !path.is_empty())
-    }
-
     /// The arguments that file and command line give together; `None` without a file. An error names every wrong field.
     pub fn merged(&self) -> Result<Option<ControllersArgs>, Error> {
         let Some((path, line)) = &self.0 else { return Ok(None) };
@@ -65,7 +61,8 @@ fn read(path: &str) -> Result<Map<String, Value>, String> {
 fn merge(document: &Map<String, Value>, line: &ArgMatches) -> Result<ControllersArgs, String> {
     let mut command = ControllersArgs::augment_args(Command::new("controllers").no_binary_name(true));
     let is_given = |arg: &&Arg| {
-        arg.get_id() != ID && line.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine)
+        arg.get_id() != CONFIG_FILE_ID
+            && line.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine)
     };
     let given: Vec<Arg> = command.get_arguments().filter(is_given).cloned().collect();
     let (mut words, mut problems, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
@@ -112,7 +109,7 @@ impl Args for ConfigFile {
     fn augment_args(command: Command) -> Command {
         let help =
             "A KubeControllerManagerConfiguration in YAML or JSON; flags on the command line win over it";
-        command.arg(Arg::new(ID).long("config").value_name("FILE").help(help))
+        command.arg(Arg::new(CONFIG_FILE_ID).long("config").value_name("FILE").help(help))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -122,7 +119,7 @@ impl Args for ConfigFile {
 
 impl FromArgMatches for ConfigFile {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Self(Self::path(matches).map(|path| (path.clone(), matches.clone()))))
+        Ok(Self(config_file(matches).map(|path| (path.clone(), matches.clone()))))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

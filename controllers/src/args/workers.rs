@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::driver::Controller;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
 use crate::catalog::{Entry, PRESENT};
-use crate::driver::Controller;
 
 /// The numbers that were given, by flag.
 #[derive(Clone, Debug)]

@@ -7,19 +7,20 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::node::{is_ready, taints};
+use balsa_controller_runtime::object::{is_deleting, name_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::provider::Power;
+use balsa_machinery::taint::NO_SCHEDULE;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};
 use serde_json::json;
 
-use super::node::{keys, taints};
-use super::{Power, polled};
-use crate::action::{Action, Severity};
-use crate::ask::{Answer, Outside, Question};
-use crate::driver::Controller;
-use crate::node::is_ready;
-use crate::object::{is_deleting, name_of};
-use crate::taint::NO_SCHEDULE;
-use crate::world::World;
+use super::node::keys;
+use super::polled;
 
 pub const CONTROLLER: Controller =
     Controller { name: "cloud-node-lifecycle-controller", workers: 1, keys, plan };

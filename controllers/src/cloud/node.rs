@@ -5,21 +5,23 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::node::{addresses, provided_ips, taints};
+use balsa_controller_runtime::object::{key_of, label, name_of};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::provider::Instance;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Node, NodeAddress, Taint};
+use k8s_openapi::api::core::v1::{Node, NodeAddress};
 use serde_json::json;
 
-use super::{Instance, polled};
-use crate::action::{Action, Severity, Target};
-use crate::ask::{Answer, Outside, Question};
-use crate::driver::Controller;
-use crate::object::{annotation, key_of, label, name_of};
-use crate::world::{Change, World};
+use super::polled;
 
 pub const CONTROLLER: Controller = Controller { name: "cloud-node-controller", workers: 1, keys, plan };
 
 const UNINITIALIZED: &str = "node.cloudprovider.kubernetes.io/uninitialized";
-const PROVIDED_IPS: &str = "alpha.kubernetes.io/provided-node-ip";
 
 /// An answer holds only for the `--node-ip` that the node had when the provider was asked.
 #[derive(Clone)]
@@ -33,20 +35,6 @@ struct Describe(Arc<Node>);
 pub fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::Node(delta) = change else { return Vec::new() };
     delta.new.iter().map(|node| key_of(&node.metadata)).collect()
-}
-
-/// The node agent's `--node-ip`.
-pub fn provided_ips(node: &Node) -> Vec<String> {
-    let list = annotation(&node.metadata, PROVIDED_IPS).unwrap_or_default();
-    list.split(',').filter(|ip| ip.parse::<std::net::IpAddr>().is_ok()).map(str::to_owned).collect()
-}
-
-pub fn addresses(node: &Node) -> &[NodeAddress] {
-    node.status.as_ref().and_then(|status| status.addresses.as_deref()).unwrap_or_default()
-}
-
-pub fn taints(node: &Node) -> &[Taint] {
-    node.spec.as_ref().and_then(|spec| spec.taints.as_deref()).unwrap_or_default()
 }
 
 fn provider_id(node: &Node) -> Option<&str> {

@@ -4,12 +4,11 @@
 
 use std::time::Duration;
 
+use balsa_controller_runtime::object::time_until;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
-
-use crate::action::Action;
-use crate::object::time_until;
-use crate::world::World;
 
 struct Polled<T> {
     answer: T,

@@ -9,18 +9,20 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::node::addresses;
+use balsa_controller_runtime::object::{api_time, created_at, name_of};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::provider::{Refusals, Route};
+use balsa_controller_runtime::world::{Change, World};
 use ipnet::Ipv4Net;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use serde_json::json;
 
-use super::node::addresses;
-use super::{Refusals, Route, polled};
-use crate::action::{Action, Severity, Target};
-use crate::ask::{Answer, Outside, Question};
-use crate::driver::Controller;
-use crate::object::{api_time, created_at, name_of};
-use crate::world::{Change, World};
+use super::polled;
 
 pub const CONTROLLER: Controller = Controller { name: "node-route-controller", workers: 1, keys, plan };
 

@@ -10,16 +10,17 @@
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{api_time, has_finalizer, is_deleting, key_of};
+use balsa_controller_runtime::service::{condition, ingress};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::provider::{Balancer, withdraw};
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::{Value, json};
-
-use super::Balancer;
-use crate::action::{Action, Severity, Target};
-use crate::driver::Controller;
-use crate::object::{api_time, has_finalizer, is_deleting, key_of};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller = Controller { name: "service-lb-controller", workers: 1, keys, plan };
 
@@ -32,20 +33,6 @@ struct Steps<'a> {
     service: &'a Service,
     condition_type: &'static str,
     now: Timestamp,
-}
-
-pub fn ingress(service: &Service) -> &[LoadBalancerIngress] {
-    let balancer = service.status.as_ref().and_then(|status| status.load_balancer.as_ref());
-    balancer.and_then(|balancer| balancer.ingress.as_deref()).unwrap_or_default()
-}
-
-pub fn condition<'a>(service: &'a Service, type_: &str) -> Option<&'a Condition> {
-    service.status.as_ref()?.conditions.as_ref()?.iter().find(|condition| condition.type_ == type_)
-}
-
-/// Takes the address out of the status.
-pub fn withdraw(service: &Service) -> Action {
-    write(service, json!({ "status": { "loadBalancer": { "ingress": null } } }))
 }
 
 fn write(service: &Service, patch: Value) -> Action {

@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{key_of, label, namespace_of};
+use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::world::table::labels;
+use balsa_controller_runtime::world::{Delta, SELECTS, World};
+use balsa_machinery::labels::includes;
 use k8s_openapi::api::core::v1::{Container, Pod, Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-
-use crate::object::{key_of, label, namespace_of};
-use crate::pod::is_terminated;
-use crate::selector::includes;
-use crate::world::table::labels;
-use crate::world::{Delta, SELECTS, World};
 
 /// A port that clients reach the pod by, after resolving names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

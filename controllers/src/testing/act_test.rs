@@ -5,21 +5,21 @@
 use std::sync::Arc;
 
 use balsa_client::{Client, ObjectKey};
+use balsa_controller_runtime::act::Actor;
+use balsa_controller_runtime::limits::OWN_WRITE_WAIT;
+use balsa_controller_runtime::recorder::Recorder;
+use balsa_controller_runtime::target::OwnerId;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::feed::Feeds;
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::world::{Change, OwnerFinding, World};
+use balsa_controller_testing::server::Server;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-
-use crate::act::Actor;
-use crate::action::{Action, OwnerId};
-use crate::limits::OWN_WRITE_WAIT;
-use crate::recorder::Recorder;
-use crate::settings::Settings;
-use crate::testing::Server;
-use crate::world::feed::Feeds;
-use crate::world::{Change, OwnerFinding, World};
 
 struct Bench {
     server: Server,
@@ -136,7 +136,7 @@ async fn no_owner_counts_as_absent_when_a_restored_store_is_told() {
 }
 
 fn account(name: impl ToString) -> ServiceAccount {
-    let metadata = crate::object::meta_of(&ObjectKey::new("default", name.to_string()));
+    let metadata = balsa_controller_runtime::object::meta_of(&ObjectKey::new("default", name.to_string()));
     ServiceAccount { metadata, ..ServiceAccount::default() }
 }
 
@@ -184,10 +184,14 @@ async fn an_owner_that_orphans_stays_while_a_dependent_still_names_it() {
         child["metadata"]["ownerReferences"] =
             json!([{ "apiVersion": "v1", "kind": "ServiceAccount", "name": "owner", "uid": uid }]);
         cluster.put(child.clone());
-        let orphan = crate::action::Deletion { grace_seconds: None, propagation: Some("Orphan") };
+        let orphan =
+            balsa_controller_runtime::target::Deletion { grace_seconds: None, propagation: Some("Orphan") };
         cluster.delete("ServiceAccount", &ObjectKey::new("default", "owner"), &orphan);
-        let plan =
-            crate::garbage::plan(&cluster.world, &ObjectKey::new("", uid.as_str().unwrap()), cluster.now);
+        let plan = crate::cleanup::garbage::plan(
+            &cluster.world,
+            &ObjectKey::new("", uid.as_str().unwrap()),
+            cluster.now,
+        );
         // This write makes the patch of the child conflict.
         cluster.put(child);
         plan

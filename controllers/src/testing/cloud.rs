@@ -3,26 +3,27 @@
 
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey};
+use balsa_controller_runtime::object::name_of;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::Outside;
+use balsa_controller_runtime::world::provider::{
+    Balancer, Cloud, Instance, Power, Provider, Refusals, Route,
+};
+use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_testing::pki::parse_flags;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, Service};
 use serde_json::from_value;
 
-use super::{Balancer, Cloud, CloudArgs, Instance, Power, Provider, Refusals, Route};
-use crate::action::Action;
-use crate::ask::Outside;
-use crate::object::name_of;
-use crate::testing::pki::parse_flags;
-use crate::world::{Change, World};
+use crate::args::cloud::CloudArgs;
 
 #[derive(Debug)]
 struct Fake;
 
-impl Cloud {
-    /// `set cloud fake`, or `set cloud FLAGS` for the local provider.
-    pub fn of_script(value: &str) -> Self {
-        match value {
-            "fake" => Self { routed_cidr: "10.244.0.0/16".parse().ok(), ..Self::of(Fake) },
-            flags => parse_flags::<CloudArgs>(flags).unwrap().cloud().unwrap(),
-        }
+/// `set cloud fake`, or `set cloud FLAGS` for the local provider.
+pub fn of_script(value: &str) -> Cloud {
+    match value {
+        "fake" => Cloud { routed_cidr: "10.244.0.0/16".parse().ok(), ..Cloud::of(Fake) },
+        flags => parse_flags::<CloudArgs>(flags).unwrap().cloud().unwrap(),
     }
 }
 

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_testing::cluster::{Cluster, Snapshot};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, Snapshot};
 use super::settle::{Queues, pass, settle};
-use crate::driver::Controller;
 
 /// Timers that may fire before a restarted process has caught up.
 const TIMERS_AT_MOST: usize = 30;
@@ -168,13 +168,13 @@ fn difference(wanted: &State, found: &State) -> String {
 #[test]
 #[should_panic(expected = "+1 created")]
 fn a_controller_that_records_its_work_afterwards_is_caught() {
-    use crate::action::Action;
+    use balsa_controller_runtime::world::action::Action;
 
-    let mut careless = crate::replicaset::CONTROLLER;
+    let mut careless = crate::workloads::replicaset::CONTROLLER;
     careless.plan = |world, key, _| {
         let set = world.replica_sets.find(key).filter(|set| set.metadata.labels.is_none());
         let Some(set) = set else { return Vec::new() };
-        let pod = crate::template::pod_from(&*set, &Default::default());
+        let pod = crate::workloads::template::pod_from(&*set, &Default::default());
         vec![Action::create(pod), Action::patch(&*set, json!({ "metadata": { "labels": { "done": "" } } }))]
     };
     let mut cluster = Cluster::new(Default::default());

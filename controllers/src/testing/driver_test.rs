@@ -6,6 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use balsa_client::{Client, ObjectKey};
+use balsa_controller_runtime::act::Actor;
+use balsa_controller_runtime::driver::{Controller, Driver};
+use balsa_controller_runtime::recorder::Recorder;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::world::{Change, Delta, Tabled, World};
+use balsa_controller_testing::server::Server;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use parking_lot::Mutex;
@@ -16,14 +24,7 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
-use crate::act::Actor;
-use crate::action::{Action, Target};
-use crate::driver::{Controller, Driver};
-use crate::recorder::Recorder;
-use crate::serviceaccount;
-use crate::settings::Settings;
-use crate::testing::Server;
-use crate::world::{Change, Delta, Tabled, World};
+use crate::identity::serviceaccount;
 
 struct Bench {
     server: Server,

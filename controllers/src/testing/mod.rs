@@ -1,22 +1,16 @@
-//! An apiserver in memory and a script language, for tests of plans.
+//! Tests the controllers against a cluster in memory.
 //!
-//! `cluster.rs` applies actions to a World as an apiserver and its watches would; `settle.rs` runs controllers on it until none
-//! has anything to write; `crash.rs` restarts them between their writes;
-//! `server.rs` serves it to the real client, driver and scheduler; `script.rs` reads `testdata/*.txt`, whose header explains the commands.
+//! `settle.rs` runs controllers until none has anything to write; `crash.rs` restarts them between their writes; `script.rs` reads
+//! `testdata/*.txt`, and its header explains the commands.
 
-mod cluster;
+mod act_test;
+mod cloud;
 mod crash;
-mod merge;
-mod outside;
-pub mod pki;
+mod driver_test;
 mod scan_test;
 mod script;
-mod server;
 mod settle;
 mod whole_test;
-
-pub use cluster::Cluster;
-pub use server::Server;
 
 use std::path::PathBuf;
 

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::world::reads::count_reads;
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_testing::cluster::Cluster;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use super::cluster::Cluster;
 use super::script::every_controller;
 use super::settle::{Queues, drain, pass};
-use crate::settings::Settings;
-use crate::world::source::count_reads;
 
 const WORKLOADS: [(&str, &str); 3] =
     [("apps/v1", "Deployment"), ("apps/v1", "StatefulSet"), ("batch/v1", "Job")];
@@ -62,7 +62,7 @@ fn a_stateful_set_grows_beyond_one_burst() {
     let replicas = crate::limits::BURST_REPLICAS + 1;
     (set["spec"]["replicas"], set["spec"]["podManagementPolicy"]) = (json!(replicas), json!("Parallel"));
     cluster.put(set);
-    let controllers = [crate::statefulset::CONTROLLER];
+    let controllers = [crate::workloads::statefulset::CONTROLLER];
     drain(&mut cluster, &mut Queues::new(controllers.into()), &controllers);
     assert_eq!(cluster.keys("Pod").len(), replicas);
 }

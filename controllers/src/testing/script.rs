@@ -27,18 +27,18 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::target::Deletion;
+use balsa_controller_runtime::token_key::TokenKey;
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_testing::cluster::Cluster;
+use balsa_controller_testing::pki::{TestCa, parse_flags};
 use serde_json::{Value, json};
 
-use super::cluster::Cluster;
 use super::crash::settle_with_crashes;
-use super::pki::{TestCa, parse_flags};
 use super::settle::{Queues, pass};
-use crate::action::Deletion;
-use crate::certificates::SigningFlags;
-use crate::driver::Controller;
+use crate::identity::certificates::SigningFlags;
 use crate::run;
-use crate::settings::Settings;
-use crate::token_secret::TokenKey;
 
 /// Where a daemon's pod names its node.
 const PINNED_TO: &str = "/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/\
@@ -179,7 +179,7 @@ impl Session {
                 settings.token_key = TokenKey::from_pem(&self.ca.issuer.key().serialize_pem()).map(Arc::new);
             }
             "feature-gates" => settings.features = balsa_base::flags::kubernetes::Features::of(value),
-            "cloud" => settings.cloud = crate::cloud::Cloud::of_script(value),
+            "cloud" => settings.cloud = super::cloud::of_script(value),
             "root-ca" => settings.root_ca_pem = Some(value.to_owned()),
             "max-endpoints-per-slice" => settings.max_endpoints_per_slice = value.parse().expect("a number"),
             "node-monitor-grace-period" => {

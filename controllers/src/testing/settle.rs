@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::act::step::Step;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::world::Source;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::reads::count_reads;
+use balsa_controller_testing::cluster::Cluster;
 use jiff::Timestamp;
-
-use super::cluster::Cluster;
-use crate::act::step::Step;
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::world::source::{as_declared, assert_declared};
 
 /// Plans with actions in one settling; more means that controllers fight.
 const PLANS_AT_MOST: usize = 500;
@@ -185,4 +185,20 @@ fn find<'a>(controllers: &'a [Controller], name: &str) -> &'a Controller {
 
 fn short(name: &str) -> &str {
     name.trim_end_matches("-controller")
+}
+
+/// Runs `work`, and fails if it reads a source that `controller` does not declare. Such a table would not be fed, and look empty.
+fn as_declared<T>(controller: &str, work: impl FnOnce() -> T) -> T {
+    let (result, reads) = count_reads(work);
+    let read = Source::ALL.iter().filter(|source| reads.contains_key(source.kind()));
+    read.for_each(|source| assert_declared(controller, *source));
+    result
+}
+
+fn assert_declared(controller: &str, source: Source) {
+    let declared = crate::catalog::sources(controller);
+    assert!(
+        declared.contains(&source),
+        "{controller} looks at {source:?}: add it to its line in the catalog"
+    );
 }

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 
 use balsa_client::{Client, ClientConfig, Credential, ObjectKey};
+use balsa_controller_runtime::election::LeaderElection;
+use balsa_controller_runtime::health::HealthConfig;
+use balsa_controller_runtime::target::Deletion;
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_testing::cluster::Cluster;
+use balsa_controller_testing::server::Server;
+use balsa_scheduler::SchedulerConfig;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use super::cluster::Cluster;
-use super::server::Server;
-use crate::action::Deletion;
-use crate::args::{ControllersConfig, SchedulerConfig};
-use crate::health::HealthConfig;
-use crate::run::{self, LeaderElection};
-use crate::scheduler;
-use crate::settings::Settings;
+use crate::args::ControllersConfig;
+use crate::run;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deployment_of_thirty_comes_rolls_and_goes() {
@@ -81,14 +82,14 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
     };
     let scheduler = SchedulerConfig {
         client: unused,
-        policy: scheduler::Policy::default(),
+        policy: balsa_scheduler::Policy::default(),
         health: no_health(),
         leader_election: election("scheduler"),
     };
     let (ready, controllers_ready) = oneshot::channel();
     let controllers = tokio::spawn(run::run_with(client.clone(), controllers, ready, shutdown.clone()));
     let (ready, scheduler_ready) = oneshot::channel();
-    let scheduler = tokio::spawn(scheduler::run_with(client, scheduler, ready, shutdown.clone()));
+    let scheduler = tokio::spawn(balsa_scheduler::run_with(client, scheduler, ready, shutdown.clone()));
     controllers_ready.await.expect("the controllers become ready");
     scheduler_ready.await.expect("the scheduler becomes ready");
     [controllers, scheduler]

@@ -6,16 +6,16 @@
 use std::sync::Arc;
 
 use balsa_client::{ObjectKey, Resource};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use serde_json::json;
-
-use crate::action::{Action, Target};
-use crate::ask::StillAlive;
-use crate::object::{
+use balsa_controller_runtime::object::{
     controller_of, controller_reference, has_finalizer, is_deleting, key_of, namespace_of, uid_of,
 };
-use crate::selector::matches;
-use crate::world::{OWNER, Table, orphans_of, owned_by};
+use balsa_controller_runtime::questions::StillAlive;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{OWNER, Table, orphans_of, owned_by};
+use balsa_machinery::labels::matches;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use serde_json::json;
 
 pub struct Claim<K> {
     /// What the owner controls, or will after `actions`.

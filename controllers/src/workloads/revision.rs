@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use balsa_client::Resource;
+use balsa_controller_runtime::object::{controller_reference, label, name_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::runtime::RawExtension;
 use serde_json::{Value, json};
 
-use crate::action::Action;
-use crate::claim::claim;
-use crate::deployment::template_hash;
-use crate::object::{controller_reference, label, name_of};
-use crate::world::World;
+use super::claim::claim;
+use super::deployment::template_hash;
 
 pub const HASH: &str = "controller-revision-hash";
 

@@ -1,11 +1,10 @@
 //! A pod from a pod template, as every workload controller makes it.
 
 use balsa_client::Resource;
+use balsa_controller_runtime::object::{controller_reference, name_of, reference_to};
+use balsa_controller_runtime::world::action::{Action, Announce};
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-
-use crate::action::{Action, Announce};
-use crate::object::{controller_reference, name_of, reference_to};
 
 /// A pod owned by `owner`, to be named by the apiserver.
 pub fn pod_from<O: Resource>(owner: &O, template: &PodTemplateSpec) -> Pod {
@@ -46,6 +45,10 @@ pub fn delete_pod<O: Resource>(owner: &O, pod: &Pod) -> Action {
         success: ("SuccessfulDelete", "Deleted pod: ".to_owned()),
         failure: ("FailedDelete", "Error deleting: ".to_owned()),
     };
-    let target = crate::action::Target::of(pod);
-    Action::Delete { target, options: crate::action::Deletion::default(), announce: Some(announce) }
+    let target = balsa_controller_runtime::target::Target::of(pod);
+    Action::Delete {
+        target,
+        options: balsa_controller_runtime::target::Deletion::default(),
+        announce: Some(announce),
+    }
 }

@@ -4,18 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::target::{Deletion, KindRef, Target};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Question};
+use balsa_controller_runtime::world::graph::{FOREGROUND_FINALIZER, GraphChange, ORPHAN_FINALIZER, Vertex};
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::world::{Change, World};
 use futures::FutureExt;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
-use super::merge::merge;
-use super::outside::FakeOutside;
-use crate::action::{Action, Deletion, KindRef, Target};
-use crate::ask::{Answer, Question};
-use crate::settings::Settings;
-use crate::world::graph::{FOREGROUND_FINALIZER, GraphChange, ORPHAN_FINALIZER, Vertex};
-use crate::world::{Change, Delta, Tabled, World};
+use crate::merge::merge;
+use crate::outside::FakeOutside;
 
 pub struct Cluster {
     pub world: Arc<World>,
@@ -287,18 +288,9 @@ impl Cluster {
         self.show_in_tables(object, removed);
     }
 
-    pub fn show_in_table<K: Tabled>(&mut self, object: &Value, removed: bool) {
-        let mut typed: K = serde_json::from_value(object.clone()).expect("a valid object");
-        typed.trim();
-        let typed = Arc::new(typed);
-        let table = K::table(&self.world);
-        let delta = if removed {
-            table.remove(&typed);
-            Delta { old: Some(typed), new: None }
-        } else {
-            Delta { old: table.apply(typed.clone(), self.now), new: Some(typed) }
-        };
-        self.changes.push(K::change(delta));
+    fn show_in_tables(&mut self, object: &Value, removed: bool) {
+        let kind = object["kind"].as_str().unwrap_or_default();
+        self.changes.extend(self.world.show(kind, object.to_string().as_bytes(), removed, self.now));
     }
 
     fn show_in_graph(&mut self, object: &Value, removed: bool) {

@@ -6,6 +6,9 @@ use async_trait::async_trait;
 use balsa_client::{
     DeleteOptions, Discovery, Error, Listed, ObjectKey, PartialObject, ResourceType, SubresourceRef,
 };
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::target::Deletion;
+use balsa_controller_runtime::world::ask::Outside;
 use balsa_machinery::Selector;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
@@ -13,10 +16,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 
-use super::cluster::{CLUSTER_SCOPED, Cluster, id_of, plural_of};
-use crate::action::Deletion;
-use crate::ask::Outside;
-use crate::object::key_of;
+use crate::cluster::{CLUSTER_SCOPED, Cluster, id_of, plural_of};
 
 pub struct FakeOutside<'a>(pub Mutex<&'a mut Cluster>);
 
@@ -85,7 +85,9 @@ impl Outside for FakeOutside<'_> {
         selector: &Selector,
     ) -> Result<Listed<PartialObject>, Error> {
         let mut items: Vec<PartialObject> = self.list(&ty.kind, namespace);
-        items.retain(|object| selector.matches_with(|name| crate::object::label(&object.metadata, name)));
+        items.retain(|object| {
+            selector.matches_with(|name| balsa_controller_runtime::object::label(&object.metadata, name))
+        });
         Ok(Listed { items, resource_version: self.0.lock().revision().to_string() })
     }
 

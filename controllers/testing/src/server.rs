@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use async_trait::async_trait;
 use balsa_client::transport::{Transport, WatchStream};
 use balsa_client::{Error, ObjectKey};
+use balsa_controller_runtime::target::Deletion;
+use balsa_controller_runtime::world::settings::Settings;
 use balsa_wire::resources::watch_event::Type;
 use balsa_wire::resources::watch_request::Request;
 use balsa_wire::resources::watch_response::Response;
@@ -23,9 +25,7 @@ use serde_json::{Value, json};
 use tokio::sync::{RwLock, RwLockWriteGuard, mpsc, watch};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use super::cluster::{CLUSTER_SCOPED, Cluster, Id, Snapshot, plural_of};
-use crate::action::Deletion;
-use crate::settings::Settings;
+use crate::cluster::{CLUSTER_SCOPED, Cluster, Id, Snapshot, plural_of};
 
 #[derive(Clone)]
 pub struct Server(Arc<Shared>);
@@ -76,6 +76,7 @@ const KINDS: [(&str, &str, &str); 19] = [
 ];
 
 impl Server {
+    #[expect(clippy::new_without_default, reason = "no caller needs it")]
     pub fn new() -> Self {
         let cluster = Cluster::new(Settings::default());
         let state =

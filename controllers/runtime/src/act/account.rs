@@ -9,10 +9,9 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::action::Target;
 use crate::limits::ACCOUNT_TOKEN_LIFETIME;
 use crate::object::meta_of;
-use crate::remote::address;
+use crate::target::{Target, address};
 
 pub struct Account {
     key: ObjectKey,

@@ -4,8 +4,8 @@ use balsa_client::ObjectKey;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::action::{KindRef, Target};
 use crate::limits::OWN_WRITE_WAIT;
+use crate::target::{KindRef, Target};
 use crate::world::{Progress, World};
 use crate::writable::Writable;
 

@@ -5,8 +5,8 @@ use std::mem::discriminant;
 
 use balsa_client::ObjectKey;
 
-use crate::action::Action;
 use crate::object::key_of;
+use crate::world::action::Action;
 
 pub enum Step {
     One(Box<Action>),

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::awaited::{Awaited, leaving, revision_of_kind, revision_of_object};
 use super::{ActError, Actor};
-use crate::action::{Announce, Deletion, Note, Severity, Target, guarded};
 use crate::object::controller_of;
-use crate::remote::{address, delete_options, resource_type};
+use crate::target::{Deletion, Target, address, delete_options, resource_type};
+use crate::world::action::{Announce, Note, Severity, guarded};
 use crate::writable::{Writable, Written};
 
 type Wrote = Result<Option<Awaited>, ActError>;

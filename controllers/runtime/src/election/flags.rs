@@ -7,8 +7,8 @@ use balsa_client::LeaseTiming;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
-use super::config_file::ConfigFile;
-use crate::run::LeaderElection;
+use super::LeaderElection;
+use crate::flags::{config_file, period};
 
 #[derive(Args, Clone, Debug)]
 pub struct ElectionArgs {
@@ -27,7 +27,7 @@ pub struct ElectionArgs {
 }
 
 impl ElectionArgs {
-    pub(crate) fn config(&self, name: &str) -> Option<LeaderElection> {
+    pub fn config(&self, name: &str) -> Option<LeaderElection> {
         let namespace = self.leader_elect_resource_namespace.clone();
         self.leader_elect.then(|| LeaderElection {
             timing: self.timing.0,
@@ -55,7 +55,7 @@ impl Args for Timing {
                 .value_name("DURATION")
                 .default_value(default)
                 .help(help)
-                .value_parser(super::period)
+                .value_parser(period)
         }))
     }
 
@@ -69,7 +69,7 @@ impl FromArgMatches for Timing {
         let [lease_duration, renew_deadline, retry_period] =
             DURATIONS.map(|(flag, ..)| *matches.get_one::<Duration>(flag).expect("it has a default"));
         // A file may set the other durations; the check runs again when it has been read.
-        let is_complete = ConfigFile::path(matches).is_none();
+        let is_complete = config_file(matches).is_none();
         if is_complete && (lease_duration <= renew_deadline || renew_deadline <= retry_period) {
             let message = "--leader-elect-lease-duration must be longer than --leader-elect-renew-deadline, \
                            and that longer than --leader-elect-retry-period, or two replicas could lead\n";

@@ -5,7 +5,7 @@ use std::time::Duration;
 use balsa_base::flags::duration;
 use clap::{Args, Command, FromArgMatches};
 
-use crate::args::{number, period};
+use super::{number, period};
 
 #[derive(Args, Clone, Debug)]
 pub struct AutoscalerFlags {

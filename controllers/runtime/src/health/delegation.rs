@@ -17,10 +17,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::flags::SecurityFlags;
 use super::trust::Trust;
-use crate::args::client_config;
-use crate::ask::Outside;
 use crate::error::Error;
+use crate::flags::client_config;
 use crate::limits::REVIEWS_CACHED;
+use crate::world::ask::Outside;
 
 const PUBLISHED: &str = "extension-apiserver-authentication";
 

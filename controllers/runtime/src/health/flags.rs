@@ -81,7 +81,7 @@ pub struct SecurityFlags {
 }
 
 impl HealthArgs {
-    pub(crate) fn config(&self, usual_port: u16) -> HealthConfig {
+    pub fn config(&self, usual_port: u16) -> HealthConfig {
         match self.secure_port.unwrap_or(usual_port) {
             0 => HealthConfig::Off,
             // The flags are read once and used until the process ends.

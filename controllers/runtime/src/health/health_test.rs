@@ -1,11 +1,11 @@
 //! Which client gets which path of the secure port, over real TLS.
 
+use balsa_controller_testing::pki::{TestCa, parse_flags};
 use rcgen::{CertificateParams, DnType, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::testing::pki::{TestCa, parse_flags};
 
 /// Signed by this authority, for this name and group.
 type Certified<'a> = Option<(&'a TestCa, &'a str, &'a str)>;

@@ -15,7 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use balsa_base::listener::{Connections, Limits, Peer};
+use balsa_client::{Client, ClientConfig};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
 use http_body_util::Full;
@@ -153,4 +155,22 @@ fn response(code: StatusCode, content_type: &'static str, body: impl Into<Bytes>
     *response.status_mut() = code;
     response.headers_mut().insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static(content_type));
     response
+}
+
+/// Creates a client and opens the secure port. `/readyz` succeeds once the returned sender fires.
+///
+/// The future is boxed so that this crate compiles the server, and not every caller.
+#[inline(never)]
+pub fn open<'a>(
+    client: &'a ClientConfig,
+    health: HealthConfig,
+    ready: oneshot::Sender<()>,
+    shutdown: &'a CancellationToken,
+) -> BoxFuture<'a, Result<(Client, oneshot::Sender<()>), Error>> {
+    Box::pin(async move {
+        let client = Client::new(client.clone()).map_err(|source| Error::Client { source })?;
+        let answers = Health::default();
+        answers.serve(health, shutdown.clone()).await?;
+        Ok((client, answers.when(ready)))
+    })
 }

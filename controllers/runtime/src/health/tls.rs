@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use balsa_base::reloading_cert::ReloadingCert;
-use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::ResolvesServerCert;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ConfigBuilder, WantsVerifier};
+use rustls::{ConfigBuilder, ServerConfig, WantsVerifier};
 use tokio_rustls::TlsAcceptor;
 
 use super::flags::SecurityFlags;

@@ -6,11 +6,13 @@ use std::net::Ipv4Addr;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 
 use super::{AddressRange, claim};
-use crate::action::{Action, Target};
-use crate::ask::StillAlive;
-use crate::cloud::service::{ingress, withdraw};
-use crate::cloud::{Balancer, node};
+use crate::node;
+use crate::questions::StillAlive;
+use crate::service::ingress;
+use crate::target::Target;
 use crate::world::World;
+use crate::world::action::Action;
+use crate::world::provider::{Balancer, withdraw};
 
 pub fn ensure(ranges: &[AddressRange], world: &World, service: &Service) -> Balancer {
     let requested = match requested_address(service) {

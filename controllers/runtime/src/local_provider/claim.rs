@@ -15,14 +15,13 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::IPAddress;
 use serde_json::json;
 
-use crate::action::{Action, Target};
-use crate::ask::IfGone;
-use crate::cloud::service::ingress;
-use crate::object::{annotation, is_deleting, key_of, label, name_of, revision_of, uid_of};
+use crate::object::{annotation, is_deleting, key_of, name_of, revision_of, uid_of};
+use crate::questions::IfGone;
+use crate::service::{MANAGED_BY, MANAGER, ingress};
+use crate::target::Target;
+use crate::world::action::Action;
 use crate::world::{SERVICE, World};
 
-const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
-const MANAGER: &str = "balsa-load-balancer";
 const SERVICE_UID: &str = "balsa.local/service-uid";
 const SERVICE_VERSION: &str = "balsa.local/service-resource-version";
 
@@ -37,18 +36,6 @@ pub fn create(address: Ipv4Addr, service: &Service) -> Action {
         "spec": { "parentRef": { "group": "", "resource": "services", "namespace": meta.namespace, "name": meta.name } },
     });
     Action::create(serde_json::from_value::<IPAddress>(claim).expect("these are the fields of an IPAddress"))
-}
-
-/// `None` for an IPAddress of another allocator.
-pub fn service_of(claim: &IPAddress) -> Option<ObjectKey> {
-    label(&claim.metadata, MANAGED_BY).filter(|manager| *manager == MANAGER)?;
-    let parent = &claim.spec.parent_ref;
-    Some(ObjectKey::new(parent.namespace.as_deref()?, &parent.name))
-}
-
-/// The values of a claim in the index [`SERVICE`].
-pub fn claimant(claim: &IPAddress) -> Vec<String> {
-    service_of(claim).iter().map(ToString::to_string).collect()
 }
 
 pub fn belongs_to(claim: &IPAddress, service: &Service) -> bool {

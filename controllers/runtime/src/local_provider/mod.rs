@@ -14,15 +14,13 @@ use balsa_client::{Error, ObjectKey};
 use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::{Node, NodeAddress, Service};
 
-pub use self::claim::claimant;
 pub use self::range::AddressRange;
-use super::node::provided_ips;
-use super::service::{condition, ingress};
-use super::{Balancer, Instance, Power, Provider, Refusals, Route};
-use crate::action::Action;
-use crate::ask::Outside;
-use crate::node::is_out_of_service;
+use crate::node::{is_out_of_service, provided_ips};
 use crate::object::{key_of, name_of};
+use crate::service::{condition, ingress, service_of};
+use crate::world::action::Action;
+use crate::world::ask::Outside;
+use crate::world::provider::{Balancer, Cloud, Instance, Power, Provider, Refusals, Route};
 use crate::world::{Change, World};
 
 /// The `loadBalancerClass` that names this provider. Services without a class get it too.
@@ -86,7 +84,7 @@ impl Provider for Local {
     fn affected_services(&self, world: &World, change: &Change) -> Vec<ObjectKey> {
         let (mut keys, frees_address) = match change {
             Change::IPAddress(delta) => {
-                let claimants: Vec<_> = delta.states().filter_map(claim::service_of).collect();
+                let claimants: Vec<_> = delta.states().filter_map(service_of).collect();
                 let is_released = delta.new.is_none() && !claimants.is_empty();
                 (claimants, is_released)
             }
@@ -102,5 +100,11 @@ impl Provider for Local {
             keys.extend(pending.iter().map(|service| key_of(&service.metadata)));
         }
         keys
+    }
+}
+
+impl Default for Cloud {
+    fn default() -> Self {
+        Self::of(Local::default())
     }
 }

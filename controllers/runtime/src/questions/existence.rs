@@ -7,11 +7,11 @@ use balsa_client::Error;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 
-use super::{Answer, Outside, Question};
-use crate::action::{Action, Target};
 use crate::limits::CACHE_CATCH_UP;
-use crate::remote::address;
+use crate::target::{Target, address};
 use crate::world::World;
+use crate::world::action::Action;
+use crate::world::ask::{Answer, Outside, Question};
 
 /// Runs `then` only if the object does not exist. A target without a uid stands for any object of its name.
 pub struct IfGone {

@@ -5,8 +5,9 @@ use std::fmt;
 use async_trait::async_trait;
 use jiff::Timestamp;
 
-use super::{Answer, Outside, Question};
-use crate::action::{Action, OwnerId};
+use crate::target::OwnerId;
+use crate::world::action::Action;
+use crate::world::ask::{Answer, Outside, Question};
 use crate::world::{OwnerFinding, World};
 
 pub struct OwnerExists(pub OwnerId);

@@ -5,11 +5,11 @@ use std::fmt;
 use async_trait::async_trait;
 use jiff::Timestamp;
 
-use crate::action::{Action, Target};
-use crate::ask::{Answer, Outside, Question};
 use crate::limits::CACHE_CATCH_UP;
-use crate::remote::address;
+use crate::target::{Target, address};
 use crate::world::World;
+use crate::world::action::Action;
+use crate::world::ask::{Answer, Outside, Question};
 
 /// Runs `then` only if the object is still at the target's revision.
 pub struct IfUnchanged {

@@ -13,9 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::graph::{GraphChange, Vertex};
 use super::{Change, Delta, Tabled, World};
-use crate::action::KindRef;
 use crate::object::uid_of;
-use crate::remote::kind_of;
+use crate::target::{KindRef, kind_of};
 
 /// Starts feeds and remembers which have not shown everything yet.
 pub struct Feeds {

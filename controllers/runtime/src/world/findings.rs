@@ -9,8 +9,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use parking_lot::RwLock;
 
-use crate::action::{Note, OwnerId};
+use super::action::Note;
 use crate::limits::{NOTES_REMEMBERED, OWNERS_OF_ONE_UID, OWNERS_REMEMBERED};
+use crate::target::OwnerId;
 
 #[derive(Default)]
 pub struct Findings {

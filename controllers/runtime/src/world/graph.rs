@@ -10,8 +10,8 @@ use balsa_client::ObjectKey;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use parking_lot::{RwLock, RwLockReadGuard};
 
-use crate::action::{KindRef, Target};
 use crate::object::{has_finalizer, is_deleting, key_of, revision_of, uid_of};
+use crate::target::{KindRef, Target};
 
 pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
 pub const ORPHAN_FINALIZER: &str = "orphan";
@@ -89,8 +89,7 @@ impl Vertex {
 
 impl Graph {
     fn read(&self) -> RwLockReadGuard<'_, Vertices> {
-        #[cfg(test)]
-        super::source::note_read(super::Source::Graph.kind(), 1);
+        super::reads::note_read(super::Source::Graph.kind(), 1);
         self.vertices.read()
     }
 

@@ -3,15 +3,21 @@
 //! One table per kind, fed by one reflector each ([`feed`]); the owner graph over all kinds ([`graph`]); and the
 //! findings of live look-ups that a plan asked for ([`findings`]). Planners only read. A change of a table is also
 //! sent as a [`Change`] to the driver, after the table has it: who looks again because of a change, sees it.
+//!
+//! [`settings`], [`provider`], [`action`] and [`ask`] are here because their types are mutually recursive with the World: its settings
+//! hold the cloud provider, which reads the World and returns actions, whose questions read the World again.
 
+pub mod action;
+pub mod ask;
 pub mod feed;
 pub mod findings;
 pub mod graph;
 pub mod graph_feeds;
 pub mod memory;
 mod packed;
-#[cfg(test)]
-pub mod source;
+pub mod provider;
+pub mod reads;
+pub mod settings;
 pub mod table;
 mod trim;
 
@@ -46,15 +52,17 @@ use tokio::sync::futures::Notified;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::names::{
+    BOOTSTRAP_TOKEN_TYPE, JOB_TRACKING_FINALIZER, LEGACY_TOKEN_CONFIG_MAP, SERVICE_ACCOUNT_TOKEN_TYPE,
+};
+use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
+use crate::service::claimant;
+use crate::volume::{node_of_capacity, node_of_volume};
+use crate::world::settings::Settings;
 pub use findings::{Disruption, Findings, NamespaceContent, OwnerFinding, ScaleFinding};
 pub use graph::{Graph, GraphChange};
 pub use table::Table;
 use table::{LABEL, label_pair, labels};
-
-use crate::cloud::claimant;
-use crate::local_volume::{node_of_capacity, node_of_volume};
-use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
-use crate::settings::Settings;
 
 /// Index: the controlling owner as [`owned_by`] writes it; objects without one are under [`orphans_of`] their namespace.
 pub const OWNER: &str = "owner";
@@ -175,6 +183,14 @@ macro_rules! tables {
                 }
             }
 
+            /// Changes a table as its feed would, for a fake cluster. `None` if the kind has no table.
+            pub fn show(&self, kind: &str, json: &[u8], removed: bool, now: jiff::Timestamp) -> Option<Change> {
+                match kind {
+                    $(stringify!($kind) => Some(show::<$kind>(self, json, removed, now)),)*
+                    _ => None,
+                }
+            }
+
             /// The table of a kind by its name, if there is one that shows all its objects.
             pub fn progress(&self, group: &str, kind: &str) -> Option<&dyn Progress> {
                 $(if kind == <$kind as k8s_openapi::Resource>::KIND
@@ -224,16 +240,6 @@ macro_rules! tables {
                     Change::Graph(_) => Source::Graph,
                     $(Change::$kind(_) => Source::$kind,)*
                 }
-            }
-        }
-
-        #[cfg(test)]
-        impl crate::testing::Cluster {
-            pub fn show_in_tables(&mut self, object: &serde_json::Value, removed: bool) {
-                $(if object["kind"] == stringify!($kind) {
-                    self.world.$field.mark_whole();
-                    self.show_in_table::<$kind>(object, removed);
-                })*
             }
         }
 
@@ -306,10 +312,23 @@ tables! {
     PodCertificateRequest pod_certificate_requests [];
     StorageVersion storage_versions [];
     StorageVersionMigration migrations [];
-    Secret secrets [] scopes [crate::token_secret::SECRET_TYPE, crate::bootstrap_token::SECRET_TYPE].map(typed);
-    ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info", crate::legacy_token::TRACKING].map(named);
+    Secret secrets [] scopes [SERVICE_ACCOUNT_TOKEN_TYPE, BOOTSTRAP_TOKEN_TYPE].map(typed);
+    ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info", LEGACY_TOKEN_CONFIG_MAP].map(named);
     Lease leases [] scopes [within("kube-node-lease"), apiserver_identities()];
     DeviceClass device_classes [];
+}
+
+fn show<K: Tabled>(world: &World, json: &[u8], removed: bool, now: jiff::Timestamp) -> Change {
+    let mut object: K = serde_json::from_slice(json).expect("the caller gives a valid object");
+    object.trim();
+    let (table, object) = (K::table(world), Arc::new(object));
+    table.mark_whole();
+    K::change(if removed {
+        table.remove(&object);
+        Delta { old: Some(object), new: None }
+    } else {
+        Delta { old: table.apply(object.clone(), now), new: Some(object) }
+    })
 }
 
 fn named(name: &str) -> Scope {
@@ -354,7 +373,7 @@ fn node(pod: &Pod) -> Vec<String> {
 
 fn claims(pod: &Pod) -> Vec<String> {
     let namespace = namespace_of(&pod.metadata);
-    let names = crate::volume_protection::claim::names_of_claims(pod);
+    let names = crate::pod::names_of_claims(pod);
     names.into_iter().map(|name| ObjectKey::new(namespace, name).to_string()).collect()
 }
 
@@ -367,7 +386,7 @@ fn unready(node: &Node) -> Vec<String> {
 }
 
 fn counted(pod: &Pod) -> Vec<String> {
-    if !crate::object::has_finalizer(&pod.metadata, crate::job::TRACKING) {
+    if !crate::object::has_finalizer(&pod.metadata, JOB_TRACKING_FINALIZER) {
         return Vec::new();
     }
     let namespace = namespace_of(&pod.metadata);
@@ -405,7 +424,7 @@ fn attached_volume(attachment: &VolumeAttachment) -> Vec<String> {
 }
 
 fn consumers(claim: &ResourceClaim) -> Vec<String> {
-    crate::resourceclaim::consumers(claim).iter().map(|consumer| consumer.uid.clone()).collect()
+    crate::device::consumers(claim).iter().map(|consumer| consumer.uid.clone()).collect()
 }
 
 fn pool(slice: &ResourceSlice) -> Vec<String> {
@@ -417,14 +436,14 @@ fn allocated_pools(claim: &ResourceClaim) -> Vec<String> {
 }
 
 fn pod_group(pod: &Pod) -> Vec<String> {
-    crate::podgroup_protection::group_of(pod).iter().map(ToString::to_string).collect()
+    crate::pod::group_of(pod).iter().map(ToString::to_string).collect()
 }
 
 fn disk(volume: &PersistentVolume) -> Vec<String> {
-    crate::selinux_warning::disk::of_volume(volume).into_iter().collect()
+    crate::disk::of_volume(volume).into_iter().collect()
 }
 
 fn inline_disks(pod: &Pod) -> Vec<String> {
     let volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
-    volumes.filter_map(crate::selinux_warning::disk::of_inline_volume).collect()
+    volumes.filter_map(crate::disk::of_inline_volume).collect()
 }

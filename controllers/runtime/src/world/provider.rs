@@ -6,15 +6,20 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey};
 use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, NodeAddress, Service};
+use serde_json::json;
 
-use crate::action::Action;
-use crate::ask::Outside;
-use crate::world::{Change, World};
+use super::Source::{Node, Service};
+use super::action::Action;
+use super::ask::Outside;
+use super::{Change, World};
+use crate::target::Target;
 
 #[async_trait]
 pub trait Provider: fmt::Debug + Send + Sync {
@@ -37,8 +42,7 @@ pub trait Provider: fmt::Debug + Send + Sync {
 }
 
 /// The machine behind a Node.
-#[derive(Clone, Debug)]
-#[cfg_attr(test, derive(serde::Deserialize))]
+#[derive(Clone, Debug, serde::Deserialize)]
 pub struct Instance {
     pub provider_id: String,
     /// The node keeps its addresses when this is empty.
@@ -47,8 +51,7 @@ pub struct Instance {
     pub labels: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
 pub enum Power {
     /// The machine runs, or the provider cannot tell.
     MaybeOn,
@@ -76,4 +79,37 @@ pub enum Balancer {
         reason: &'static str,
         message: String,
     },
+}
+
+/// Takes the address out of the status.
+pub fn withdraw(service: &Service) -> Action {
+    let patch = json!({ "status": { "loadBalancer": { "ingress": null } } });
+    Action::Patch { target: Target::exactly(service), subresource: "status", patch }
+}
+
+/// The settings of the cloud controllers.
+#[derive(Clone, Debug)]
+pub struct Cloud {
+    pub provider: Arc<dyn Provider>,
+    /// Pod ranges inside it get routes; none do when it is unset (`--cluster-cidr`, `--configure-cloud-routes`).
+    pub routed_cidr: Option<Ipv4Net>,
+    /// How often the provider is asked for a node's addresses (`--node-status-update-frequency`).
+    pub address_period: Duration,
+    /// How often it is asked about a node that is not Ready (`--node-monitor-period`).
+    pub monitor_period: Duration,
+    /// How often it is given the routes while they do not change (`--route-reconciliation-period`).
+    pub route_period: Duration,
+}
+
+impl Cloud {
+    /// With stock's periods, and without routes.
+    pub fn of(provider: impl Provider + 'static) -> Self {
+        Self {
+            provider: Arc::new(provider),
+            routed_cidr: None,
+            address_period: Duration::from_secs(300),
+            monitor_period: Duration::from_secs(5),
+            route_period: Duration::from_secs(10),
+        }
+    }
 }

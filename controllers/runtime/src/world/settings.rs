@@ -1,15 +1,15 @@
 //! What the operator decided and the planners obey. Part of the World, so that a plan stays a function of it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_base::flags::kubernetes::Features;
 use ipnet::IpNet;
 
-use crate::autoscaler::AutoscalerFlags;
-use crate::certificates::Signing;
-use crate::cloud::Cloud;
-use crate::token_secret::TokenKey;
+use super::provider::Cloud;
+use crate::flags::autoscaler::AutoscalerFlags;
+use crate::token_key::TokenKey;
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -78,4 +78,17 @@ impl Default for Settings {
             autoscaler: AutoscalerFlags::default(),
         }
     }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Signing {
+    /// By signer name. Requests for other signers are left alone.
+    pub authorities: BTreeMap<&'static str, Files>,
+    pub longest: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub struct Files {
+    pub cert: String,
+    pub key: String,
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use balsa_client::{ObjectKey, Resource};
+use balsa_machinery::labels::matches;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use parking_lot::RwLock;
@@ -19,7 +20,6 @@ use tokio::time::Instant;
 
 use super::packed::{Decoded, Stored};
 use crate::object::{key_of, namespace_of, revision_of};
-use crate::selector;
 
 /// Index: each label of the object, as [`label_pair`] writes it. [`Table::selected`] uses it where a table has it.
 pub const LABEL: &str = "label";
@@ -145,7 +145,7 @@ impl<K: Resource> Table<K> {
     pub fn selected(&self, namespace: &str, selector: &LabelSelector) -> Vec<Arc<K>> {
         let mut found =
             self.with_rarest_label(namespace, selector).unwrap_or_else(|| self.in_namespace(namespace));
-        found.retain(|object| selector::matches(selector, object.metadata().labels.as_ref()));
+        found.retain(|object| matches(selector, object.metadata().labels.as_ref()));
         found
     }
 
@@ -178,9 +178,8 @@ impl<K: Resource> Table<K> {
         rows.iter().map(|row| self.decoded.read(&row.object)).collect()
     }
 
-    fn note_read(_rows: usize) {
-        #[cfg(test)]
-        super::source::note_read(K::KIND, _rows);
+    fn note_read(rows: usize) {
+        super::reads::note_read(K::KIND, rows);
     }
 
     pub fn len(&self) -> usize {

@@ -1,6 +1,9 @@
 //! The writes to resource claims: allocating and reserving one for a pod, and undoing that.
 
 use balsa_client::{DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource};
+use balsa_controller_runtime::object::{api_time, has_finalizer, is_deleting, revision_of, uid_of};
+use balsa_controller_runtime::pod::node_name;
+use balsa_controller_runtime::world::action::Severity;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::{AllocationResult, ResourceClaim};
@@ -8,12 +11,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use serde_json::json;
 
 use super::{Actor, Failure, Outcome};
-use crate::action::Severity;
-use crate::object::{api_time, has_finalizer, is_deleting, revision_of, uid_of};
-use crate::pod::node_name;
-use crate::scheduler::devices::{Grant, allocation, extended};
-use crate::scheduler::limits::{CLAIM_WRITE_PAUSE, CLAIM_WRITE_TRIES};
-use crate::scheduler::snapshot::PodFacts;
+use crate::devices::{Grant, allocation, extended};
+use crate::facts::PodFacts;
+use crate::limits::{CLAIM_WRITE_PAUSE, CLAIM_WRITE_TRIES};
 
 /// Keeps an allocated claim until the resource claim controller has freed its devices.
 const FINALIZER: &str = "resource.kubernetes.io/delete-protection";

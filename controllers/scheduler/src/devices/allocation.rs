@@ -1,5 +1,6 @@
 //! Makes and reads the allocation in a claim's status.
 
+use balsa_controller_runtime::object::name_of;
 use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::resource::v1::{
     AllocationResult, DeviceAllocationConfiguration, DeviceAllocationResult, DeviceRequestAllocationResult,
@@ -10,7 +11,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use super::candidates::Candidate;
 use super::demand::applies;
 use super::search::Pick;
-use crate::object::name_of;
 
 /// `picks` are those of this claim.
 pub(super) fn new(claim: &ResourceClaim, picks: &[&Pick<'_>], node: &str) -> AllocationResult {

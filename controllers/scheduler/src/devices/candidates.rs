@@ -1,14 +1,15 @@
 //! Finds the devices of one node that could serve a request if the pod asked for nothing else.
 
+use balsa_controller_runtime::device::{selects, tolerates};
 use balsa_machinery::quantity::Quantity;
-use k8s_openapi::api::resource::v1::{DeviceAttribute, DeviceToleration};
+use balsa_machinery::taint::{NO_EXECUTE, NO_SCHEDULE};
+use k8s_openapi::api::resource::v1::DeviceAttribute;
 
 use super::capacity::{Share, shares};
 use super::demand::Alternative;
 use super::pools::{Flaw, Offer, Pool};
 use super::{Budget, Devices, Miss};
-use crate::scheduler::snapshot::NodeInfo;
-use crate::taint::{NO_EXECUTE, NO_SCHEDULE};
+use crate::facts::NodeInfo;
 
 /// The devices that one node reaches.
 pub struct Supply<'a> {
@@ -84,16 +85,9 @@ impl<'a> Supply<'a> {
 
     fn is_tolerated(&self, offer: &Offer, wanted: &Alternative) -> bool {
         let (spec, device) = (&offer.slice.spec, offer.device());
-        let rules = self.devices.taint_rules.values().map(|rule| &rule.spec).filter(|rule| {
-            rule.device_selector.as_ref().is_some_and(|only| {
-                let names = [
-                    (&only.driver, &spec.driver),
-                    (&only.pool, &spec.pool.name),
-                    (&only.device, &device.name),
-                ];
-                names.iter().all(|(only, name)| only.as_ref().is_none_or(|only| only == *name))
-            })
-        });
+        let names = [&spec.driver, &spec.pool.name, &device.name];
+        let rules =
+            self.devices.taint_rules.values().filter(|rule| selects(rule, names)).map(|rule| &rule.spec);
         let ruled = rules.map(|rule| (&*rule.taint.key, rule.taint.value.as_deref(), &*rule.taint.effect));
         let own =
             device.taints.iter().flatten().map(|taint| (&*taint.key, taint.value.as_deref(), &*taint.effect));
@@ -116,12 +110,4 @@ fn attributes<'a>(offer: &'a Offer, wanted: &Alternative) -> Option<Vec<&'a Devi
         .iter()
         .map(|(_, rule)| rule.match_attribute.as_ref().or(rule.distinct_attribute.as_ref()));
     names.map(|name| offer.attribute(name?)).collect()
-}
-
-fn tolerates(toleration: &DeviceToleration, (key, value, effect): (&str, Option<&str>, &str)) -> bool {
-    let covers = |own: Option<&str>, other| own.is_none_or(|own| own.is_empty() || own == other);
-    covers(toleration.key.as_deref(), key)
-        && covers(toleration.effect.as_deref(), effect)
-        && (toleration.operator.as_deref() == Some("Exists")
-            || toleration.value.as_deref().unwrap_or_default() == value.unwrap_or_default())
 }

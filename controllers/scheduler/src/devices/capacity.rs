@@ -6,7 +6,7 @@ use k8s_openapi::api::resource::v1::{
 };
 
 use super::claims::Usage;
-use crate::scheduler::resources::parse;
+use crate::resources::parse;
 
 pub struct Share<'a> {
     pub name: &'a str,

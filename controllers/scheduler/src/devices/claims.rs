@@ -13,9 +13,10 @@ use k8s_openapi::api::core::v1::ContainerExtendedResourceRequest;
 use k8s_openapi::api::resource::v1::{AllocationResult, ResourceClaim};
 
 use super::{allocation, device_id, extended};
-use crate::scheduler::index::Index;
-use crate::scheduler::resources::parse;
-use crate::scheduler::snapshot::{PodFacts, Table, Uid};
+use crate::facts::{PodFacts, Uid};
+use crate::index::Index;
+use crate::resources::parse;
+use crate::table::Table;
 
 pub struct Claims {
     /// As the watch shows them. Claims for extended resources are grouped by the uid of their pod.

@@ -9,8 +9,8 @@ use k8s_openapi::api::resource::v1::{
 
 use super::Devices;
 use super::selectors::Selector;
-use crate::scheduler::config::ensure;
-use crate::scheduler::limits::DEVICES_PER_CLAIM;
+use crate::limits::DEVICES_PER_CLAIM;
+use crate::parse::ensure;
 
 pub struct Demand {
     pub claim: Arc<ResourceClaim>,

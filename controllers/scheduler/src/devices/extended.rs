@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 
+use balsa_controller_runtime::object::{annotate, annotation, controller_of, controller_reference};
 use k8s_openapi::api::core::v1::{Container, ContainerExtendedResourceRequest as Mapping};
 use k8s_openapi::api::resource::v1::{DeviceClaim, DeviceRequest, ExactDeviceRequest, ResourceClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 
-use crate::object::{annotate, annotation, controller_of, controller_reference};
-use crate::scheduler::resources::{is_sidecar, parse};
-use crate::scheduler::snapshot::PodFacts;
+use crate::facts::PodFacts;
+use crate::resources::{is_sidecar, parse};
 
 const ANNOTATION: &str = "resource.kubernetes.io/extended-resource-claim";
 

@@ -22,13 +22,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::created_at;
 use k8s_openapi::api::resource::v1::DeviceClass;
 use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
 
 pub use self::claims::{Grant, Hold, Progress};
 pub use self::pod_claims::{PodClaims, claim_name};
 pub use self::search::{Budget, Miss};
-use crate::object::created_at;
 
 #[derive(Default)]
 pub struct Devices {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_controlled_by, is_deleting};
 use k8s_openapi::api::core::v1::{ContainerExtendedResourceRequest, PodResourceClaim};
 use k8s_openapi::api::resource::v1::ResourceClaim;
 
@@ -12,10 +13,9 @@ use super::demand::Demand;
 use super::extended::{self, Backed};
 use super::search::search;
 use super::{Budget, Devices, Grant, Miss, Progress, allocation};
-use crate::object::{is_controlled_by, is_deleting};
-use crate::scheduler::config::ensure;
-use crate::scheduler::limits::{ALTERNATIVES_PER_REQUEST, CONSUMERS_PER_CLAIM};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::limits::{ALTERNATIVES_PER_REQUEST, CONSUMERS_PER_CLAIM};
+use crate::parse::ensure;
 
 pub struct PodClaims<'a> {
     pod: &'a PodFacts,

@@ -4,16 +4,17 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_machinery::node_affinity::selects;
 use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::core::v1::NodeSelector;
 use k8s_openapi::api::resource::v1::{Device, DeviceAttribute, ResourceSlice};
 
 use super::device_id;
 use super::selectors::Verdicts;
-use crate::scheduler::index::Index;
-use crate::scheduler::node_selector::selects;
-use crate::scheduler::resources::parse;
-use crate::scheduler::snapshot::{NodeInfo, Table};
+use crate::facts::NodeInfo;
+use crate::index::Index;
+use crate::resources::parse;
+use crate::table::Table;
 
 /// Stands in the index for the name of the node where a pool selects nodes in another way.
 const ANY_NODE: &str = "";
@@ -174,7 +175,7 @@ impl Offer {
 
 impl<'a> Reach<'a> {
     pub fn includes(&self, node: &NodeInfo) -> bool {
-        self.node.is_none_or(|name| name == node.name) && selects(self.selector, node)
+        self.node.is_none_or(|name| name == node.name) && selects(self.selector, node.candidate())
     }
 
     fn of_slice(slice: &'a ResourceSlice) -> Self {

@@ -15,8 +15,8 @@ use super::Devices;
 use super::candidates::{Candidate, Supply};
 use super::demand::{Alternative, Demand};
 use super::pools::Flaw;
-use crate::scheduler::limits::{DEVICES_PER_CLAIM, DEVICES_PER_POD, SEARCH_STEPS, SEARCH_STEPS_LEAST};
-use crate::scheduler::snapshot::NodeInfo;
+use crate::facts::NodeInfo;
+use crate::limits::{DEVICES_PER_CLAIM, DEVICES_PER_POD, SEARCH_STEPS, SEARCH_STEPS_LEAST};
 
 /// The bounds of all searches of one decision.
 pub struct Budget {

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::pools::Offer;
 use super::{Budget, Miss};
-use crate::scheduler::limits::{SELECTORS_CACHED, VERDICTS_PER_DEVICE};
+use crate::limits::{SELECTORS_CACHED, VERDICTS_PER_DEVICE};
 
 #[derive(Default)]
 pub struct Selectors(Mutex<HashMap<String, Arc<Program>>>);

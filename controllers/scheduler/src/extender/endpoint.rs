@@ -2,25 +2,23 @@
 
 use std::time::Duration;
 
+use balsa_base::http_client::{SendRequest, handshake};
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST};
 use http::uri::Authority;
 use http::{Request, StatusCode, Uri};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_util::either::Either;
 
 use super::tls::TlsEntry;
-use crate::scheduler::limits::{EXTENDER_ANSWER_BYTES, EXTENDER_IDLE_CONNECTIONS};
+use crate::limits::{EXTENDER_ANSWER_BYTES, EXTENDER_IDLE_CONNECTIONS};
 
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
-type Connection = http1::SendRequest<Full<Bytes>>;
+type Connection = SendRequest<Full<Bytes>>;
 
 pub struct Endpoint {
     authority: Authority,
@@ -86,14 +84,10 @@ impl Endpoint {
         let port = self.authority.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
         let tcp = TcpStream::connect((host_of(&self.authority), port)).await?;
         tcp.set_nodelay(true)?;
-        let stream = match &self.tls {
-            Some((connector, name)) => Either::Left(connector.connect(name.clone(), tcp).await?),
-            None => Either::Right(tcp),
-        };
-        let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
-        // The task ends when the connection is dropped.
-        tokio::spawn(driver);
-        Ok(connection)
+        Ok(match &self.tls {
+            Some((connector, name)) => handshake(connector.connect(name.clone(), tcp).await?).await?,
+            None => handshake(tcp).await?,
+        })
     }
 }
 

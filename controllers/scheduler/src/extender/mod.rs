@@ -15,12 +15,12 @@ use tracing::warn;
 
 use self::endpoint::Endpoint;
 use self::tls::TlsEntry;
-use super::config::{duration, ensure};
-use super::limits::EXTENDER_TIMEOUT;
-use super::plugin::{BEST, Cause, Plugin, Rejection};
-use super::preempt::Candidate;
-use super::resources::is_extended;
-use super::snapshot::{NodeInfo, PodFacts};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::limits::EXTENDER_TIMEOUT;
+use crate::parse::{duration, ensure};
+use crate::plugin::{BEST, Cause, Plugin, Rejection};
+use crate::preempt::Candidate;
+use crate::resources::is_extended;
 
 /// The highest score that an extender should give.
 const EXTENDER_BEST: i64 = 10;

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use balsa_base::certified_key::client_identity;
-use balsa_base::server_cert;
 use balsa_base::unverified::AnyServer;
+use balsa_base::{server_cert, tls_client};
 use k8s_openapi::ByteString;
+use rustls::RootCertStore;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
 use serde::Deserialize;
 use tokio_rustls::TlsConnector;
 
 use super::endpoint::Failure;
-use crate::scheduler::config::{ensure, read};
+use crate::parse::{ensure, read};
 
 #[derive(Clone, Default, Deserialize, PartialEq)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -30,7 +30,6 @@ pub struct TlsEntry {
 
 impl TlsEntry {
     pub fn connector(&self, host: &str) -> Result<(TlsConnector, ServerName<'static>), Failure> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let mut roots = RootCertStore::empty();
         for certificate in CertificateDer::pem_slice_iter(&pem(&self.ca_data, &self.ca_file)?) {
             roots.add(certificate?)?;
@@ -39,20 +38,14 @@ impl TlsEntry {
             roots.is_empty() == self.insecure,
             "give either certificates in caFile or caData, or insecure: true",
         )?;
-        let builder =
-            ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions()?;
-        let builder = if self.insecure {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer::new(&provider)))
+        let verifier: Arc<dyn ServerCertVerifier> = if self.insecure {
+            Arc::new(AnyServer::new(&rustls::crypto::aws_lc_rs::default_provider()))
         } else {
-            builder.dangerous().with_custom_certificate_verifier(server_cert::verifier(roots))
+            server_cert::verifier(roots)
         };
         let (chain, key) = (pem(&self.cert_data, &self.cert_file)?, pem(&self.key_data, &self.key_file)?);
         ensure(chain.is_empty() == key.is_empty(), "give both a client certificate and its key, or neither")?;
-        let config = if chain.is_empty() {
-            builder.with_no_client_auth()
-        } else {
-            builder.with_client_cert_resolver(client_identity(&chain, &key)?)
-        };
+        let config = tls_client::config(verifier, (!chain.is_empty()).then_some((&chain, &key)))?;
         let name = if self.server_name.is_empty() { host } else { &self.server_name };
         Ok((Arc::new(config).into(), name.to_owned().try_into()?))
     }

@@ -1,26 +1,29 @@
 //! The effect of a pod on the placement of others. The scheduler keeps nothing else of a bound pod.
 
+use std::hash::Hash;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_deleting, key_of, namespace_of, uid_of};
+use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition};
+use balsa_machinery::labels::Labels;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 
 use super::disk::Disk;
 use super::pod_facts::spec_of;
-use super::pod_index::Cohort;
 use super::term::Term;
-use crate::object::{key_of, uid_of};
-use crate::pod::{DISRUPTION_TARGET, condition};
-use crate::scheduler::interner::Interner;
-use crate::scheduler::preempt;
-use crate::scheduler::resources::{Resources, compared_requests, is_sidecar, requests};
-use crate::selector::Labels;
+use super::{Footprint, Term};
+use crate::index::Anchors;
+use crate::interner::Interner;
+use crate::resources::{Resources, compared_requests, is_sidecar, requests};
 
 /// Pods are known by uid, since a new pod may take the name of one that is still being bound.
 pub type Uid = Arc<str>;
 
 const ALL_ADDRESSES: &str = "0.0.0.0";
+/// The reason in a victim's DisruptionTarget condition.
+pub const PREEMPTED: &str = "PreemptionByScheduler";
 
 #[derive(Debug)]
 pub struct Footprint {
@@ -78,7 +81,7 @@ impl Footprints {
             generation: pod.metadata.generation,
             priority: spec.priority.unwrap_or(0),
             started: started.map_or(Timestamp::MAX, |time| time.0),
-            is_preempted: disruption == Some(preempt::REASON),
+            is_preempted: disruption == Some(PREEMPTED),
             cohort: self.cohorts.share(Cohort::of(pod)),
             requests: self.resources.share(requests(pod)),
             compared: self.resources.share(compared_requests(pod)),
@@ -135,4 +138,26 @@ fn claims(pod: &ObjectKey, spec: &PodSpec) -> Vec<ClaimUse> {
     uses.sort_by(|a, b| a.key.cmp(&b.key).then(b.is_ephemeral.cmp(&a.is_ephemeral)));
     uses.dedup_by(|a, b| a.key == b.key);
     uses
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Cohort {
+    pub namespace: String,
+    pub labels: Option<Labels>,
+    pub is_deleting: bool,
+}
+
+impl Cohort {
+    pub fn of(pod: &Pod) -> Self {
+        let meta = &pod.metadata;
+        Self {
+            namespace: namespace_of(meta).to_owned(),
+            labels: meta.labels.clone(),
+            is_deleting: is_deleting(meta),
+        }
+    }
+
+    pub fn anchors(&self) -> Anchors<'_> {
+        Some(self.labels.iter().flatten().map(|(key, value)| (key.as_str(), value.as_str())).collect())
+    }
 }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{name_of, uid_of};
+use balsa_machinery::labels::Labels;
 use k8s_openapi::api::core::v1::{Node, Taint};
 use serde_json::Value;
 
-use crate::object::{name_of, uid_of};
-use crate::scheduler::interner::Interner;
-use crate::scheduler::resources::Resources;
-use crate::selector::Labels;
+use crate::interner::Interner;
+use crate::resources::Resources;
 
 #[derive(Debug)]
 pub struct NodeFacts {

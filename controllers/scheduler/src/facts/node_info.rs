@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Node, Taint};
+use balsa_machinery::labels::Labels;
+use balsa_machinery::node_affinity::Candidate;
+use k8s_openapi::api::core::v1::Taint;
 use serde_json::Value;
 
 use super::NodeFacts;
 use super::footprint::{Footprint, HostPort};
-use crate::object::name_of;
-use crate::scheduler::resources::{PODS, Resources};
-use crate::selector::Labels;
+use crate::resources::{PODS, Resources};
 
 /// A small number that indexes vectors. It is given anew after a node and its pods are gone.
 pub type NodeId = usize;
@@ -33,11 +33,8 @@ pub struct NodeInfo {
 }
 
 impl NodeInfo {
-    /// The node with nothing on it, outside of any snapshot.
-    pub fn of(node: Arc<Node>) -> Self {
-        let mut info = Self { name: name_of(&node.metadata).to_owned(), ..Self::default() };
-        info.describe(Arc::new(NodeFacts::new(&node)));
-        info
+    pub fn candidate(&self) -> Candidate<'_> {
+        Candidate { name: &self.name, labels: self.labels() }
     }
 
     pub fn labels(&self) -> Option<&Labels> {
@@ -77,7 +74,7 @@ impl NodeInfo {
         }
     }
 
-    pub(super) fn describe(&mut self, node: Arc<NodeFacts>) {
+    pub fn describe(&mut self, node: Arc<NodeFacts>) {
         self.allocatable = node.allocatable.clone();
         self.pods_max = self.allocatable.get(PODS) as usize;
         self.is_cordoned = node.is_cordoned;

@@ -1,10 +1,12 @@
 //! Terms of pod affinity and anti-affinity, and the pods that they select.
 
+use std::collections::HashMap;
+
+use balsa_machinery::labels::Labels;
 use k8s_openapi::api::core::v1::{Pod, PodAffinityTerm};
 
-use super::{Footprint, Snapshot};
-use crate::scheduler::selector::{Rule, Selector};
-use crate::selector::Labels;
+use super::Footprint;
+use crate::selector::{Rule, Selector};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Term {
@@ -47,12 +49,17 @@ impl Term {
         terms
     }
 
-    pub fn selects(&self, pod: &Footprint, snapshot: &Snapshot) -> bool {
-        self.matches(&pod.key.namespace, pod.labels(), snapshot)
+    pub fn selects(&self, pod: &Footprint, namespaces: &HashMap<String, Labels>) -> bool {
+        self.matches(&pod.key.namespace, pod.labels(), namespaces)
     }
 
-    pub fn matches(&self, namespace: &str, labels: Option<&Labels>, snapshot: &Snapshot) -> bool {
-        let by_labels = |selector: &Selector| selector.matches(snapshot.namespaces.get(namespace));
+    pub fn matches(
+        &self,
+        namespace: &str,
+        labels: Option<&Labels>,
+        namespaces: &HashMap<String, Labels>,
+    ) -> bool {
+        let by_labels = |selector: &Selector| selector.matches(namespaces.get(namespace));
         self.selector.matches(labels)
             && (self.namespaces.iter().any(|name| name == namespace)
                 || self.namespace_selector.as_ref().is_some_and(by_labels))

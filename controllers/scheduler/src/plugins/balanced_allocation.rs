@@ -7,9 +7,10 @@ use serde_json::Value;
 
 use super::Built;
 use super::node_resources_fit::{Weighted, scored};
-use crate::scheduler::config::{decode, ensure};
-use crate::scheduler::plugin::{BEST, Plugin};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::parse::{decode, ensure};
+use crate::plugin::{BEST, Plugin};
+use crate::snapshot::Snapshot;
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]

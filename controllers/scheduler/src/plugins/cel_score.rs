@@ -14,10 +14,11 @@ use serde_json::json;
 use tracing::warn;
 
 use super::{Built, BuiltIn};
-use crate::scheduler::config::{decode, ensure};
-use crate::scheduler::limits::SCORE_COST;
-use crate::scheduler::plugin::{BEST, Plugin};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::limits::SCORE_COST;
+use crate::parse::{decode, ensure};
+use crate::plugin::{BEST, Plugin};
+use crate::snapshot::Snapshot;
 
 const NO_NUMBER: &str =
     "the result must be a number from 0 to 100; write a condition as `condition ? 100 : 0`";

@@ -8,20 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_base::flags::duration;
+use balsa_controller_runtime::object::revision_of;
+use balsa_machinery::node_affinity::selects;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
-use crate::object::revision_of;
-use crate::scheduler::config::{decode, ensure};
-use crate::scheduler::devices::{Budget, Grant, Hold, Miss, PodClaims, Progress, allocation, claim_name};
-use crate::scheduler::limits::WAIT_MAX;
-use crate::scheduler::node_selector::selects;
-use crate::scheduler::plugin::{
-    Cause, Event, Filter, Plugin, Prepared, Rejection, Verdict, Wait, require, scaled,
-};
-use crate::scheduler::snapshot::{Assumption, NodeInfo, PodFacts, Snapshot};
+use crate::devices::{Budget, Grant, Hold, Miss, PodClaims, Progress, allocation, claim_name};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::limits::WAIT_MAX;
+use crate::parse::{decode, ensure};
+use crate::plugin::{Cause, Event, Filter, Plugin, Prepared, Rejection, Verdict, Wait, require, scaled};
+use crate::snapshot::{Assumption, Snapshot};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -120,7 +119,7 @@ impl Filter for State<'_> {
             Miss::Error(error) => Rejection::lasting(self.error.get_or_init(|| error).clone()),
         })?;
         let mut unavailable = self.claims.allocated.iter().enumerate().filter(|(_, grant)| {
-            !selects(grant.allocation.node_selector.as_ref(), node)
+            !selects(grant.allocation.node_selector.as_ref(), node.candidate())
                 || allocation::is_prepared(&grant.claim).is_err()
         });
         let Some((first, _)) = unavailable.clone().next() else { return Ok(()) };

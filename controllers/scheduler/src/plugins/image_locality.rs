@@ -1,7 +1,8 @@
 //! ImageLocality: images that are on the node already need no download.
 
-use crate::scheduler::plugin::{BEST, Plugin};
-use crate::scheduler::snapshot::{NodeCounts, NodeInfo, PodFacts, Snapshot};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::plugin::{BEST, Plugin};
+use crate::snapshot::{NodeCounts, Snapshot};
 
 /// Fewer bytes than the first score nothing; the second, for each image, scores the most.
 const LEAST_BYTES: i64 = 23 << 20;

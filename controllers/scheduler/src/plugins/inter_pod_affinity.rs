@@ -6,11 +6,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
-use crate::scheduler::config::{decode, ensure};
-use crate::scheduler::plugin::{Cause, Event, Filter, Plugin, Prepared, Verdict, conflict, require, scaled};
-use crate::scheduler::snapshot::{
-    DomainCounts, Footprint, NodeCounts, NodeInfo, PodFacts, Relation, Snapshot, Term,
-};
+use crate::facts::{Footprint, NodeInfo, PodFacts, Relation, Term};
+use crate::parse::{decode, ensure};
+use crate::plugin::{Cause, Event, Filter, Plugin, Prepared, Verdict, conflict, require, scaled};
+use crate::snapshot::{DomainCounts, NodeCounts, Snapshot};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -49,7 +48,7 @@ impl Plugin for InterPodAffinity {
             let counts = wanted.of(term, snapshot);
             for (cohort, pods) in snapshot.pods.select(term.namespace(), &term.selector) {
                 if terms(pod, Relation::Affinity)
-                    .all(|term| term.matches(&cohort.namespace, cohort.labels.as_ref(), snapshot))
+                    .all(|term| term.matches(&cohort.namespace, cohort.labels.as_ref(), &snapshot.namespaces))
                 {
                     counts.add_all(pods, 1);
                 }
@@ -104,10 +103,13 @@ impl Plugin for InterPodAffinity {
 
     fn may_help(&self, pod: &PodFacts, event: Event<'_>, snapshot: &Snapshot) -> bool {
         match event {
-            Event::PodCame(other) => terms(pod, Relation::Affinity).any(|term| term.selects(other, snapshot)),
+            Event::PodCame(other) => {
+                terms(pod, Relation::Affinity).any(|term| term.selects(other, &snapshot.namespaces))
+            }
             Event::PodLeft(other, _) => {
-                pod.terms.iter().any(|term| term.selects(other, snapshot))
-                    || terms(other, Relation::AntiAffinity).any(|term| term.selects(pod, snapshot))
+                pod.terms.iter().any(|term| term.selects(other, &snapshot.namespaces))
+                    || terms(other, Relation::AntiAffinity)
+                        .any(|term| term.selects(pod, &snapshot.namespaces))
             }
             Event::Node(_)
             | Event::Namespace
@@ -138,10 +140,14 @@ impl Filter for State<'_> {
                 self.wanted_total += change;
             }
         }
-        for term in terms(pod, Relation::AntiAffinity).filter(|term| term.selects(other, snapshot)) {
+        for term in
+            terms(pod, Relation::AntiAffinity).filter(|term| term.selects(other, &snapshot.namespaces))
+        {
             self.avoided.of(term, snapshot).add(node.id, change);
         }
-        for term in terms(other, Relation::AntiAffinity).filter(|term| term.selects(pod, snapshot)) {
+        for term in
+            terms(other, Relation::AntiAffinity).filter(|term| term.selects(pod, &snapshot.namespaces))
+        {
             self.avoiding.of(term, snapshot).add(node.id, change);
         }
     }
@@ -163,7 +169,7 @@ impl Tally {
     fn add_selected(&mut self, term: &Term, weight: i64, snapshot: &Snapshot) {
         let counts = self.of(term, snapshot);
         for (cohort, pods) in snapshot.pods.select(term.namespace(), &term.selector) {
-            if term.matches(&cohort.namespace, cohort.labels.as_ref(), snapshot) {
+            if term.matches(&cohort.namespace, cohort.labels.as_ref(), &snapshot.namespaces) {
                 counts.add_all(pods, weight);
             }
         }
@@ -183,9 +189,9 @@ fn terms_about<'a>(
     pod: &PodFacts,
     snapshot: &'a Snapshot,
 ) -> impl Iterator<Item = (&'a Term, &'a NodeCounts)> {
-    snapshot.pods.terms_about(pod).filter(|(term, _)| term.selects(pod, snapshot))
+    snapshot.pods.terms_about(pod).filter(|(term, _)| term.selects(pod, &snapshot.namespaces))
 }
 
 fn wants(pod: &PodFacts, other: &Footprint, snapshot: &Snapshot) -> bool {
-    terms(pod, Relation::Affinity).all(|term| term.selects(other, snapshot))
+    terms(pod, Relation::Affinity).all(|term| term.selects(other, &snapshot.namespaces))
 }

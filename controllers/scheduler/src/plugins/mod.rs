@@ -5,13 +5,13 @@ mod cel_score;
 mod dynamic_resources;
 mod image_locality;
 mod inter_pod_affinity;
-pub mod node_affinity;
+mod node_affinity;
 mod node_ports;
 mod node_resources_fit;
 mod node_unschedulable;
 mod node_volume_limits;
 mod pod_topology_spread;
-pub mod taint_toleration;
+mod taint_toleration;
 mod volume_binding;
 mod volume_matching;
 mod volume_restrictions;
@@ -21,8 +21,8 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::config::ensure;
-use super::plugin::Plugin;
+use crate::parse::ensure;
+use crate::plugin::Plugin;
 
 pub struct Definition {
     pub name: &'static str,

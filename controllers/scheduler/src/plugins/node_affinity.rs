@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use balsa_machinery::node_affinity::{self, matches, selects};
 use k8s_openapi::api::core::v1::{NodeAffinity as Affinity, NodeSelector, PreferredSchedulingTerm};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
-use crate::scheduler::config::{decode, ensure, strict};
-use crate::scheduler::node_selector::{self, matches, selects};
-use crate::scheduler::plugin::{Event, Filter, Plugin, Prepared, Verdict, require, scaled};
-use crate::scheduler::snapshot::{NodeInfo, NodeSet, PodFacts, Snapshot};
-use crate::selector::includes;
+use crate::facts::{NodeInfo, PodFacts};
+use crate::node_selector;
+use crate::parse::{decode, ensure, strict};
+use crate::plugin::{Event, Filter, Plugin, Prepared, Verdict, require, scaled};
+use crate::snapshot::{NodeSet, Snapshot};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -44,7 +45,9 @@ pub fn build(args: Value) -> Built {
 impl Plugin for NodeAffinity {
     fn prepare<'a>(&'a self, pod: &'a PodFacts, snapshot: &'a Snapshot) -> Prepared<'a> {
         let enforced = required(self.added_affinity.as_ref()).map(|selector| {
-            snapshot.nodes_where(&format!("enforced {selector:?}"), |node| selects(Some(selector), node))
+            snapshot.nodes_where(&format!("enforced {selector:?}"), |node| {
+                selects(Some(selector), node.candidate())
+            })
         });
         let named = required(affinity_of(pod)).and_then(node_selector::names);
         ensure(named.as_ref().is_none_or(|names| !names.is_empty()), "pod affinity terms conflict")?;
@@ -60,8 +63,8 @@ impl Plugin for NodeAffinity {
         for PreferredSchedulingTerm { preference, weight } in
             preferred(affinity_of(pod)).chain(preferred(self.added_affinity.as_ref()))
         {
-            let liked =
-                snapshot.nodes_where(&format!("term {preference:?}"), |node| matches(preference, node));
+            let liked = snapshot
+                .nodes_where(&format!("term {preference:?}"), |node| matches(preference, node.candidate()));
             sums.resize(nodes.len(), 0);
             for (sum, _) in sums.iter_mut().zip(nodes).filter(|(_, node)| liked.contains(node.id)) {
                 *sum += i64::from(*weight);
@@ -90,7 +93,7 @@ impl Filter for State<'_> {
 }
 
 pub fn admits(pod: &PodFacts, node: &NodeInfo) -> bool {
-    includes(pod.spec().node_selector.as_ref(), node.labels()) && selects(required(affinity_of(pod)), node)
+    node_affinity::admits(pod.spec(), node.candidate())
 }
 
 /// The nodes that [`admits`] passes, or `None` if the pod demands nothing.

@@ -1,7 +1,8 @@
 //! NodePorts: a host port serves one pod.
 
-use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};
-use crate::scheduler::snapshot::{PodFacts, Snapshot};
+use crate::facts::PodFacts;
+use crate::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};
+use crate::snapshot::Snapshot;
 
 #[derive(Default)]
 pub struct NodePorts;

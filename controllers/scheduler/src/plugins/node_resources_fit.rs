@@ -7,10 +7,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
-use crate::scheduler::config::{decode, ensure};
-use crate::scheduler::plugin::{BEST, Cause, Event, Plugin, Prepared, Rejection, Verdict, filter};
-use crate::scheduler::resources::{CPU, MEMORY, Resources, is_extended};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::parse::{decode, ensure};
+use crate::plugin::{BEST, Cause, Event, Plugin, Prepared, Rejection, Verdict, filter};
+use crate::resources::{CPU, MEMORY, Resources, is_extended};
+use crate::snapshot::Snapshot;
 
 /// The highest score in a shape.
 const SHAPE_BEST: i64 = 10;

@@ -1,10 +1,11 @@
 //! NodeUnschedulable: no new pods on a cordoned node, unless they tolerate its taint.
 
+use balsa_machinery::taint::{NO_SCHEDULE, UNSCHEDULABLE, is_tolerated};
 use k8s_openapi::api::core::v1::Taint;
 
-use crate::scheduler::plugin::{Event, Plugin, Prepared, filter, require};
-use crate::scheduler::snapshot::{PodFacts, Snapshot};
-use crate::taint::{NO_SCHEDULE, UNSCHEDULABLE, is_tolerated};
+use crate::facts::PodFacts;
+use crate::plugin::{Event, Plugin, Prepared, filter, require};
+use crate::snapshot::Snapshot;
 
 #[derive(Default)]
 pub struct NodeUnschedulable;

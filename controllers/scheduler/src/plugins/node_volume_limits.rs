@@ -5,9 +5,10 @@ use std::collections::HashSet;
 use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::PersistentVolume;
 
-use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};
-use crate::scheduler::snapshot::storage::Storage;
-use crate::scheduler::snapshot::{Footprint, NodeInfo, PodFacts, Snapshot};
+use crate::facts::{Footprint, NodeInfo, PodFacts};
+use crate::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};
+use crate::snapshot::Snapshot;
+use crate::snapshot::storage::Storage;
 
 #[derive(Default)]
 pub struct NodeVolumeLimits;

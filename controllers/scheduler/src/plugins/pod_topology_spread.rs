@@ -10,10 +10,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Built, node_affinity, taint_toleration};
-use crate::scheduler::config::{decode, ensure, strict};
-use crate::scheduler::plugin::{BEST, Cause, Event, Filter, Plugin, Prepared, Verdict, conflict, require};
-use crate::scheduler::selector::{Rule, Selector};
-use crate::scheduler::snapshot::{DomainCounts, Footprint, NodeId, NodeInfo, NodeSet, PodFacts, Snapshot};
+use crate::facts::{Footprint, NodeId, NodeInfo, PodFacts};
+use crate::parse::{decode, ensure, strict};
+use crate::plugin::{BEST, Cause, Event, Filter, Plugin, Prepared, Verdict, conflict, require};
+use crate::selector::{Rule, Selector};
+use crate::snapshot::{DomainCounts, NodeSet, Snapshot};
 
 const HARD: &str = "DoNotSchedule";
 const SOFT: &str = "ScheduleAnyway";

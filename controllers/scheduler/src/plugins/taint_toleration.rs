@@ -1,10 +1,11 @@
 //! TaintToleration: NoSchedule and NoExecute taints must be tolerated; PreferNoSchedule taints lower the score.
 
+use balsa_machinery::taint::{PREFER_NO_SCHEDULE, is_tolerated};
 use k8s_openapi::api::core::v1::Taint;
 
-use crate::scheduler::plugin::{BEST, Event, Plugin, Prepared, filter, require, scaled};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts, Snapshot};
-use crate::taint::{PREFER_NO_SCHEDULE, is_tolerated};
+use crate::facts::{NodeInfo, PodFacts};
+use crate::plugin::{BEST, Event, Plugin, Prepared, filter, require, scaled};
+use crate::snapshot::Snapshot;
 
 #[derive(Default)]
 pub struct TaintToleration;

@@ -6,21 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_controller_runtime::object::{annotation, controller_of, is_deleting, name_of, reference_to};
+use balsa_machinery::node_affinity::selects;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
 use super::volume_matching::{Choice, Unbound, affinity_of};
-use crate::object::{annotation, controller_of, is_deleting, name_of, reference_to};
-use crate::scheduler::config::{decode, ensure};
-use crate::scheduler::limits::WAIT_MAX;
-use crate::scheduler::node_selector::selects;
-use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, Rejection, Wait, filter, require};
-use crate::scheduler::snapshot::storage::{
-    BOUND_BY_CONTROLLER, SELECTED_NODE, Storage, claim_of, volume_name,
-};
-use crate::scheduler::snapshot::{Assumption, ClaimUse, NodeInfo, PodFacts, Snapshot};
+use crate::facts::{ClaimUse, NodeInfo, PodFacts};
+use crate::limits::WAIT_MAX;
+use crate::parse::{decode, ensure};
+use crate::plugin::{Cause, Event, Plugin, Prepared, Rejection, Wait, filter, require};
+use crate::snapshot::storage::{BOUND_BY_CONTROLLER, SELECTED_NODE, Storage, claim_of, volume_name};
+use crate::snapshot::{Assumption, Snapshot};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -116,7 +115,10 @@ impl<'a> Claims<'a> {
                 "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)",
             )?;
             let affinity = volume.and_then(|volume| affinity_of(volume));
-            require(selects(affinity, node), "node(s) didn't match PersistentVolume's node affinity")?;
+            require(
+                selects(affinity, node.candidate()),
+                "node(s) didn't match PersistentVolume's node affinity",
+            )?;
         }
         let mut choices = Vec::new();
         for unbound in &self.unbound {
@@ -163,7 +165,7 @@ fn is_ready(claim: &PersistentVolumeClaim, node: &NodeInfo, storage: &Storage) -
         // The watch of volumes may be behind that of claims.
         let Some(volume) = storage.volume_of(claim) else { return Ok(false) };
         ensure(
-            selects(affinity_of(volume), node),
+            selects(affinity_of(volume), node.candidate()),
             format!("pv {name:?} node affinity doesn't match node {:?}", node.name),
         )?;
         return Ok(is_bound(claim));

@@ -4,19 +4,21 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{annotation, is_deleting, name_of};
+use balsa_machinery::labels;
+use balsa_machinery::node_affinity::selects;
 use k8s_openapi::api::core::v1::{
     NodeSelector, PersistentVolume, PersistentVolumeClaim, TopologySelectorTerm,
 };
 use k8s_openapi::api::storage::v1::StorageClass;
 
-use crate::object::{annotation, is_deleting, name_of};
-use crate::scheduler::index::LabelIndex;
-use crate::scheduler::node_selector::{anchors, selects};
-use crate::scheduler::plugin::{Rejection, require};
-use crate::scheduler::resources::parse;
-use crate::scheduler::selector::Selector;
-use crate::scheduler::snapshot::NodeInfo;
-use crate::scheduler::snapshot::storage::{SELECTED_NODE, Storage};
+use crate::facts::NodeInfo;
+use crate::index::LabelIndex;
+use crate::node_selector::anchors;
+use crate::plugin::{Rejection, require};
+use crate::resources::parse;
+use crate::selector::Selector;
+use crate::snapshot::storage::{SELECTED_NODE, Storage};
 
 const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bind";
 
@@ -63,7 +65,7 @@ impl<'a> Unbound<'a> {
             return require(selected == node.name, NO_VOLUME).map(|()| None);
         }
         let is_usable = |volume: &Arc<PersistentVolume>| {
-            selects(affinity_of(volume), node)
+            selects(affinity_of(volume), node.candidate())
                 && !taken.iter().flatten().any(|other| Arc::ptr_eq(other, volume))
         };
         let runs = self.positions.candidates(node.labels());
@@ -112,7 +114,7 @@ fn is_on_offer(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool
         && wants
             .selector
             .as_ref()
-            .is_none_or(|selector| crate::selector::matches(selector, volume.metadata.labels.as_ref()))
+            .is_none_or(|selector| labels::matches(selector, volume.metadata.labels.as_ref()))
 }
 
 fn provisions_at(class: &StorageClass, node: &NodeInfo) -> bool {

@@ -2,8 +2,9 @@
 
 use balsa_client::ObjectKey;
 
-use crate::scheduler::plugin::{Cause, Event, Filter, Plugin, Prepared, Verdict, conflict};
-use crate::scheduler::snapshot::{Disk, Footprint, NodeInfo, PodFacts, Snapshot};
+use crate::facts::{Disk, Footprint, NodeInfo, PodFacts};
+use crate::plugin::{Cause, Event, Filter, Plugin, Prepared, Verdict, conflict};
+use crate::snapshot::Snapshot;
 
 const IN_USE: &str = "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod";
 

@@ -1,8 +1,10 @@
 //! VolumeZone: a volume that has zone or region labels is used only by nodes there.
 
-use crate::object::label;
-use crate::scheduler::plugin::{Cause, Event, Plugin, Prepared, filter, require};
-use crate::scheduler::snapshot::{PodFacts, Snapshot};
+use balsa_controller_runtime::object::label;
+
+use crate::facts::PodFacts;
+use crate::plugin::{Cause, Event, Plugin, Prepared, filter, require};
+use crate::snapshot::Snapshot;
 
 const ZONE: &str = "topology.kubernetes.io/zone";
 const REGION: &str = "topology.kubernetes.io/region";

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
-use super::{PodFacts, Snapshot};
-use crate::scheduler::devices::{Grant, Progress};
+use super::Snapshot;
+use crate::devices::{Grant, Progress};
+use crate::facts::PodFacts;
 
 #[derive(Clone)]
 pub enum Assumption {

@@ -4,17 +4,10 @@
 //! assumption. Each question of a plugin has an index here, so that no decision walks all pods.
 
 mod assumption;
-mod disk;
-mod footprint;
 mod node_counts;
-mod node_facts;
-mod node_info;
 mod nominations;
-mod pod_facts;
 mod pod_index;
 pub mod storage;
-mod table;
-mod term;
 mod topology;
 mod workloads;
 
@@ -22,21 +15,14 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_machinery::labels::Labels;
 
+use crate::devices::Devices;
+use crate::facts::{Footprint, NodeFacts, NodeId, NodeInfo, Uid};
+use crate::index::Index;
 pub use assumption::{Assumption, Placement};
-pub use disk::Disk;
-pub use footprint::{ClaimUse, Footprint, Footprints, Uid};
 pub use node_counts::NodeCounts;
-pub use node_facts::NodeFacts;
-pub use node_info::{NodeId, NodeInfo};
-pub use pod_facts::PodFacts;
-pub use table::Table;
-pub use term::{Relation, Term};
 pub use topology::{DomainCounts, NodeSet};
-
-use super::devices::Devices;
-use super::index::Index;
-use crate::selector::Labels;
 
 #[derive(Default)]
 pub struct Snapshot {

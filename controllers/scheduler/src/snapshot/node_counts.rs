@@ -1,6 +1,6 @@
 //! A number for each of some nodes. Decisions read all entries far more often than one changes, so it is a sorted vector.
 
-use super::NodeId;
+use crate::facts::NodeId;
 
 /// Holds no zeros.
 #[derive(Default)]

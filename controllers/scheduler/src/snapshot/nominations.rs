@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::{Footprint, Uid};
-use crate::scheduler::index::Index;
+use crate::facts::{Footprint, Uid};
+use crate::index::Index;
 
 #[derive(Default)]
 pub struct Nominations {

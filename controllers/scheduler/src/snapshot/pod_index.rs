@@ -7,13 +7,10 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Pod;
-
-use super::{Footprint, NodeCounts, NodeId, Term};
-use crate::object::{is_deleting, namespace_of};
-use crate::scheduler::index::{Anchors, Index, LabelIndex};
-use crate::scheduler::selector::Selector;
-use crate::selector::Labels;
+use super::NodeCounts;
+use crate::facts::{Cohort, Footprint, NodeId, Term};
+use crate::index::{Index, LabelIndex};
+use crate::selector::Selector;
 
 #[derive(Default)]
 pub struct PodIndex {
@@ -22,13 +19,6 @@ pub struct PodIndex {
     cohorts_by_namespace: Index<String, Arc<Cohort>>,
     terms: HashMap<Arc<Term>, NodeCounts>,
     terms_by_anchor: LabelIndex<Arc<Term>>,
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Cohort {
-    pub namespace: String,
-    pub labels: Option<Labels>,
-    pub is_deleting: bool,
 }
 
 impl PodIndex {
@@ -79,21 +69,6 @@ impl PodIndex {
                 self.terms_by_anchor.remove(term.selector.anchors(), &term);
             }
         }
-    }
-}
-
-impl Cohort {
-    pub fn of(pod: &Pod) -> Self {
-        let meta = &pod.metadata;
-        Self {
-            namespace: namespace_of(meta).to_owned(),
-            labels: meta.labels.clone(),
-            is_deleting: is_deleting(meta),
-        }
-    }
-
-    fn anchors(&self) -> Anchors<'_> {
-        Some(self.labels.iter().flatten().map(|(key, value)| (key.as_str(), value.as_str())).collect())
     }
 }
 

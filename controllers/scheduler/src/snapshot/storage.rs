@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::annotation;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass, VolumeAttachment};
 
-use super::Table;
-use crate::object::annotation;
+use crate::table::Table;
 
 /// Tells the provisioner for which node it should make a claim's volume.
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";

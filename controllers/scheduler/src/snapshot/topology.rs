@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{NodeCounts, NodeId, NodeInfo, Snapshot};
-use crate::scheduler::limits::NODE_VIEWS_CACHED;
+use super::{NodeCounts, Snapshot};
+use crate::facts::{NodeId, NodeInfo};
+use crate::limits::NODE_VIEWS_CACHED;
 
 #[derive(Default)]
 pub struct Views {

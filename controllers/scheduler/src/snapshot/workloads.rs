@@ -4,13 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::controller_of;
+use balsa_machinery::labels::is_empty;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};
 
-use super::{Footprint, PodFacts};
-use crate::object::controller_of;
-use crate::scheduler::index::LabelIndex;
-use crate::scheduler::selector::Selector;
-use crate::selector::is_empty;
+use crate::facts::{Footprint, PodFacts};
+use crate::index::LabelIndex;
+use crate::selector::Selector;
 
 #[derive(Default)]
 pub struct Workloads {

@@ -11,11 +11,12 @@ use balsa_client::ObjectKey;
 use tokio::time::Instant;
 
 use super::State;
-use crate::scheduler::act::{Outcome, Step, Write};
-use crate::scheduler::metrics::{self, Status};
-use crate::scheduler::plugins::VOLUME_BINDING;
-use crate::scheduler::profile::Enabled;
-use crate::scheduler::snapshot::{Assumption, Placement, PodFacts, Uid};
+use crate::act::{Outcome, Step, Write};
+use crate::facts::{PodFacts, Uid};
+use crate::metrics::{self, Status};
+use crate::plugins::VOLUME_BINDING;
+use crate::profile::Enabled;
+use crate::snapshot::{Assumption, Placement};
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Stage {

@@ -10,11 +10,11 @@ use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
 use tokio::time::Instant;
 
 use super::State;
-use crate::scheduler::act::{Step, Write};
-use crate::scheduler::config::ensure;
-use crate::scheduler::decide::Unfit;
-use crate::scheduler::gang::{self, Plan, Seat, Trial};
-use crate::scheduler::snapshot::PodFacts;
+use crate::act::{Step, Write};
+use crate::decide::Unfit;
+use crate::facts::PodFacts;
+use crate::gang::{self, Plan, Seat, Trial};
+use crate::parse::ensure;
 
 pub struct Group {
     object: Arc<PodGroup>,

@@ -15,12 +15,12 @@ use balsa_client::ObjectKey;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 
 use super::State;
-use crate::scheduler::act::{Failure, Outcome, Step, Write};
-use crate::scheduler::devices::{Grant, Hold, Progress, allocation};
-use crate::scheduler::limits::WRITE_TIMEOUT;
-use crate::scheduler::plugin::Event;
-use crate::scheduler::plugins::DYNAMIC_RESOURCES;
-use crate::scheduler::snapshot::PodFacts;
+use crate::act::{Failure, Outcome, Step, Write};
+use crate::devices::{Grant, Hold, Progress, allocation};
+use crate::facts::PodFacts;
+use crate::limits::WRITE_TIMEOUT;
+use crate::plugin::Event;
+use crate::plugins::DYNAMIC_RESOURCES;
 
 impl State {
     pub(super) fn take_resource_claim(&mut self, last: &ResourceClaim, new: Option<Arc<ResourceClaim>>) {

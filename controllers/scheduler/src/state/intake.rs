@@ -5,20 +5,21 @@ use std::sync::Arc;
 
 use balsa_base::flags::kubernetes::Feature;
 use balsa_client::{ObjectKey, Resource};
+use balsa_controller_runtime::object::name_of;
 use k8s_openapi::api::apps::v1::{ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{
     Namespace, PersistentVolume, PersistentVolumeClaim, ReplicationController, Service,
 };
 
 use super::{Stage, State};
-use crate::object::name_of;
-use crate::scheduler::config::Policy;
-use crate::scheduler::digest::{self, Digest, SeenPod, Workload, workloads};
-use crate::scheduler::metrics::Status;
-use crate::scheduler::plugin::Event;
-use crate::scheduler::selector::Selector;
-use crate::scheduler::snapshot::storage::{Storage, claim_of};
-use crate::scheduler::snapshot::{Footprint, NodeFacts, PodFacts, Table, Uid};
+use crate::config::Policy;
+use crate::digest::{self, Digest, SeenPod, Workload, workloads};
+use crate::facts::{Footprint, NodeFacts, PodFacts, Uid};
+use crate::metrics::Status;
+use crate::plugin::Event;
+use crate::selector::Selector;
+use crate::snapshot::storage::{Storage, claim_of};
+use crate::table::Table;
 
 /// Takes an object in. The second argument names it; the third is its present state, or `None` if it was deleted.
 pub type Intake<K> = fn(&mut State, &K, Option<Arc<K>>);

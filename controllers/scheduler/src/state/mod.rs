@@ -19,14 +19,15 @@ use tracing::{Instrument, debug, error_span, warn};
 
 use self::assumed::Stage;
 pub use self::intake::{Intake, Kinds, watched_kinds};
-use super::act::{Failure, Outcome, Report, Step, Write};
-use super::config::Policy;
-use super::decide::{Decision, Rotation, Unfit, decide};
-use super::index::Index;
-use super::metrics::{self, Pending, Status};
-use super::plugin::Event;
-use super::queue::Queue;
-use super::snapshot::{Footprint, PodFacts, Snapshot, Uid};
+use crate::act::{Failure, Outcome, Report, Step, Write};
+use crate::config::Policy;
+use crate::decide::{Decision, Rotation, Unfit, decide};
+use crate::facts::{Footprint, PodFacts, Uid};
+use crate::index::Index;
+use crate::metrics::{self, Pending, Status};
+use crate::plugin::Event;
+use crate::queue::Queue;
+use crate::snapshot::Snapshot;
 
 pub struct State {
     /// The writes that are due. The caller reports the end of each to [`State::finish`].
@@ -125,7 +126,7 @@ impl State {
             }
             (step @ (Step::Release(_) | Step::Group { .. }), Err(failure)) => {
                 warn!(pod = %pod.key, error = failure.message, "a write to the pod's claim or group failed; again after a pause");
-                self.write_after(self.policy.timing.backoff_first, Write { pod, step });
+                self.write_after(self.policy.timing.backoff.first, Write { pod, step });
             }
             (Step::Report(report), Err(Failure { message: error, .. })) => {
                 if report.victims.is_empty() {

@@ -16,12 +16,11 @@
 
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::world::{Change, World};
 
-use crate::driver::Controller;
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller =
     Controller { name: "garbage-collector-controller", workers: 20, keys, plan };

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::questions::OwnerExists;
+use balsa_controller_runtime::target::{Deletion, OwnerId};
+use balsa_controller_runtime::world::action::{Action, Note, Severity};
+use balsa_controller_runtime::world::graph::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Vertex};
+use balsa_controller_runtime::world::{OwnerFinding, World};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Value, json};
-
-use crate::action::{Action, Deletion, Note, OwnerId, Severity};
-use crate::ask::OwnerExists;
-use crate::world::graph::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Vertex};
-use crate::world::{OwnerFinding, World};
 
 /// How long an owner that only a live look-up has shown counts as present: its kind may not be watched.
 const PRESENCE_BELIEVED: SignedDuration = SignedDuration::from_secs(30);

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::object::api_time;
+use balsa_controller_runtime::world::NamespaceContent;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition, NamespaceStatus};
-
-use crate::object::api_time;
-use crate::world::NamespaceContent;
 
 /// The status after a count, if it differs.
 pub fn status(namespace: &Namespace, content: &NamespaceContent, now: Timestamp) -> Option<NamespaceStatus> {

@@ -7,15 +7,15 @@ use std::fmt;
 
 use async_trait::async_trait;
 use balsa_client::{DeleteOptions, Error, PartialObject, ResourceType};
+use balsa_controller_runtime::object::is_deleting;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::{NamespaceContent, World};
 use futures::stream::{self, StreamExt};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 
-use crate::action::Action;
-use crate::ask::{Answer, Outside, Question};
 use crate::limits::NAMESPACE_DELETES_IN_FLIGHT;
-use crate::object::is_deleting;
-use crate::world::{NamespaceContent, World};
 
 pub struct EmptyNamespace {
     pub name: String,

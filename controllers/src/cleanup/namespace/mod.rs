@@ -10,13 +10,12 @@ mod conditions;
 mod empty;
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{is_deleting, key_of, uid_of};
+use balsa_controller_runtime::world::{Change, World};
 
-use crate::driver::Controller;
-use crate::object::{is_deleting, key_of, uid_of};
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "namespace-controller", workers: 10, keys, plan };
 

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_deleting, name_of, time_until, uid_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 
 use super::conditions;
 use super::empty::EmptyNamespace;
-use crate::action::Action;
-use crate::object::{is_deleting, name_of, time_until, uid_of};
-use crate::world::World;
 
 /// The finalizer in `spec` that this controller stands for.
 const FINALIZER: &str = "kubernetes";

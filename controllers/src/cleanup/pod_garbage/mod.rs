@@ -6,15 +6,14 @@
 mod node_exists;
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::node::is_out_of_service;
+use balsa_controller_runtime::object::{is_deleting, key_of, name_of};
+use balsa_controller_runtime::pod::{is_terminated, node_name};
+use balsa_controller_runtime::world::{Change, World};
 
-use crate::driver::Controller;
-use crate::node::is_out_of_service;
-use crate::object::{is_deleting, key_of, name_of};
-use crate::pod::{is_terminated, node_name};
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller =
     Controller { name: "pod-garbage-collector-controller", workers: 1, keys, plan };

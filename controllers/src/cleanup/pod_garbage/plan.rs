@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::node::{is_out_of_service, is_ready};
+use balsa_controller_runtime::object::{created_at, is_deleting, name_of, plus_seconds, time_until};
+use balsa_controller_runtime::pod::{disrupted, is_terminated};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::{Deletion, Target};
+use balsa_controller_runtime::world::action::{Action, patch_conditions};
+use balsa_controller_runtime::world::{ENDED, NODE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Pod};
 
 use super::node_exists::NodeExists;
-use crate::action::{Action, Deletion, Target};
-use crate::ask::IfGone;
-use crate::node::{is_out_of_service, is_ready};
-use crate::object::{created_at, is_deleting, name_of, plus_seconds, time_until};
-use crate::pod::{disrupted, is_terminated, patch_conditions};
-use crate::world::{ENDED, NODE, World};
 
 /// A node that is missed may only be late, or come back: its pods wait this long (stock: quarantineTime).
 const NODE_MISSED_SECONDS: i64 = 40;

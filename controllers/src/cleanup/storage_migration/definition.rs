@@ -3,16 +3,16 @@
 //! Old versions leave `storedVersions` only if the migration succeeded and the definition did not change while it ran.
 
 use balsa_client::{Error, ObjectKey};
+use balsa_controller_runtime::object::name_of;
+use balsa_controller_runtime::target::{Target, address};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::Outside;
 use jiff::Timestamp;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde_json::{Value, json};
 
 use super::{Migration, SUCCEEDED, is};
-use crate::action::{Action, Target};
-use crate::ask::Outside;
 use crate::condition;
-use crate::object::name_of;
-use crate::remote::address;
 
 const MIGRATING: &str = "StorageMigrating";
 

@@ -11,14 +11,14 @@ mod rewrite;
 mod step;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{created_at, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::storagemigration::v1beta1::StorageVersionMigration as Migration;
 
-use crate::action::Action;
 use crate::condition;
-use crate::driver::Controller;
-use crate::object::{created_at, time_until};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "storage-version-migrator-controller", workers: 2, keys, plan };

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use balsa_client::{Error, ObjectKey, PartialObject, ResourceType};
+use balsa_controller_runtime::object::{key_of, revision_of, uid_of};
+use balsa_controller_runtime::world::ask::Outside;
+use balsa_controller_runtime::world::{Progress, World};
 use futures::future::join_all;
 use serde_json::json;
 
 use super::Migration;
-use crate::ask::Outside;
 use crate::limits::{MIGRATION_REFUSAL_CHARACTERS, MIGRATION_WRITES_IN_FLIGHT};
-use crate::object::{key_of, revision_of, uid_of};
-use crate::world::{Progress, World};
 
 pub enum Outcome {
     Done,

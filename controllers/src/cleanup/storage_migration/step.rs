@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ResourceType};
+use balsa_controller_runtime::object::{created_at, name_of, plus_seconds, revision_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use jiff::Timestamp;
 
 use super::definition::Definition;
 use super::rewrite::{Outcome, rewrite};
 use super::{FAILED, Migration, NextAttempt, RUNNING, SUCCEEDED, has_result, is, qualified, resource_name};
-use crate::action::Action;
-use crate::ask::{Answer, Outside, Question};
 use crate::condition;
 use crate::limits::{MIGRATION_DISCOVERY_RETRY, MIGRATION_DISCOVERY_SECONDS};
-use crate::object::{created_at, name_of, plus_seconds, revision_of};
-use crate::world::World;
 
 pub struct NextStep(pub Arc<Migration>);
 

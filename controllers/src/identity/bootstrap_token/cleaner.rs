@@ -1,12 +1,12 @@
 //! Deletes a bootstrap token when it expires.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_deleting, key_of, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 
 use super::{expiry, is_token};
-use crate::action::Action;
-use crate::object::{is_deleting, key_of, time_until};
-use crate::world::{Change, World};
 
 pub fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

@@ -6,18 +6,16 @@
 mod cleaner;
 mod signer;
 
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::names::BOOTSTRAP_TOKEN_TYPE as SECRET_TYPE;
+use balsa_controller_runtime::object::namespace_of;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-
-use crate::driver::Controller;
-use crate::object::namespace_of;
 
 pub const SIGNER: Controller =
     Controller { name: "bootstrap-signer-controller", workers: 1, keys: signer::keys, plan: signer::plan };
 pub const CLEANER: Controller =
     Controller { name: "token-cleaner-controller", workers: 1, keys: cleaner::keys, plan: cleaner::plan };
-
-pub const SECRET_TYPE: &str = "bootstrap.kubernetes.io/token";
 
 fn is_token(secret: &Secret) -> bool {
     secret.type_.as_deref() == Some(SECRET_TYPE) && namespace_of(&secret.metadata) == "kube-system"

@@ -2,14 +2,14 @@
 
 use aws_lc_rs::hmac;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{key_of, name_of, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 
 use super::{expiry, field, is_token};
-use crate::action::Action;
-use crate::object::{key_of, name_of, time_until};
-use crate::world::{Change, World};
 
 const PREFIX: &str = "jws-kubeconfig-";
 

@@ -5,17 +5,18 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{created_at, name_of, time_until};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use jiff::Timestamp;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReviewSpec};
 use serde_json::json;
 
 use super::request::Request;
 use super::{Csr, KUBELET_CLIENT, condition, is_open, with_condition};
-use crate::action::{Action, Target};
-use crate::ask::{Answer, Outside, Question};
 use crate::limits::{APPROVAL_RETRY_MAX, APPROVAL_RETRY_MIN};
-use crate::object::{created_at, name_of, time_until};
-use crate::world::World;
 
 /// When to ask again after a denial; the binding may be created after the request.
 struct RetryAt(Timestamp);

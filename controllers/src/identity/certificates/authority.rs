@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use balsa_controller_runtime::world::settings::Files;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use rcgen::{KeyPair, SigningKey};
@@ -55,12 +56,6 @@ const ALTERNATIVE_NAMES: u64 = 17;
 const BASIC_CONSTRAINTS: u64 = 19;
 const AUTHORITY_KEY_ID: u64 = 35;
 const EXTENDED_KEY_USAGE: u64 = 37;
-
-#[derive(Clone, Debug)]
-pub struct Files {
-    pub cert: String,
-    pub key: String,
-}
 
 pub struct Authority {
     key: KeyPair,

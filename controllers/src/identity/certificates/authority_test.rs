@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use balsa_controller_runtime::world::settings::Files;
+use balsa_controller_testing::pki::TestCa;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use x509_parser::prelude::{parse_x509_certificate, parse_x509_pem};
 
-use super::authority::{Authority, Files};
+use super::authority::Authority;
 use super::request::Request;
 use super::*;
-use crate::testing::pki::TestCa;
 
 /// `subject` is `group/name`. Every request also asks to become an authority.
 fn request(signer: &str, subject: &str, names: &str, usages: &str) -> Result<Request, String> {

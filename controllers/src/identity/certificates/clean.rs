@@ -1,12 +1,12 @@
 //! Deletes a request an hour after it was issued or rejected, or after a day without an outcome.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{created_at, is_deleting, plus_seconds, time_until};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 
 use super::{condition, is_open};
-use crate::action::Action;
-use crate::object::{created_at, is_deleting, plus_seconds, time_until};
-use crate::world::World;
 
 const DECIDED_SECONDS: i64 = 3600;
 const OPEN_SECONDS: i64 = 24 * 3600;

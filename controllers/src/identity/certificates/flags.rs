@@ -3,21 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::authority::{Authority, Files};
-use super::{APISERVER_CLIENT, KUBELET_CLIENT, KUBELET_SERVING, LEGACY_UNKNOWN};
-use crate::error::Error;
+use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::flags::period;
+use balsa_controller_runtime::world::settings::{Files, Signing};
 
-#[derive(Clone, Debug, Default)]
-pub struct Signing {
-    /// By signer name. Requests for other signers are left alone.
-    pub authorities: BTreeMap<&'static str, Files>,
-    pub longest: Duration,
-}
+use super::authority::Authority;
+use super::{APISERVER_CLIENT, KUBELET_CLIENT, KUBELET_SERVING, LEGACY_UNKNOWN};
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct SigningFlags {
     /// Longest lifetime of a signed certificate
-    #[arg(long, default_value = "8760h", value_parser = crate::args::period)]
+    #[arg(long, default_value = "8760h", value_parser = period)]
     cluster_signing_duration: Duration,
     /// Certificate of the authority of all four signers
     #[arg(long, default_value = "")]

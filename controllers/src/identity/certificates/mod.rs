@@ -15,15 +15,15 @@ mod request;
 mod sign;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{api_time, key_of};
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest as Csr, CertificateSigningRequestCondition as Condition,
 };
 
-pub use self::flags::{Signing, SigningFlags};
-use crate::driver::Controller;
-use crate::object::{api_time, key_of};
-use crate::world::{Change, World};
+pub use self::flags::SigningFlags;
 
 pub const APPROVER: Controller = Controller {
     name: "certificatesigningrequest-approving-controller",

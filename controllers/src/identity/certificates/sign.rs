@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey};
+use balsa_controller_runtime::object::name_of;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::settings::Files;
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 
-use super::authority::{Authority, Files};
+use super::authority::Authority;
 use super::request::Request;
 use super::{Csr, condition, is_open, with_condition};
-use crate::action::Action;
-use crate::ask::{Answer, Outside, Question};
-use crate::object::name_of;
-use crate::world::World;
 
 /// The least `expirationSeconds` that the API allows.
 const SHORTEST_SECONDS: i32 = 600;

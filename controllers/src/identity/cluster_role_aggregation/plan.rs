@@ -1,14 +1,13 @@
 //! Plans the rules of one aggregating role.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::is_deleting;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_machinery::labels::matches;
 use jiff::Timestamp;
 use k8s_openapi::api::rbac::v1::{ClusterRole, PolicyRule};
 use serde_json::json;
-
-use crate::action::Action;
-use crate::object::is_deleting;
-use crate::selector::matches;
-use crate::world::World;
 
 pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     let Some(role) = world.cluster_roles.find(key) else { return Vec::new() };

@@ -7,6 +7,15 @@
 mod references;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::names::{
+    LEGACY_TOKEN_CONFIG_MAP as TRACKING, SERVICE_ACCOUNT_TOKEN_TYPE as SECRET_TYPE,
+};
+use balsa_controller_runtime::object::{
+    annotation, created_at, is_deleting, key_of, label, name_of, namespace_of, time_until, uid_of,
+};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;
@@ -14,20 +23,11 @@ use k8s_openapi::api::core::v1::Secret;
 use serde_json::json;
 
 pub use self::references::secret_names;
-use crate::action::Action;
-use crate::driver::Controller;
 use crate::limits::MOUNTED_TOKEN_RECHECK;
-use crate::object::{
-    annotation, created_at, is_deleting, key_of, label, name_of, namespace_of, time_until, uid_of,
-};
-use crate::token_secret::SECRET_TYPE;
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "legacy-serviceaccount-token-cleaner-controller", workers: 1, keys, plan };
 
-/// The ConfigMap in `kube-system`.
-pub const TRACKING: &str = "kube-apiserver-legacy-service-account-token-tracking";
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
 const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
 const DAY_FORMAT: &str = "%Y-%m-%d";

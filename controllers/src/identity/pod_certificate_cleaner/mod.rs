@@ -1,12 +1,11 @@
 //! podcertificaterequest-cleaner: deletes each request after 15 minutes. A kubelet that still waits then asks again (KEP-4317).
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{created_at, is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
-
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::{created_at, is_deleting, key_of, plus_seconds, time_until};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "podcertificaterequest-cleaner-controller", workers: 1, keys, plan };

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::is_deleting;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-
-use crate::action::Action;
-use crate::object::is_deleting;
-use crate::world::World;
 
 pub const NAME: &str = "kube-root-ca.crt";
 const DESCRIPTION: (&str, &str) = (

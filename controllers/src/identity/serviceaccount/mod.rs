@@ -2,13 +2,12 @@
 
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::{Change, World};
 
-use crate::driver::Controller;
-use crate::object::key_of;
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "serviceaccount-controller", workers: 1, keys, plan };
 

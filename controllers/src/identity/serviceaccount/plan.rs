@@ -1,13 +1,12 @@
 //! Plans one namespace's default service account.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::is_deleting;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-
-use crate::action::Action;
-use crate::object::is_deleting;
-use crate::world::World;
 
 const DEFAULT: &str = "default";
 

@@ -2,21 +2,17 @@
 //!
 //! Keys are `secret/account` in a namespace, so that the account is still known when the Secret is gone.
 
-mod key;
 mod plan;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::names::SERVICE_ACCOUNT_TOKEN_TYPE as SECRET_TYPE;
+use balsa_controller_runtime::object::{annotation, name_of, namespace_of};
+use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::core::v1::Secret;
-
-pub use self::key::TokenKey;
-use crate::driver::Controller;
-use crate::object::{annotation, name_of, namespace_of};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "serviceaccount-token-controller", workers: 5, keys, plan: plan::plan };
-
-pub const SECRET_TYPE: &str = "kubernetes.io/service-account-token";
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let key = |secret: &Secret| {

@@ -1,16 +1,18 @@
 //! Plans one token Secret.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{annotate, annotation, is_deleting, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::token_key::TokenKey;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use serde_json::{Value, json};
 
-use super::{TokenKey, account_of};
-use crate::action::{Action, Target};
-use crate::ask::IfGone;
-use crate::object::{annotate, annotation, is_deleting, name_of, namespace_of, uid_of};
-use crate::world::World;
+use super::account_of;
 
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 

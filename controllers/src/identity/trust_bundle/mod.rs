@@ -4,13 +4,12 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{is_deleting, meta_of, name_of};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1beta1::{ClusterTrustBundle, ClusterTrustBundleSpec};
-
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::{is_deleting, meta_of, name_of};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller = Controller {
     name: "kube-apiserver-serving-clustertrustbundle-publisher-controller",

@@ -1,8 +1,7 @@
 //! Cuts an Endpoints object to its limit. Ready addresses stay first, and each subset keeps its share.
 
+use balsa_controller_runtime::object::{annotate, annotation};
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints};
-
-use crate::object::{annotate, annotation};
 
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
 

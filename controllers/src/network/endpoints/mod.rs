@@ -3,14 +3,13 @@
 mod capacity;
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::{Change, World};
 
-use crate::driver::Controller;
-use crate::endpoint_ports::services_of;
-use crate::object::key_of;
-use crate::world::{Change, World};
+use super::endpoint_ports::services_of;
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "endpoints-controller", workers: 5, keys, plan };
 

@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_deleting, label, reference_to};
+use balsa_controller_runtime::pod::{is_ready, node_name};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints, Pod, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::capacity;
-use crate::action::{Action, Target};
-use crate::ask::IfGone;
-use crate::endpoint_ports::{
+use crate::limits::ENDPOINTS_ADDRESSES;
+use crate::network::endpoint_ports::{
     ResolvedPort, address_of, families, hostname, is_headless, is_selecting, publishes_not_ready, resolve,
     selected_pods,
 };
-use crate::limits::ENDPOINTS_ADDRESSES;
-use crate::object::{is_deleting, label, reference_to};
-use crate::pod::{is_ready, node_name};
-use crate::world::World;
 
 const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
 const MANAGER: &str = "endpoint-controller";

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::object::{is_deleting, reference_to};
+use balsa_controller_runtime::pod::{is_ready, node_name};
+use balsa_controller_runtime::world::World;
 use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::discovery::v1::{
     Endpoint, EndpointConditions, EndpointHints, EndpointPort, ForNode, ForZone,
 };
 
 use super::topology;
-use crate::endpoint_ports::{
+use crate::network::endpoint_ports::{
     ResolvedPort, address_of, families, hostname, publishes_not_ready, resolve, selected_pods, zone,
 };
-use crate::object::{is_deleting, reference_to};
-use crate::pod::{is_ready, node_name};
-use crate::world::World;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Group {

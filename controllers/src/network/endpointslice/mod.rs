@@ -8,16 +8,15 @@ mod plan;
 mod reconcile;
 mod topology;
 
-pub use desired::{Group, slice_ports};
-pub use plan::{is_of, plan};
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{key_of, label, namespace_of};
+use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
-use crate::driver::Controller;
-use crate::endpoint_ports::services_of;
-use crate::object::{key_of, label, namespace_of};
-use crate::world::{Change, World};
+use super::endpoint_ports::services_of;
+pub use desired::{Group, slice_ports};
+pub use plan::{is_of, plan};
 
 pub const CONTROLLER: Controller = Controller { name: "endpointslice-controller", workers: 5, keys, plan };
 

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_deleting, label, name_of};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{SERVICE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -11,10 +14,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use super::desired::{Group, groups, slice_ports};
 use super::reconcile::reconcile;
 use super::{HEADLESS, MANAGED_BY, MANAGER, SERVICE_NAME, topology};
-use crate::action::Action;
-use crate::endpoint_ports::{is_headless, is_selecting};
-use crate::object::{is_deleting, label, name_of};
-use crate::world::{SERVICE, World};
+use crate::network::endpoint_ports::{is_headless, is_selecting};
 
 pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     // The slices of a service that is gone go with it, by their owner reference.

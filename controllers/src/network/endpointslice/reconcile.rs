@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{controller_reference, name_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::desired::{Group, Members, slice_ports};
-use crate::action::Action;
-use crate::object::{controller_reference, name_of};
-use crate::world::World;
 
 struct Draft {
     present: Arc<EndpointSlice>,

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{annotation, key_of, label};
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{Delta, World};
 use balsa_machinery::Quantity;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointSlice, ForZone};
 
 use super::desired::{Group, Members};
-use crate::action::{Action, Severity};
-use crate::endpoint_ports::families;
-use crate::object::{annotation, key_of, label};
-use crate::world::{Delta, World};
+use crate::network::endpoint_ports::families;
 
 /// The first that is set counts.
 const ANNOTATIONS: [&str; 2] =
@@ -80,7 +80,8 @@ pub fn add_hints(
 
 /// The zone and the millicores of a ready worker.
 fn weight(node: &Node) -> Option<(&str, u128)> {
-    if !crate::node::is_ready(node) || CONTROL_PLANE.iter().any(|role| label(&node.metadata, role).is_some())
+    if !balsa_controller_runtime::node::is_ready(node)
+        || CONTROL_PLANE.iter().any(|role| label(&node.metadata, role).is_some())
     {
         return None;
     }

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use k8s_openapi::api::core::v1::{EndpointAddress, Endpoints};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions};
 
-use crate::endpoint_ports::ResolvedPort;
-use crate::endpointslice::Group;
 use crate::limits::MIRRORED_ADDRESSES;
+use crate::network::endpoint_ports::ResolvedPort;
+use crate::network::endpointslice::Group;
 
 #[derive(Default)]
 pub struct Desired {

@@ -6,13 +6,12 @@
 mod desired;
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::{Change, World};
 
-use crate::driver::Controller;
-use crate::object::key_of;
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller =
     Controller { name: "endpointslice-mirroring-controller", workers: 5, keys, plan };
@@ -23,9 +22,10 @@ fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
         Change::Service(delta) => vec![key_of(&delta.latest().metadata)],
         Change::Endpoints(delta) => vec![key_of(&delta.latest().metadata)],
-        Change::EndpointSlice(delta) => {
-            delta.states().filter_map(|slice| crate::endpointslice::service_key(slice, MANAGER)).collect()
-        }
+        Change::EndpointSlice(delta) => delta
+            .states()
+            .filter_map(|slice| crate::network::endpointslice::service_key(slice, MANAGER))
+            .collect(),
         _ => Vec::new(),
     }
 }

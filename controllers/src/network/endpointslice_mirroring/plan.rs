@@ -4,6 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{
+    annotation, controller_reference, is_deleting, label, name_of, uid_of,
+};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{SERVICE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Endpoints, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
@@ -11,12 +18,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::MANAGER;
 use super::desired::{Desired, desired};
-use crate::action::{Action, Severity, Target};
-use crate::ask::IfGone;
-use crate::endpointslice::{Group, MANAGED_BY, SERVICE_NAME, is_of, slice_ports};
 use crate::limits::MIRRORED_ADDRESSES;
-use crate::object::{annotation, controller_reference, is_deleting, label, name_of, uid_of};
-use crate::world::{SERVICE, World};
+use crate::network::endpointslice::{Group, MANAGED_BY, SERVICE_NAME, is_of, slice_ports};
 
 const SKIP: &str = "endpointslice.kubernetes.io/skip-mirror";
 /// Endpoints that are only a lock, as older elections write them.

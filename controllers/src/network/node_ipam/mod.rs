@@ -7,16 +7,15 @@
 
 mod plan;
 
-pub use plan::plan;
-
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::core::v1::Node;
 
-use crate::driver::Controller;
-use crate::object::key_of;
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "node-ipam-controller", workers: 1, keys, plan };
 

@@ -1,16 +1,15 @@
 //! Plans one node's pod networks.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::limits::CACHE_CATCH_UP;
+use balsa_controller_runtime::object::{annotation, is_deleting, name_of, revision_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::settings::Settings;
 use ipnet::IpNet;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
-
-use crate::action::{Action, Severity};
-use crate::limits::CACHE_CATCH_UP;
-use crate::object::{annotation, is_deleting, name_of, revision_of};
-use crate::settings::Settings;
-use crate::world::World;
 
 const PROPOSAL: &str = "balsa.local/proposed-pod-cidrs";
 

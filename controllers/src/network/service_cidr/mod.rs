@@ -3,16 +3,16 @@
 use std::net::IpAddr;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{api_time, is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use ipnet::IpNet;
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use crate::action::Action;
-use crate::driver::Controller;
 use crate::finalizer::{adopted, released, waits};
-use crate::object::{api_time, is_deleting, key_of, plus_seconds, time_until};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller = Controller { name: "service-cidr-controller", workers: 1, keys, plan };
 

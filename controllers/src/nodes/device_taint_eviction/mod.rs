@@ -8,16 +8,16 @@ mod rule;
 mod taints;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::device::pool_of_slice;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, POOL, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 
 use self::taints::{claims_of, pods_of, rules, selected};
-use crate::action::Action;
-use crate::device::pool_of_slice;
-use crate::driver::Controller;
-use crate::object::key_of;
-use crate::world::{Change, POOL, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "device-taint-eviction-controller", workers: 8, keys, plan };

@@ -1,14 +1,14 @@
 //! Plans the eviction of one pod.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::time_until;
+use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition, disrupted, is_active, node_name};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity, patch_conditions};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 
 use super::taints::{claims_of, deadline};
-use crate::action::{Action, Severity};
-use crate::object::time_until;
-use crate::pod::{DISRUPTION_TARGET, condition, disrupted, is_active, node_name, patch_conditions};
-use crate::world::World;
 
 const REASON: &str = "DeletionByDeviceTaintManager";
 

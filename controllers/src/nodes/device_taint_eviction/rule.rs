@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::device::{pool_of_slice, selects};
+use balsa_controller_runtime::object::{name_of, plus_seconds, time_until};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_machinery::taint::NO_EXECUTE;
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
 
 use super::pod::is_evictable;
-use super::taints::{claims_of, pods_of, rule_deadline, rules, selected, selects};
-use crate::action::Action;
+use super::taints::{claims_of, pods_of, rule_deadline, rules, selected};
 use crate::condition;
-use crate::device::{current_slices, pool_of_slice};
 use crate::limits::TAINT_RULE_STATUS_SECONDS;
-use crate::object::{name_of, plus_seconds, time_until};
-use crate::taint::NO_EXECUTE;
-use crate::world::World;
+use crate::nodes::current_slices;
 
 const IN_PROGRESS: &str = "EvictionInProgress";
 

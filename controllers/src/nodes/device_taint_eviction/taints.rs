@@ -4,19 +4,20 @@ use std::sync::Arc;
 
 use balsa_base::flags::kubernetes::Feature;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::device::{allocated, consumers, pool_of_device, selects, tolerates};
+use balsa_controller_runtime::object::{created_at, namespace_of, plus_seconds, uid_of};
+use balsa_controller_runtime::world::World;
+use balsa_machinery::taint::NO_EXECUTE;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::{
-    DeviceRequestAllocationResult as Allocated, DeviceTaint, DeviceToleration, ResourceClaim,
+    DeviceRequestAllocationResult as Allocated, DeviceTaint, ResourceClaim,
 };
 use k8s_openapi::api::resource::v1beta2::{self, DeviceTaintRule};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use crate::device::{allocated, current_slices, pool_of_device};
-use crate::object::{created_at, namespace_of, plus_seconds, uid_of};
-use crate::resourceclaim::{claim_names, consumers};
-use crate::taint::NO_EXECUTE;
-use crate::world::World;
+use crate::nodes::current_slices;
+use crate::nodes::resourceclaim::claim_names;
 
 /// Rules count only while their gate is on.
 pub fn rules(world: &World) -> Vec<Arc<DeviceTaintRule>> {
@@ -39,14 +40,6 @@ pub fn claims_of(world: &World, pod: &Pod) -> Vec<Arc<ResourceClaim>> {
 pub fn pods_of(claim: &ResourceClaim) -> impl Iterator<Item = ObjectKey> {
     let pods = consumers(claim).iter().filter(|consumer| consumer.resource == "pods");
     pods.map(|pod| ObjectKey::new(namespace_of(&claim.metadata), &pod.name))
-}
-
-/// A rule without a selector selects no device, and one with an empty selector selects all.
-pub fn selects(rule: &DeviceTaintRule, [driver, pool, device]: [&String; 3]) -> bool {
-    rule.spec.device_selector.as_ref().is_some_and(|selector| {
-        let pairs = [(&selector.driver, driver), (&selector.pool, pool), (&selector.device, device)];
-        pairs.into_iter().all(|(wanted, name)| wanted.as_ref().is_none_or(|wanted| wanted == name))
-    })
 }
 
 pub fn selected<'a>(rule: &DeviceTaintRule, claim: &'a ResourceClaim) -> impl Iterator<Item = &'a Allocated> {
@@ -78,17 +71,9 @@ fn slice_deadline(world: &World, device: &Allocated) -> Option<Timestamp> {
 
 /// `None` if a toleration has no time limit; otherwise the shortest limit counts.
 fn tolerated_until(device: &Allocated, taint: &DeviceTaint, source: &ObjectMeta) -> Option<Timestamp> {
-    let matching = device.tolerations.iter().flatten().filter(|toleration| tolerates(toleration, taint));
+    let evicting = (taint.key.as_str(), taint.value.as_deref(), NO_EXECUTE);
+    let matching = device.tolerations.iter().flatten().filter(|toleration| tolerates(toleration, evicting));
     let limits: Vec<i64> = matching.map(|toleration| toleration.toleration_seconds).collect::<Option<_>>()?;
     let since = taint.time_added.as_ref().map_or(created_at(source), |time| time.0);
     Some(plus_seconds(since, limits.into_iter().min().unwrap_or(0).max(0)))
-}
-
-fn tolerates(toleration: &DeviceToleration, taint: &DeviceTaint) -> bool {
-    let [effect, key, operator, value, taint_value] =
-        [&toleration.effect, &toleration.key, &toleration.operator, &toleration.value, &taint.value]
-            .map(|text| text.as_deref().unwrap_or_default());
-    matches!(effect, "" | NO_EXECUTE)
-        && (key.is_empty() || key == taint.key)
-        && (operator == "Exists" || value == taint_value)
 }

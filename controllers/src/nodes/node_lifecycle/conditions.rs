@@ -1,9 +1,8 @@
 //! Conditions of a node, and how silence changes them.
 
+use balsa_controller_runtime::object::api_time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, NodeStatus};
-
-use crate::object::api_time;
 
 /// Conditions that only the node's agent can know.
 const REPORTED: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];

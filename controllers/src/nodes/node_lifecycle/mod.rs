@@ -10,15 +10,14 @@ mod taints;
 mod turn;
 mod zones;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{key_of, name_of, uid_of};
+use balsa_controller_runtime::pod::{is_ready, node_name};
+use balsa_controller_runtime::world::{Change, Delta, UNREADY, World};
 use k8s_openapi::api::core::v1::Node;
 
-use crate::driver::Controller;
-use crate::object::{key_of, name_of, uid_of};
-use crate::pod::{is_ready, node_name};
-use crate::world::{Change, Delta, UNREADY, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "node-lifecycle-controller", workers: 4, keys, plan };
 

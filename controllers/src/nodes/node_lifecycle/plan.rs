@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{api_time, is_deleting, time_until};
+use balsa_controller_runtime::pod::is_ready;
+use balsa_controller_runtime::world::action::{Action, Severity, patch_conditions};
+use balsa_controller_runtime::world::{NODE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::json;
 
 use super::zones::{self, Eviction};
 use super::{conditions, taints};
-use crate::action::{Action, Severity};
-use crate::object::{api_time, is_deleting, time_until};
-use crate::pod::{is_ready, patch_conditions};
-use crate::world::{NODE, World};
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(node) = world.nodes.find(key) else { return Vec::new() };

@@ -1,11 +1,11 @@
 //! The taints that a node's conditions call for.
 
+use balsa_controller_runtime::object::api_time;
+use balsa_machinery::taint::{NO_EXECUTE, NO_SCHEDULE, NOT_READY, UNREACHABLE, UNSCHEDULABLE};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};
 
 use super::conditions::{condition, ready};
-use crate::object::api_time;
-use crate::taint::{NO_EXECUTE, NO_SCHEDULE, NOT_READY, UNREACHABLE, UNSCHEDULABLE};
 
 /// Condition that must be True, and the taint it brings.
 const PRESSURES: [(&str, &str); 4] = [

@@ -4,13 +4,13 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::{UNREADY, World};
 use jiff::Timestamp;
 
 use super::taints::driven_off_at;
 use super::zones::zone_of;
-use crate::action::Action;
-use crate::ask::{Answer, Outside, Question};
-use crate::world::{UNREADY, World};
 
 #[derive(Debug, PartialEq)]
 pub struct NextTurn {

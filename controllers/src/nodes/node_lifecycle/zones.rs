@@ -14,15 +14,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_controller_runtime::object::{label, time_until, uid_of};
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::world::{Delta, Disruption, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 
 use super::conditions::ready;
 use super::taints::is_driven_off;
 use super::turn::NextTurn;
-use crate::object::{label, time_until, uid_of};
-use crate::settings::Settings;
-use crate::world::{Delta, Disruption, World};
 
 /// Fewer lost nodes than these are no disruption of a zone, whatever their share.
 const DISRUPTED_NODES_MIN: usize = 3;

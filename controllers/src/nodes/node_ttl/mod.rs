@@ -3,13 +3,13 @@
 use std::ops::RangeInclusive;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{annotation, key_of};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use serde_json::json;
-
-use crate::action::{Action, Target};
-use crate::driver::Controller;
-use crate::object::{annotation, key_of};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller = Controller { name: "ttl-controller", workers: 5, keys, plan };
 

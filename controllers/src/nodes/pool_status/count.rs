@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use balsa_controller_runtime::device::{allocated, pool_of_device, pool_of_slice};
+use balsa_controller_runtime::world::{POOL, World};
 use k8s_openapi::api::resource::v1alpha3::{PoolStatus, ResourcePoolStatusRequestSpec};
 
-use crate::device::{allocated, current_slices, pool_of_device, pool_of_slice};
-use crate::world::{POOL, World};
+use crate::nodes::current_slices;
 
 /// The pools that the request asks for, ordered by name.
 pub fn pools(world: &World, wanted: &ResourcePoolStatusRequestSpec) -> Vec<PoolStatus> {

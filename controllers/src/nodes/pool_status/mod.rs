@@ -3,14 +3,14 @@
 mod count;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{created_at, is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1alpha3::{ResourcePoolStatusRequest, ResourcePoolStatusRequestStatus};
 
-use crate::action::Action;
 use crate::condition;
-use crate::driver::Controller;
-use crate::object::{created_at, is_deleting, key_of, plus_seconds, time_until};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "resourcepoolstatusrequest-controller", workers: 1, keys, plan };

@@ -1,19 +1,20 @@
 //! Plans the next write to one claim: stale reservations go, then the allocation, then a generated claim itself.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::device::consumers;
+use balsa_controller_runtime::object::{
+    annotation, controller_key, has_finalizer, is_controlled_by, is_deleting, namespace_of, uid_of,
+};
+use balsa_controller_runtime::pod::{is_terminated, node_name};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 
-use super::consumers;
 use super::pod::POD_CLAIM_NAME;
-use crate::action::{Action, Target};
-use crate::ask::IfGone;
 use crate::finalizer::{released, waits};
-use crate::object::{
-    annotation, controller_key, has_finalizer, is_controlled_by, is_deleting, namespace_of, uid_of,
-};
-use crate::pod::{is_terminated, node_name};
-use crate::world::World;
 
 /// The scheduler adds it when it allocates.
 const FINALIZER: &str = "resource.kubernetes.io/delete-protection";

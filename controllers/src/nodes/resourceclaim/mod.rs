@@ -6,15 +6,13 @@ mod claim;
 mod pod;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_key, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{CONSUMER, Change, OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim};
-use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimConsumerReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::{controller_key, name_of, namespace_of, uid_of};
-use crate::world::{CONSUMER, Change, OWNER, World, owned_by};
 
 pub const CONTROLLER: Controller = Controller { name: "resourceclaim-controller", workers: 5, keys, plan };
 
@@ -65,10 +63,6 @@ fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
         None => None,
     };
     actions.unwrap_or_default()
-}
-
-pub(crate) fn consumers(claim: &ResourceClaim) -> &[ResourceClaimConsumerReference] {
-    claim.status.as_ref().and_then(|status| status.reserved_for.as_deref()).unwrap_or_default()
 }
 
 /// The claims that the pod names, and those that were generated for it.

@@ -1,15 +1,19 @@
 //! Plans the claims of one pod. A generated claim is found again by its owner and annotation, so a crash doubles none.
 
+use balsa_controller_runtime::device::consumers;
+use balsa_controller_runtime::object::{
+    annotate, annotation, controller_reference, is_deleting, name_of, namespace_of, uid_of,
+};
+use balsa_controller_runtime::pod::{is_active, node_name};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim, PodResourceClaimStatus};
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimConsumerReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;
 
-use super::{consumers, wishes};
-use crate::action::{Action, Severity, Target};
-use crate::object::{annotate, annotation, controller_reference, is_deleting, name_of, namespace_of, uid_of};
-use crate::pod::{is_active, node_name};
-use crate::world::{OWNER, World, owned_by};
+use super::wishes;
 
 pub const POD_CLAIM_NAME: &str = "resource.kubernetes.io/pod-claim-name";
 /// Leaves room for a dash and the random suffix in a name of 63 characters.

@@ -2,16 +2,15 @@
 
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{key_of, name_of};
+use balsa_controller_runtime::pod::node_name;
+use balsa_controller_runtime::world::{Change, Delta, NODE, World};
+use balsa_machinery::taint::NO_EXECUTE;
 use k8s_openapi::api::core::v1::Node;
 
-use crate::driver::Controller;
-use crate::object::{key_of, name_of};
-use crate::pod::node_name;
-use crate::taint::NO_EXECUTE;
-use crate::world::{Change, Delta, NODE, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "taint-eviction-controller", workers: 8, keys, plan };
 

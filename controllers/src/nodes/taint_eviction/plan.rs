@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{created_at, is_deleting, plus_seconds, time_until};
+use balsa_controller_runtime::pod::{condition, disrupted, node_name};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity, patch_conditions};
+use balsa_machinery::taint::{NO_EXECUTE, tolerates};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Taint, Toleration};
-
-use crate::action::{Action, Severity};
-use crate::object::{created_at, is_deleting, plus_seconds, time_until};
-use crate::pod::{condition, disrupted, node_name, patch_conditions};
-use crate::taint::{NO_EXECUTE, tolerates};
-use crate::world::World;
 
 /// By key and value, when a pod was first seen under each taint that has no `timeAdded`. `kubectl taint` sets none.
 /// A restart begins the count again, as it does upstream.

@@ -7,6 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{controller_key, controller_of, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::target::OwnerId;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{ScaleFinding, World};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::Pod;
@@ -15,11 +19,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::scale::ScaleOf;
-use crate::action::{Action, OwnerId};
-use crate::deployment::scaled;
 use crate::limits::SCALE_RETRY;
-use crate::object::{controller_key, controller_of, name_of, namespace_of, uid_of};
-use crate::world::{ScaleFinding, World};
+use crate::percent::scaled;
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Expected {

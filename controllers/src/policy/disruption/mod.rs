@@ -16,16 +16,15 @@ mod scale;
 mod spared;
 mod status;
 
-pub use plan::plan;
-
 use balsa_client::{ObjectKey, Resource};
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_of, key_of, namespace_of};
+use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
-use crate::driver::Controller;
-use crate::object::{controller_of, key_of, namespace_of};
-use crate::selector::matches;
-use crate::world::{Change, Delta, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "disruption-controller", workers: 1, keys, plan };
 

@@ -1,13 +1,13 @@
 //! Plans one budget.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 
 use super::expected::{Unknown, expected};
 use super::{spared, status};
-use crate::action::Action;
 use crate::limits::SCALE_RETRY;
-use crate::world::World;
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     if let Some(pod) = spared::pod_of(key) {

@@ -4,11 +4,11 @@ use std::fmt;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ResourceType, SubresourceRef};
+use balsa_controller_runtime::target::OwnerId;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::{ScaleFinding, World};
 use jiff::Timestamp;
-
-use crate::action::{Action, OwnerId};
-use crate::ask::{Answer, Outside, Question};
-use crate::world::{ScaleFinding, World};
 
 pub struct ScaleOf(pub OwnerId);
 

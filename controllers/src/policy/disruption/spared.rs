@@ -2,13 +2,14 @@
 //! take a later failure of the pod for a disruption (KEP-3329).
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{
+    api_time, is_deleting, name_of, namespace_of, plus_seconds, time_until,
+};
+use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition, is_terminated};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, patch_conditions};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
-
-use crate::action::Action;
-use crate::object::{api_time, is_deleting, name_of, namespace_of, plus_seconds, time_until};
-use crate::pod::{DISRUPTION_TARGET, condition, is_terminated, patch_conditions};
-use crate::world::World;
 
 /// Stock: stalePodDisruptionTimeout.
 const TIMEOUT_SECONDS: i64 = 2 * 60;

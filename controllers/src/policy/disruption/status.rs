@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{api_time, is_deleting, key_of, name_of, plus_seconds, time_until};
+use balsa_controller_runtime::pod::is_ready;
+use balsa_controller_runtime::world::action::{Action, Severity};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::expected::Expected;
-use crate::action::{Action, Severity};
-use crate::object::{api_time, is_deleting, key_of, name_of, plus_seconds, time_until};
-use crate::pod::is_ready;
 
 /// An evicted pod that is not on its way out by then was not deleted (stock: DeletionTimeout).
 const DELETION_TIMEOUT_SECONDS: i64 = 2 * 60;

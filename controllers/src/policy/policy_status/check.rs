@@ -7,17 +7,17 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use balsa_cel::{CompileError, Environment, Program, Shape, Type, Variable, admission};
 use balsa_client::ResourceType;
+use balsa_controller_runtime::object::name_of;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use jiff::Timestamp;
 use k8s_openapi::api::admissionregistration::v1::{
     ExpressionWarning, TypeChecking, ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec as Spec,
 };
 
 use super::schema::{GroupVersionKind, Schemas};
-use crate::action::Action;
-use crate::ask::{Answer, Outside, Question};
 use crate::limits::{POLICY_KINDS_CHECKED, POLICY_WARNING_CHARACTERS, POLICY_WARNINGS};
-use crate::object::name_of;
-use crate::world::World;
 
 pub struct TypeCheck(pub Arc<ValidatingAdmissionPolicy>);
 

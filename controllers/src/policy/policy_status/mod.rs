@@ -6,12 +6,11 @@ mod check;
 mod schema;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
-
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::key_of;
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "validatingadmissionpolicy-status-controller", workers: 5, keys, plan };

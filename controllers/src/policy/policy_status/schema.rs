@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use balsa_cel::Shape;
 use balsa_client::Error;
+use balsa_controller_runtime::world::ask::Outside;
 use serde_json::{Value, json};
 
-use crate::ask::Outside;
 use crate::limits::{SCHEMA_DEPTH, SCHEMA_NODES};
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]

@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{name_of, namespace_of, plus_seconds, uid_of};
+use balsa_controller_runtime::world::World;
 use balsa_machinery::quota::{Amounts, GroupResource, add, amount_of, measure};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
@@ -13,8 +15,6 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::plan::json;
-use crate::object::{name_of, namespace_of, plus_seconds, uid_of};
-use crate::world::World;
 
 pub const PODS: GroupResource<'static> = GroupResource { group: "", plural: "pods" };
 

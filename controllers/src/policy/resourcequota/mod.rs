@@ -9,15 +9,14 @@
 mod ledger;
 mod plan;
 
-pub use plan::plan;
-
 use balsa_client::{ObjectKey, Resource};
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{is_deleting, key_of, namespace_of};
+use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::world::{Change, Delta, World};
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
 
-use crate::driver::Controller;
-use crate::object::{is_deleting, key_of, namespace_of};
-use crate::pod::is_terminated;
-use crate::world::{Change, Delta, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "resourcequota-controller", workers: 5, keys, plan };
 

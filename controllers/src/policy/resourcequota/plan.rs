@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_client::{ObjectKey, Resource};
+use balsa_controller_runtime::object::time_until;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use balsa_machinery::Quantity as Amount;
 use balsa_machinery::json::{entries, items};
 use balsa_machinery::quota::{
@@ -16,9 +19,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
 use super::ledger::{self, PODS};
-use crate::action::Action;
-use crate::object::time_until;
-use crate::world::World;
 
 /// The tables do not move as one: what was created at the moment of a count may be missing from it. So a status that was
 /// written is counted again.

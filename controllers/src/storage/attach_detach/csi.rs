@@ -2,10 +2,9 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::meta_of;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use k8s_openapi::api::storage::v1::{VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentSpec};
-
-use crate::object::meta_of;
 
 const PREFIX: &str = "kubernetes.io/csi/";
 

@@ -10,15 +10,13 @@ mod csi;
 mod plan;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::node::is_ready;
+use balsa_controller_runtime::object::{key_of, name_of};
+use balsa_controller_runtime::pod::{names_of_claims, node_name};
+use balsa_controller_runtime::volume::reservation;
+use balsa_controller_runtime::world::{CLAIM, Change, Delta, VOLUME, World};
 use k8s_openapi::api::core::v1::Node;
-
-use crate::driver::Controller;
-use crate::node::is_ready;
-use crate::object::{key_of, name_of};
-use crate::pod::node_name;
-use crate::volume::reservation;
-use crate::volume_protection::claim::names_of_claims;
-use crate::world::{CLAIM, Change, Delta, VOLUME, World};
 
 /// With one worker, a plan sees every attachment that earlier plans made, so an exclusive volume gets only one.
 pub const CONTROLLER: Controller =

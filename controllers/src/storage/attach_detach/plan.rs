@@ -4,20 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::node::{is_out_of_service, is_ready};
+use balsa_controller_runtime::object::{
+    annotation, is_deleting, name_of, namespace_of, plus_seconds, time_until,
+};
+use balsa_controller_runtime::pod::{is_terminated, names_of_claims};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::volume::reservation;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{NODE, VOLUME, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{AttachedVolume, Node, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use serde_json::json;
 
 use super::csi::{CsiVolume, attachment_of};
-use crate::action::{Action, Severity, Target};
-use crate::ask::IfGone;
-use crate::node::{is_out_of_service, is_ready};
-use crate::object::{annotation, is_deleting, name_of, namespace_of, plus_seconds, time_until};
-use crate::pod::is_terminated;
-use crate::volume::{bound_volume, reservation};
-use crate::volume_protection::claim::names_of_claims;
-use crate::world::{NODE, VOLUME, World};
+use crate::storage::bound_volume;
 
 const MANAGED: &str = "volumes.kubernetes.io/controller-managed-attach-detach";
 /// A failed node has this long to unmount a volume that no pod uses (stock: the same).

@@ -2,16 +2,17 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{annotate, meta_of, name_of};
+use balsa_controller_runtime::volume::{CAPACITY_NAMESPACE, ON_NODE};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{NODE, World};
 use balsa_machinery::Quantity as Amount;
 use k8s_openapi::api::storage::v1::CSIStorageCapacity;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
+use super::PROVISIONER;
 use super::pool::{HOSTNAME, Pool};
-use super::{CAPACITY_NAMESPACE, ON_NODE, PROVISIONER};
-use crate::action::Action;
-use crate::object::{annotate, meta_of, name_of};
-use crate::world::{NODE, World};
 
 pub fn plan(world: &World, node: &str, pool: Option<&Pool>) -> Vec<Action> {
     let classes = world.storage_classes.list().into_iter().filter(|class| class.provisioner == PROVISIONER);

@@ -9,36 +9,24 @@ mod provision;
 mod reclaim;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{annotation, key_of};
+use balsa_controller_runtime::volume::ON_NODE;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, Delta, World};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Node, PersistentVolume};
-use k8s_openapi::api::storage::v1::CSIStorageCapacity;
+use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::{annotation, key_of};
-use crate::world::{Change, Delta, World};
 use pool::Pool;
 
 pub const CONTROLLER: Controller =
     Controller { name: "local-volume-provisioner-controller", workers: 2, keys, plan };
 
 pub const PROVISIONER: &str = "volumes.balsa.local";
-/// Names the node of a volume or a capacity that this controller made.
-const ON_NODE: &str = "volumes.balsa.local/node";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// Keeps a volume until its data is reclaimed, also when the volume is deleted before its claim.
 const FINALIZER: &str = "volumes.balsa.local/reclaim";
-const CAPACITY_NAMESPACE: &str = "kube-system";
-
-pub fn node_of_volume(volume: &PersistentVolume) -> Vec<String> {
-    annotation(&volume.metadata, ON_NODE).map(str::to_owned).into_iter().collect()
-}
-
-pub fn node_of_capacity(capacity: &CSIStorageCapacity) -> Vec<String> {
-    let is_ours = capacity.metadata.namespace.as_deref() == Some(CAPACITY_NAMESPACE);
-    annotation(&capacity.metadata, ON_NODE).filter(|_| is_ours).map(str::to_owned).into_iter().collect()
-}
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let named = |meta: &ObjectMeta| {

@@ -1,11 +1,10 @@
 //! The folder that a node offers for volumes, and how much of it is not promised yet.
 
+use balsa_controller_runtime::object::{annotation, label, name_of};
+use balsa_controller_runtime::volume::capacity_bytes;
+use balsa_controller_runtime::world::{NODE, World};
 use k8s_openapi::api::core::v1::Node;
 use serde_json::Value;
-
-use crate::object::{annotation, label, name_of};
-use crate::volume::capacity_bytes;
-use crate::world::{NODE, World};
 
 const OFFER: &str = "volumes.balsa.local/pool";
 pub const HOSTNAME: &str = "kubernetes.io/hostname";

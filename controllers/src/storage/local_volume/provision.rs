@@ -1,16 +1,16 @@
 //! Makes a volume for each claim that waits on a node. The volume is named after the claim's uid, so it is made only once.
 
+use balsa_controller_runtime::object::{annotation, is_deleting, reference_to, uid_of};
+use balsa_controller_runtime::volume::{ON_NODE, requested_bytes};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::action::Severity::Warning;
+use balsa_controller_runtime::world::{VOLUME, World};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde_json::json;
 
 use super::pool::{HOSTNAME, Pool};
-use super::{FINALIZER, ON_NODE, PROVISIONER, SELECTED_NODE};
-use crate::action::Action;
-use crate::action::Severity::Warning;
-use crate::object::{annotation, is_deleting, reference_to, uid_of};
-use crate::volume::requested_bytes;
-use crate::world::{VOLUME, World};
+use super::{FINALIZER, PROVISIONER, SELECTED_NODE};
 
 const FAILED: &str = "ProvisioningFailed";
 

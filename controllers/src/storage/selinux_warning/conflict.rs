@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::metrics::Labels;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::disk;
 use super::mounts::{Label, mounts};
-use crate::action::{Action, Severity};
-use crate::metrics::Labels;
-use crate::object::key_of;
-use crate::pod::is_terminated;
-use crate::world::World;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Conflict {

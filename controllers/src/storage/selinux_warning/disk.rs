@@ -1,23 +1,10 @@
-//! Names the storage behind a volume, since two volumes can lead to the same. Only CSI, iSCSI and Fibre Channel take `-o context`.
+//! Finds the pods that use a disk.
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{FCVolumeSource, PersistentVolume, Pod, Volume};
-
-use crate::volume::reservation;
-use crate::world::{CLAIM, DISK, World};
-
-pub fn of_volume(volume: &PersistentVolume) -> Option<String> {
-    let spec = volume.spec.as_ref()?;
-    let csi = spec.csi.as_ref().map(|csi| format!("csi/{}/{}", csi.driver, csi.volume_handle));
-    let iscsi = spec.iscsi.as_ref().map(|disk| iscsi(&disk.target_portal, &disk.iqn, disk.lun));
-    csi.or(iscsi).or(spec.fc.as_ref().map(fibre_channel))
-}
-
-pub fn of_inline_volume(volume: &Volume) -> Option<String> {
-    let iscsi = volume.iscsi.as_ref().map(|disk| iscsi(&disk.target_portal, &disk.iqn, disk.lun));
-    iscsi.or(volume.fc.as_ref().map(fibre_channel))
-}
+use balsa_controller_runtime::volume::reservation;
+use balsa_controller_runtime::world::{CLAIM, DISK, World};
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 
 pub fn driver_of(volume: &PersistentVolume) -> Option<&str> {
     Some(&volume.spec.as_ref()?.csi.as_ref()?.driver)
@@ -35,12 +22,4 @@ pub fn users(world: &World, disk: &str) -> Vec<Arc<Pod>> {
 
 pub fn claimants(world: &World, volume: &PersistentVolume) -> Vec<Arc<Pod>> {
     reservation(volume).map(|(claim, _)| world.pods.by_index(CLAIM, &claim.to_string())).unwrap_or_default()
-}
-
-fn iscsi(portal: &str, iqn: &str, lun: i32) -> String {
-    format!("iscsi/{portal}/{iqn}/{lun}")
-}
-
-fn fibre_channel(disk: &FCVolumeSource) -> String {
-    format!("fc/{:?}/{:?}/{:?}", disk.target_wwns, disk.lun, disk.wwids)
 }

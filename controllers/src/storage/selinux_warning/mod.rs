@@ -3,26 +3,27 @@
 //! Keys are pods. A conflict gets one event on each of its two pods, and is in a metric while it lasts. No object is changed.
 
 mod conflict;
-pub(crate) mod disk;
+mod disk;
 mod mounts;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::disk::of_volume;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::metrics::{self, Labels};
+use balsa_controller_runtime::object::{key_of, name_of};
+use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::volume::volume_name;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 
 use self::conflict::{Conflict, conflicts};
 use self::mounts::mounts;
-use crate::action::{Action, Severity};
-use crate::driver::Controller;
 use crate::limits::SELINUX_CONFLICTS_OF_POD;
-use crate::metrics::{self, Labels};
-use crate::object::{key_of, name_of};
-use crate::pod::is_terminated;
-use crate::volume::volume_name;
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller = Controller { name: "selinux-warning-controller", workers: 1, keys, plan };
 
@@ -52,7 +53,7 @@ fn series(world: &World) -> Vec<Labels> {
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let users = |volume: &PersistentVolume| -> Vec<_> {
-        let sharing = disk::of_volume(volume).into_iter().flat_map(|disk| disk::users(world, &disk));
+        let sharing = of_volume(volume).into_iter().flat_map(|disk| disk::users(world, &disk));
         sharing.chain(disk::claimants(world, volume)).map(|pod| key_of(&pod.metadata)).collect()
     };
     match change {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use balsa_controller_runtime::disk::{of_inline_volume, of_volume};
+use balsa_controller_runtime::object::{name_of, namespace_of};
+use balsa_controller_runtime::world::World;
 use k8s_openapi::api::core::v1::{Pod, PodSpec, Volume};
 
 use super::disk;
-use crate::object::{name_of, namespace_of};
-use crate::volume::bound_volume;
-use crate::world::World;
+use crate::storage::bound_volume;
 
 /// User, role, type and level. All are empty if the volume is mounted without a label and relabelled file by file.
 pub type Label = [String; 4];
@@ -37,13 +38,13 @@ fn labelled_disk(world: &World, pod: &Pod, volume: &Volume) -> Option<String> {
     let claim = match &volume.persistent_volume_claim {
         Some(source) => source.claim_name.clone(),
         None if volume.ephemeral.is_some() => format!("{}-{}", name_of(&pod.metadata), volume.name),
-        None => return disk::of_inline_volume(volume),
+        None => return of_inline_volume(volume),
     };
     let claim = world.volume_claims.get(namespace_of(&pod.metadata), &claim)?;
     let bound = bound_volume(world, &claim)?;
     let takes_labels =
         |name| world.csi_drivers.get("", name).is_some_and(|driver| driver.spec.se_linux_mount == Some(true));
-    disk::of_volume(&bound).filter(|_| disk::driver_of(&bound).is_none_or(takes_labels))
+    of_volume(&bound).filter(|_| disk::driver_of(&bound).is_none_or(takes_labels))
 }
 
 /// `None` if no container mounts the volume.

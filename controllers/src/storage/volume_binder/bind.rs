@@ -1,12 +1,12 @@
 //! The four writes of a binding: the volume's spec and status, then the claim's spec and status.
 
+use balsa_controller_runtime::object::{annotate, reference_to};
+use balsa_controller_runtime::volume::{reservation, volume_name};
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
 use super::volume::set_phase;
 use super::{BIND_COMPLETED, BOUND_BY_CONTROLLER};
-use crate::action::Action;
-use crate::object::{annotate, reference_to};
-use crate::volume::{reservation, volume_name};
 
 /// The first write that is still missing. The volume must be free, or reserved for this claim.
 pub fn next_step(claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Option<Action> {

@@ -3,17 +3,17 @@
 use std::cmp::Reverse;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{annotate, annotation, created_at, is_deleting};
+use balsa_controller_runtime::questions::{IfGone, IfUnchanged};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::volume::{reservation, volume_name};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::action::Severity::{Normal, Warning};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 
 use super::{BIND_COMPLETED, bind, fit};
-use crate::action::Severity::{Normal, Warning};
-use crate::action::{Action, Target};
-use crate::ask::IfGone;
-use crate::object::{annotate, annotation, created_at, is_deleting};
-use crate::unchanged::IfUnchanged;
-use crate::volume::{reservation, volume_name};
-use crate::world::World;
 
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const PROVISIONER: [&str; 2] =

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{annotation, is_deleting, key_of, uid_of};
+use balsa_controller_runtime::volume::{capacity_bytes, requested_bytes, reservation};
+use balsa_controller_runtime::world::{CLAIM, World};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
 use super::volume::phase;
-use crate::object::{annotation, is_deleting, key_of, uid_of};
-use crate::selector::matches;
-use crate::volume::{capacity_bytes, requested_bytes, reservation};
-use crate::world::{CLAIM, World};
 
 /// Older than `storageClassName`, and takes precedence over it.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";

@@ -10,13 +10,12 @@ mod fit;
 mod volume;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{key_of, name_of};
+use balsa_controller_runtime::volume::reservation;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{CLAIM, Change, VOLUME, World};
 use jiff::Timestamp;
-
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::{key_of, name_of};
-use crate::volume::reservation;
-use crate::world::{CLAIM, Change, VOLUME, World};
 
 /// Several workers would choose the same volume and then conflict.
 pub const CONTROLLER: Controller =

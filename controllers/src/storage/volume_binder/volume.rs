@@ -1,14 +1,15 @@
 //! Plans one volume's phase. A provisioner deletes the data of a `Released` volume, so the apiserver must confirm first that
 //! the claim is gone.
 
+use balsa_controller_runtime::object::{annotation, name_of, uid_of};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::volume::{reservation, volume_name};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
 use super::BOUND_BY_CONTROLLER;
-use crate::action::{Action, Severity, Target};
-use crate::ask::IfGone;
-use crate::object::{annotation, name_of, uid_of};
-use crate::volume::{reservation, volume_name};
-use crate::world::World;
 
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 

@@ -3,13 +3,14 @@
 //! The resizer of the volume's driver does the expansion, as in stock for every volume without an in-tree plugin.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::volume::{capacity_bytes, requested_bytes};
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 
-use crate::action::{Action, Severity};
-use crate::driver::Controller;
-use crate::object::key_of;
-use crate::volume::{bound_volume, capacity_bytes, requested_bytes};
-use crate::world::{Change, World};
+use super::bound_volume;
 
 pub const CONTROLLER: Controller =
     Controller { name: "persistentvolume-expander-controller", workers: 1, keys, plan };

@@ -1,13 +1,13 @@
 //! A class of volume attributes stays while a claim or volume has it, had it, or is to have it.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
-use crate::action::Action;
 use crate::finalizer::{adopted, released, waits};
-use crate::object::key_of;
-use crate::world::{Change, World};
 
 const FINALIZER: &str = "kubernetes.io/vac-protection";
 

@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{controller_of, is_deleting, key_of, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::pod::{names_of_claims, node_name};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::world::findings::Existence;
+use balsa_controller_runtime::world::{CLAIM, Change, World};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 
-use crate::action::Action;
-use crate::ask::{Answer, Outside, Question};
 use crate::finalizer::{adopted, released, waits};
-use crate::object::{controller_of, is_deleting, key_of, name_of, namespace_of, uid_of};
-use crate::pod::node_name;
-use crate::world::findings::Existence;
-use crate::world::{CLAIM, Change, World};
 
 const FINALIZER: &str = "kubernetes.io/pvc-protection";
 
@@ -75,17 +75,6 @@ impl fmt::Display for ClaimUse {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "look up pods that use {}", key_of(&self.0.metadata))
     }
-}
-
-/// The claims that the pod names, those that were made for it included.
-pub(crate) fn names_of_claims(pod: &Pod) -> Vec<String> {
-    let volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
-    let named = volumes.filter_map(|volume| match &volume.persistent_volume_claim {
-        Some(source) => Some(source.claim_name.clone()),
-        None if volume.ephemeral.is_some() => Some(format!("{}-{}", name_of(&pod.metadata), volume.name)),
-        None => None,
-    });
-    named.collect()
 }
 
 pub(crate) fn uses(pod: &Pod, claim: &PersistentVolumeClaim) -> bool {

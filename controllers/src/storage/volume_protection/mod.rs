@@ -11,10 +11,10 @@
 //! Source: KEP-498 and the Kubernetes documentation, "Storage Object in Use Protection".
 
 mod attributes_class;
-pub(crate) mod claim;
+mod claim;
 mod volume;
 
-use crate::driver::Controller;
+use balsa_controller_runtime::driver::Controller;
 
 pub const CLAIMS: Controller = Controller {
     name: "persistentvolumeclaim-protection-controller",

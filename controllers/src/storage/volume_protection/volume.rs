@@ -1,12 +1,12 @@
 //! A volume stays while it is bound.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 
-use crate::action::Action;
 use crate::finalizer::{adopted, released, waits};
-use crate::object::key_of;
-use crate::world::{Change, World};
 
 const FINALIZER: &str = "kubernetes.io/pv-protection";
 

@@ -4,10 +4,10 @@ use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use balsa_controller_runtime::flags::autoscaler::AutoscalerFlags;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{HPAScalingRules, HorizontalPodAutoscalerSpec};
 
-use super::AutoscalerFlags;
 use super::replicas::millis;
 use super::report::{ABLE, LIMITED, Report};
 

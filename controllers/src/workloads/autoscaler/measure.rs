@@ -1,6 +1,7 @@
 //! Reads one metric from `metrics.k8s.io`, `custom.metrics.k8s.io` or `external.metrics.k8s.io`.
 
 use balsa_client::{Error, ResourceType};
+use balsa_controller_runtime::world::ask::Outside;
 use balsa_machinery::Selector;
 use balsa_machinery::json::{items, quantity, text};
 use jiff::{SignedDuration, Timestamp};
@@ -10,7 +11,6 @@ use k8s_openapi::api::autoscaling::v2::{
 use serde_json::{Value, json};
 
 use super::replicas::{Proposal, Sample, Samples, Used, Workload};
-use crate::ask::Outside;
 
 pub struct Meter<'a> {
     pub outside: &'a dyn Outside,

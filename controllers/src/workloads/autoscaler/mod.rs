@@ -5,7 +5,6 @@
 //! Source: the Kubernetes documentation, "Horizontal Pod Autoscaling", algorithm details; KEP-853.
 
 mod behavior;
-mod flags;
 mod measure;
 mod replicas;
 mod report;
@@ -13,14 +12,12 @@ mod rescale;
 mod round;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{key_of, time_until};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscalerSpec;
-
-pub use self::flags::AutoscalerFlags;
-use crate::action::Action;
-use crate::driver::Controller;
-use crate::object::{key_of, time_until};
-use crate::world::{Change, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "horizontal-pod-autoscaler-controller", workers: 5, keys, plan };

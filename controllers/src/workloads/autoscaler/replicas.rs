@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use balsa_controller_runtime::flags::autoscaler::AutoscalerFlags;
+use balsa_controller_runtime::object::{is_deleting, name_of};
+use balsa_controller_runtime::pod::{condition, is_ready, phase};
 use balsa_machinery::Quantity as Amount;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{MetricTarget, MetricValueStatus};
 use k8s_openapi::api::core::v1::{Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-
-use super::AutoscalerFlags;
-use crate::object::{is_deleting, name_of};
-use crate::pod::{condition, is_ready, phase};
 
 pub struct Workload<'a> {
     pub pods: Vec<Arc<Pod>>,

@@ -1,12 +1,11 @@
 //! The status and the actions that a round collects.
 
+use balsa_controller_runtime::object::api_time;
+use balsa_controller_runtime::world::action::{Action, Severity};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
     HorizontalPodAutoscaler, HorizontalPodAutoscalerCondition, HorizontalPodAutoscalerStatus,
 };
-
-use crate::action::{Action, Severity};
-use crate::object::api_time;
 
 pub const ABLE: &str = "AbleToScale";
 pub const ACTIVE: &str = "ScalingActive";

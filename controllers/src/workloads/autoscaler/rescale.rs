@@ -5,6 +5,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::Error;
+use balsa_controller_runtime::object::api_time;
+use balsa_controller_runtime::target::{Target, address};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::Scale;
 use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus};
@@ -13,11 +18,6 @@ use serde_json::json;
 use super::behavior::History;
 use super::report::{ABLE, Report};
 use super::round::{Wish, replicas_of};
-use crate::action::{Action, Severity, Target};
-use crate::ask::{Answer, Outside, Question};
-use crate::object::api_time;
-use crate::remote::address;
-use crate::world::World;
 
 pub struct Rescale {
     pub autoscaler: Arc<HorizontalPodAutoscaler>,

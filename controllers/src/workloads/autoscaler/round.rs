@@ -5,6 +5,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey, SubresourceRef};
+use balsa_controller_runtime::object::{key_of, label, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::target::{Target, kind_of};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use balsa_machinery::Selector;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::Scale;
@@ -17,11 +22,6 @@ use super::measure::{Meter, resource_of};
 use super::replicas::Workload;
 use super::report::{ABLE, ACTIVE, Report};
 use super::rescale::Rescale;
-use crate::action::{Action, Target};
-use crate::ask::{Answer, Outside, Question};
-use crate::object::{key_of, label, name_of, namespace_of, uid_of};
-use crate::remote::kind_of;
-use crate::world::World;
 
 pub struct Round(pub Arc<HorizontalPodAutoscaler>);
 

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{is_deleting, name_of, reference_to};
+use balsa_controller_runtime::target::{Deletion, Target};
+use balsa_controller_runtime::world::action::{Action, Announce};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 
-use crate::action::{Action, Announce, Deletion, Target};
-use crate::job::{COMPLETE, ended};
-use crate::object::{is_deleting, name_of, reference_to};
+use crate::workloads::job::{COMPLETE, ended};
 
 pub fn prune(cron_job: &CronJob, jobs: &[Arc<Job>]) -> Vec<Action> {
     let spec = &cron_job.spec;

@@ -9,14 +9,13 @@ mod history;
 mod plan;
 mod status;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_key, key_of};
+use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::batch::v1::CronJob;
 
-use crate::driver::Controller;
-use crate::object::{controller_key, key_of};
-use crate::world::{Change, World};
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "cronjob-controller", workers: 5, keys, plan };
 

@@ -4,6 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{
+    controller_reference, created_at, is_deleting, name_of, namespace_of, plus_seconds, reference_to,
+    time_until, uid_of,
+};
+use balsa_controller_runtime::questions::{IfGone, IfUnchanged};
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::action::{Action, Announce, Severity};
+use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use balsa_machinery::cron::Schedule;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -13,14 +21,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use super::due::due;
 use super::history;
 use super::status::{SCHEDULED_AT, follow, has_active, running};
-use crate::action::{Action, Announce, Severity, Target};
-use crate::ask::IfGone;
-use crate::object::{
-    controller_reference, created_at, is_deleting, name_of, namespace_of, plus_seconds, reference_to,
-    time_until, uid_of,
-};
-use crate::unchanged::IfUnchanged;
-use crate::world::{OWNER, World, owned_by};
 
 /// Beyond the next moment, so that it has surely come (stock: the same).
 const CLOCK_SLACK: Duration = Duration::from_millis(100);

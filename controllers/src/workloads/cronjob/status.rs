@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{annotation, name_of, reference_to, uid_of};
+use balsa_controller_runtime::world::action::{Action, Severity};
 use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus, Job};
 use k8s_openapi::api::core::v1::ObjectReference;
 
-use crate::action::{Action, Severity};
-use crate::job::{COMPLETE, ended};
-use crate::object::{annotation, name_of, reference_to, uid_of};
+use crate::workloads::job::{COMPLETE, ended};
 
 /// On jobs that the schedule made, and not a user (`kubectl create job --from`).
 pub const SCHEDULED_AT: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff;
+use balsa_controller_runtime::object::time_until;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DaemonSet;
 
-use crate::action::Action;
 use crate::limits::{DAEMON_BACKOFF_FIRST, DAEMON_BACKOFF_MAX};
-use crate::object::time_until;
-use crate::world::World;
 
 #[derive(Clone, Default)]
 struct Pauses {
@@ -45,10 +46,9 @@ impl Backoff {
         }
         let mut nodes = self.pauses.nodes.clone();
         nodes.retain(|_, (end, _)| now < *end + DAEMON_BACKOFF_MAX);
+        let growth = backoff::Backoff { first: DAEMON_BACKOFF_FIRST, longest: DAEMON_BACKOFF_MAX };
         for node in self.replaced {
-            let pause = nodes
-                .get(&node)
-                .map_or(DAEMON_BACKOFF_FIRST, |(_, last)| (*last * 2).min(DAEMON_BACKOFF_MAX));
+            let pause = growth.after(nodes.get(&node).map_or(Duration::ZERO, |(_, last)| *last));
             nodes.insert(node, (now + pause, pause));
         }
         Some(Action::remember(set, Pauses { generation: set.metadata.generation, nodes }))

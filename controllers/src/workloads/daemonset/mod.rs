@@ -9,17 +9,16 @@ mod plan;
 mod rollout;
 mod status;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_key, key_of};
+use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Node;
 
-use crate::claim::adopters;
-use crate::driver::Controller;
-use crate::object::{controller_key, key_of};
-use crate::selector::matches;
-use crate::world::{Change, Delta, World};
+use super::claim::adopters;
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "daemonset-controller", workers: 2, keys, plan };
 

@@ -1,18 +1,16 @@
 //! Which nodes a daemon set is for, and which node a pod of it is for.
 
-use std::sync::Arc;
-
+use balsa_controller_runtime::node::taints;
+use balsa_controller_runtime::pod::node_name;
+use balsa_machinery::node_affinity;
+use balsa_machinery::taint::{NO_EXECUTE, NO_SCHEDULE, is_tolerated};
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::{
     Affinity, Node, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec,
     Toleration,
 };
 
-use crate::pod::node_name;
-use crate::scheduler::filter::{node_affinity, taint_toleration};
-use crate::scheduler::snapshot::{NodeInfo, PodFacts};
-use crate::taint::{NO_EXECUTE, NO_SCHEDULE, is_tolerated};
-use crate::template::pod_from;
+use crate::workloads::template::pod_from;
 
 /// Daemons stay through trouble of their node; they may be what repairs it.
 const TOLERATED: [(&str, &str); 6] = [
@@ -35,26 +33,23 @@ pub enum Fit {
 
 /// Judges nodes for one daemon set.
 pub struct Judge {
-    facts: PodFacts,
+    spec: PodSpec,
 }
 
 impl Judge {
     pub fn new(set: &DaemonSet) -> Self {
-        Self { facts: PodFacts::new(Arc::new(pod_for(set, None))) }
+        Self { spec: pod_for(set, None).spec.unwrap_or_default() }
     }
 
-    pub fn judge(&self, node: &Arc<Node>) -> Fit {
-        let info = NodeInfo::of(node.clone());
-        if !node_affinity::admits(&self.facts, &info) {
+    pub fn judge(&self, node: &Node) -> Fit {
+        let tolerations = self.spec.tolerations.as_deref().unwrap_or_default();
+        let repels = |effect| {
+            taints(node).iter().any(|taint| taint.effect == effect && !is_tolerated(taint, tolerations))
+        };
+        if !node_affinity::admits(&self.spec, node.into()) || repels(NO_EXECUTE) {
             return Fit::Refuses;
         }
-        if taint_toleration::admits(&self.facts, &info) {
-            return Fit::Runs;
-        }
-        let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_deref()).unwrap_or_default();
-        let mut driving_away = taints.iter().filter(|taint| taint.effect == NO_EXECUTE);
-        let driven_away = driving_away.any(|taint| !is_tolerated(taint, self.facts.tolerations()));
-        if driven_away { Fit::Refuses } else { Fit::Keeps }
+        if repels(NO_SCHEDULE) { Fit::Keeps } else { Fit::Runs }
     }
 }
 
@@ -106,8 +101,7 @@ pub fn node_of(pod: &Pod) -> Option<&str> {
     if !node_name(pod).is_empty() {
         return Some(node_name(pod));
     }
-    let affinity = pod.spec.as_ref()?.affinity.as_ref()?.node_affinity.as_ref()?;
-    let required = affinity.required_during_scheduling_ignored_during_execution.as_ref()?;
+    let required = node_affinity::required(pod.spec.as_ref()?)?;
     let fields = required.node_selector_terms.iter().flat_map(|term| term.match_fields.iter().flatten());
     let mut names = fields.filter(|field| field.key == "metadata.name");
     names.next()?.values.as_ref()?.first().map(String::as_str)

@@ -4,6 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{created_at, is_deleting, label, name_of};
+use balsa_controller_runtime::pod::{is_available, is_ready, is_terminated, node_name, phase};
+use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::target::Target;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Severity};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::{Node, Pod};
@@ -11,15 +17,10 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use super::backoff::Backoff;
 use super::nodes::{Fit, Judge, node_of, pod_for};
 use super::{rollout, status};
-use crate::action::{Action, Severity, Target};
-use crate::ask::IfGone;
-use crate::claim::claim;
 use crate::limits::BURST_REPLICAS;
-use crate::object::{created_at, is_deleting, label, name_of};
-use crate::pod::{is_available, is_ready, is_terminated, node_name, phase};
-use crate::revision::{HASH, History, hash_of};
-use crate::template::{create_pod, delete_pod};
-use crate::world::World;
+use crate::workloads::claim::claim;
+use crate::workloads::revision::{HASH, History, hash_of};
+use crate::workloads::template::{create_pod, delete_pod};
 
 /// A node, how it fits, and the set's pods on it, oldest first. A pod that is on its way out still holds the place,
 /// its ports among it: its successor comes when it is gone, or has ended.
@@ -161,5 +162,5 @@ pub fn create(set: &DaemonSet, node: &str, hash: &str) -> Action {
 }
 
 fn display(pod: &Pod) -> String {
-    crate::object::key_of(&pod.metadata).to_string()
+    balsa_controller_runtime::object::key_of(&pod.metadata).to_string()
 }

@@ -4,18 +4,18 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::label;
+use balsa_controller_runtime::pod::is_available;
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, RollingUpdateDaemonSet};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::nodes::Fit;
 use super::plan::{Post, create};
-use crate::action::Action;
-use crate::deployment::scaled;
-use crate::object::label;
-use crate::pod::is_available;
-use crate::revision::HASH;
-use crate::template::delete_pod;
+use crate::percent::scaled;
+use crate::workloads::revision::HASH;
+use crate::workloads::template::delete_pod;
 
 pub fn plan(set: &DaemonSet, posts: &[Post], hash: &str, now: Timestamp) -> Vec<Action> {
     let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.clone()).unwrap_or_default();

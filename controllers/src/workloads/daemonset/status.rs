@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use balsa_controller_runtime::object::{label, time_until};
+use balsa_controller_runtime::pod::{available_at, is_available, is_ready};
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetStatus};
 use k8s_openapi::api::core::v1::Pod;
@@ -9,11 +12,8 @@ use k8s_openapi::api::core::v1::Pod;
 use super::nodes::Fit;
 use super::plan::Post;
 use super::rollout::min_ready_seconds;
-use crate::action::Action;
-use crate::object::{label, time_until};
-use crate::pod::{available_at, is_available, is_ready};
-use crate::replicaset::nonzero;
-use crate::revision::HASH;
+use crate::workloads::replicaset::nonzero;
+use crate::workloads::revision::HASH;
 
 pub fn plan(set: &DaemonSet, posts: &[Post], hash: &str, now: Timestamp) -> Vec<Action> {
     let status = status_of(set, posts, hash, now);

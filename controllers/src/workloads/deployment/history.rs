@@ -1,12 +1,12 @@
 //! Old sets above `revisionHistoryLimit` are deleted, lowest revision first; only those that are empty and say so.
 
+use balsa_controller_runtime::object::is_deleting;
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 
 use super::replica_sets::{ReplicaSets, spec_replicas};
 use super::revision::revision_of;
 use super::strategy::history_limit;
-use crate::action::Action;
-use crate::object::is_deleting;
 
 pub fn plan(deployment: &Deployment, replica_sets: &ReplicaSets) -> Vec<Action> {
     let Some(limit) = history_limit(deployment) else { return Vec::new() };

@@ -19,20 +19,18 @@ mod rolling;
 mod status;
 mod strategy;
 
-pub use new_set::template_hash;
-pub use plan::plan;
-pub use strategy::scaled;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_key, key_of};
+use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::Pod;
 
-use crate::claim::adopters;
-use crate::driver::Controller;
-use crate::object::{controller_key, key_of};
-use crate::pod::is_terminated;
-use crate::selector::matches;
-use crate::world::{Change, Delta, World};
+use super::claim::adopters;
+pub use new_set::template_hash;
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "deployment-controller", workers: 5, keys, plan };
 

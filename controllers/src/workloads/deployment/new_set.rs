@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::object::{controller_reference, name_of};
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, ReplicaSetSpec};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::strategy::{max_surge, min_ready_seconds, replicas};
-use crate::object::{controller_reference, name_of};
 
 pub const POD_TEMPLATE_HASH: &str = "pod-template-hash";
 pub const REVISION: &str = "deployment.kubernetes.io/revision";

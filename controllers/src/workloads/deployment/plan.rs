@@ -1,19 +1,19 @@
 //! Plans one step of one deployment.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{controller_of, is_deleting, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus, ReplicaSet};
 
 use super::new_set::{collision_count, new_set};
 use super::replica_sets::{ReplicaSets, scaled_note, spec_replicas};
-use super::status::{Progress, is_complete};
+use super::status::{self, Progress, is_complete};
 use super::strategy::{is_paused, is_recreate, replicas};
-use super::{history, proportion, revision, rolling, status};
-use crate::action::{Action, Severity};
-use crate::claim::claim;
-use crate::object::{controller_of, is_deleting, name_of, namespace_of, uid_of};
-use crate::pod::is_terminated;
-use crate::world::{OWNER, World, owned_by};
+use super::{history, proportion, revision, rolling};
+use crate::workloads::claim::claim;
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(deployment) = world.deployments.find(key) else { return Vec::new() };

@@ -1,11 +1,11 @@
 //! Resizing while several sets are active: each takes its share, so that a bad rollout does not grow with the deployment.
 
+use balsa_controller_runtime::object::{annotation, created_at};
 use k8s_openapi::api::apps::v1::Deployment;
 
 use super::new_set::{DESIRED_REPLICAS, MAX_REPLICAS};
 use super::replica_sets::{ReplicaSets, SizedSet};
 use super::strategy::{is_recreate, max_surge, replicas};
-use crate::object::{annotation, created_at};
 
 /// Whether `spec.replicas` changed since the active sets were last sized.
 pub fn is_resize(deployment: &Deployment, replica_sets: &ReplicaSets) -> bool {

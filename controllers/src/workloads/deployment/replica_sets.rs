@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{annotation, created_at, label, name_of};
+use balsa_controller_runtime::world::action::{Action, Severity};
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use serde_json::json;
 
 use super::new_set::{POD_TEMPLATE_HASH, collision_count, size_annotations, template_hash};
 use super::strategy::{max_surge, replicas};
-use crate::action::{Action, Severity};
-use crate::object::{annotation, created_at, label, name_of};
 
 pub struct SizedSet {
     pub set: Arc<ReplicaSet>,

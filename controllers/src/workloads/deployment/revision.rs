@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::object::{annotate, annotation};
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use serde_json::{Value, json};
 
 use super::new_set::{REVISION, REVISION_HISTORY, copied_annotations};
 use super::replica_sets::{ReplicaSets, SizedSet};
 use super::strategy::min_ready_seconds;
-use crate::action::Action;
-use crate::object::{annotate, annotation};
 
 pub fn revision_of(set: &ReplicaSet) -> i64 {
     annotation(&set.metadata, REVISION).and_then(|text| text.parse().ok()).unwrap_or(0)

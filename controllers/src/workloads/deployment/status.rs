@@ -3,14 +3,14 @@
 //! Progressing is a clock that is set back by every step forward; when it has not been for progressDeadlineSeconds, the condition
 //! turns False. Reasons and messages are those that `kubectl rollout status` reads.
 
+use balsa_controller_runtime::object::{api_time, name_of, plus_seconds, time_until};
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentCondition, DeploymentStatus, ReplicaSetStatus};
 
 use super::replica_sets::{ReplicaSets, SizedSet, spec_replicas};
 use super::strategy::{is_paused, max_unavailable, progress_deadline_seconds, replicas};
-use crate::action::Action;
-use crate::object::{api_time, name_of, plus_seconds, time_until};
-use crate::replicaset::{REPLICA_FAILURE, nonzero};
+use crate::workloads::replicaset::{REPLICA_FAILURE, nonzero};
 
 /// What the plan knows about the rollout besides the counts.
 pub enum Progress {

@@ -1,7 +1,8 @@
 //! Numbers of a deployment's spec, with the defaults of the API filled in.
 
 use k8s_openapi::api::apps::v1::{Deployment, RollingUpdateDeployment};
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+
+use crate::percent::scaled;
 
 /// "No deadline" and "keep all history" on the wire.
 const UNLIMITED: i32 = i32::MAX;
@@ -57,16 +58,4 @@ fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     let surge = scaled(max_surge.as_ref(), replicas(deployment), true);
     let unavailable = scaled(max_unavailable.as_ref(), replicas(deployment), false);
     if surge == 0 && unavailable == 0 { (0, 1) } else { (surge, unavailable) }
-}
-
-/// A number, or a percentage of `total`; 25 % unless set.
-pub fn scaled(value: Option<&IntOrString>, total: i32, round_up: bool) -> i32 {
-    let percent = match value {
-        Some(IntOrString::Int(number)) => return *number,
-        Some(IntOrString::String(text)) => text.trim_end_matches('%').parse().unwrap_or(0),
-        None => 25,
-    };
-    let hundredths = i64::from(percent) * i64::from(total);
-    let whole = if round_up { (hundredths + 99).div_euclid(100) } else { hundredths.div_euclid(100) };
-    i32::try_from(whole).unwrap_or(i32::MAX)
 }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
+use balsa_controller_runtime::object::{created_at, has_finalizer, is_deleting, plus_seconds, time_until};
+use balsa_controller_runtime::pod::{condition, phase};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 
-use super::TRACKING;
 use super::view::View;
 use crate::limits::{JOB_BACKOFF_FIRST, JOB_BACKOFF_MAX};
-use crate::object::{created_at, has_finalizer, is_deleting, plus_seconds, time_until};
-use crate::pod::{condition, phase};
 
 /// The rest of the pause for the whole job. Only failures after the last success count.
 pub fn of_job(view: &View<'_>) -> Option<Duration> {
@@ -25,7 +25,7 @@ pub fn of_job(view: &View<'_>) -> Option<Duration> {
 /// The rest of a pause that began with the last of some failures.
 pub fn rest(failures: usize, last: Timestamp, now: Timestamp) -> Option<Duration> {
     let doublings = u32::try_from(failures.checked_sub(1)?).unwrap_or(u32::MAX);
-    let pause = JOB_BACKOFF_FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(JOB_BACKOFF_MAX);
+    let pause = Backoff { first: JOB_BACKOFF_FIRST, longest: JOB_BACKOFF_MAX }.nth(doublings);
     let pause = SignedDuration::try_from(pause).unwrap_or(SignedDuration::MAX);
     time_until(last.saturating_add(pause).unwrap_or(Timestamp::MAX), now)
 }

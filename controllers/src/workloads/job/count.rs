@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{has_finalizer, uid_of};
+use balsa_controller_runtime::pod::{is_active, phase};
 use k8s_openapi::api::batch::v1::JobStatus;
 use k8s_openapi::api::core::v1::Pod;
 
@@ -14,9 +16,7 @@ use super::new_pod::failures_of;
 use super::verdict::Verdict;
 use super::view::View;
 use crate::limits::JOB_PODS_NOTED;
-use crate::object::{has_finalizer, uid_of};
-use crate::pod::{is_active, phase};
-use crate::replicaset::nonzero;
+use crate::workloads::replicaset::nonzero;
 
 /// Adds to the counters the noted pods that have let go of their finalizers.
 pub fn settle(status: &mut JobStatus, pods: &[Arc<Pod>]) {

@@ -1,12 +1,11 @@
 //! What a job's failure policy says of a failed pod: the first rule that matches decides.
 
+use balsa_controller_runtime::object::key_of;
 use k8s_openapi::api::batch::v1::{
     PodFailurePolicy, PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyOnPodConditionsPattern,
     PodFailurePolicyRule,
 };
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-
-use crate::object::key_of;
 
 #[derive(Debug, PartialEq)]
 pub enum Judgement {

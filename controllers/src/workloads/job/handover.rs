@@ -12,20 +12,22 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use async_trait::async_trait;
+use balsa_controller_runtime::limits::CACHE_CATCH_UP;
+use balsa_controller_runtime::object::{
+    has_finalizer, is_controlled_by, key_of, namespace_of, revision_of, uid_of,
+};
+use balsa_controller_runtime::target::{KindRef, resource_type};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use balsa_machinery::Selector;
+use balsa_machinery::labels::matches;
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobStatus, UncountedTerminatedPods};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::TRACKING;
 use super::view::View;
-use crate::action::{Action, KindRef};
-use crate::ask::{Answer, Outside, Question};
-use crate::limits::CACHE_CATCH_UP;
-use crate::object::{has_finalizer, is_controlled_by, key_of, namespace_of, revision_of, uid_of};
-use crate::remote::resource_type;
-use crate::selector::matches;
-use crate::world::World;
 
 /// The counters that this process last wrote or confirmed.
 #[derive(Default, PartialEq)]

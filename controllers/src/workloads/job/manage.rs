@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{has_finalizer, uid_of};
+use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
@@ -10,11 +12,9 @@ use super::count::Ended;
 use super::new_pod::{any, failures_of, numbered};
 use super::view::View;
 use super::{TRACKING, backoff};
-use crate::action::Action;
 use crate::limits::BURST_REPLICAS;
-use crate::object::{has_finalizer, uid_of};
-use crate::replicaset::rank::worst;
-use crate::template::{create_pod, delete_pod};
+use crate::workloads::replicaset::rank::worst;
+use crate::workloads::template::{create_pod, delete_pod};
 
 pub fn manage(view: &View<'_>, ended: &Ended) -> Vec<Action> {
     let active: Vec<Arc<Pod>> = view.active().cloned().collect();

@@ -18,20 +18,17 @@ mod strays;
 mod verdict;
 mod view;
 
-pub use plan::plan;
-pub use verdict::{COMPLETE, ended};
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::names::JOB_TRACKING_FINALIZER as TRACKING;
+use balsa_controller_runtime::object::{controller_key, controller_of, has_finalizer, key_of, namespace_of};
+use balsa_controller_runtime::world::{Change, World};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::batch::v1::Job;
 
-use crate::claim::adopters;
-use crate::driver::Controller;
-use crate::object::{controller_key, controller_of, has_finalizer, key_of, namespace_of};
-use crate::selector::matches;
-use crate::world::{Change, World};
-
-/// The finalizer of a pod whose end is not counted yet.
-pub const TRACKING: &str = "batch.kubernetes.io/job-tracking";
+use super::claim::adopters;
+pub use plan::plan;
+pub use verdict::{COMPLETE, ended};
 
 pub const CONTROLLER: Controller = Controller { name: "job-controller", workers: 5, keys, plan };
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use balsa_controller_runtime::object::{annotation, name_of};
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ObjectFieldSelector, Pod};
 
 use super::TRACKING;
 use super::view::{INDEX, View};
-use crate::object::{annotation, name_of};
-use crate::template::{generate_name, pod_from};
+use crate::workloads::template::{generate_name, pod_from};
 
 const COUNTED_FAILURES: &str = "batch.kubernetes.io/job-index-failure-count";
 const IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-failure-count";

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{api_time, has_finalizer, namespace_of, time_until, uid_of};
+use balsa_controller_runtime::pod::is_ready;
+use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobStatus};
 use k8s_openapi::api::core::v1::Pod;
@@ -13,13 +17,9 @@ use super::manage::{manage, untrack};
 use super::verdict::{self, Verdict, set_condition};
 use super::view::View;
 use super::{TRACKING, strays};
-use crate::action::{Action, Severity};
-use crate::claim::claim_if;
-use crate::object::{api_time, has_finalizer, namespace_of, time_until, uid_of};
-use crate::pod::is_ready;
-use crate::replicaset::nonzero;
-use crate::template::delete_pod;
-use crate::world::{OWNER, World, owned_by};
+use crate::workloads::claim::claim_if;
+use crate::workloads::replicaset::nonzero;
+use crate::workloads::template::delete_pod;
 
 /// In `managedBy`: this controller.
 const OURS: &str = "kubernetes.io/job-controller";

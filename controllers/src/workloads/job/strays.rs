@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{controller_of, has_finalizer};
+use balsa_controller_runtime::questions::OwnerExists;
+use balsa_controller_runtime::target::OwnerId;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{COUNTED, OwnerFinding, World};
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
 
 use super::TRACKING;
 use super::manage::untrack;
-use crate::action::{Action, OwnerId};
-use crate::ask::OwnerExists;
-use crate::object::{controller_of, has_finalizer};
-use crate::world::{COUNTED, OwnerFinding, World};
 
 /// Until the watch shows a job that the apiserver has shown already.
 const UNSEEN_JOB_WAIT: Duration = Duration::from_secs(30);

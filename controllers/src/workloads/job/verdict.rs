@@ -3,6 +3,8 @@
 //! A verdict comes in two steps: the first condition (`SuccessCriteriaMet`, `FailureTarget`) says how it will end and stops the
 //! pods that still run; the last (`Complete`, `Failed`) comes when all have ended and are counted.
 
+use balsa_controller_runtime::object::{api_time, plus_seconds};
+use balsa_controller_runtime::pod::is_terminated;
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobCondition, JobStatus, SuccessPolicyRule};
 use k8s_openapi::api::core::v1::Pod;
@@ -11,8 +13,6 @@ use super::count::Ended;
 use super::failure::{Judgement, judge};
 use super::indexes::Indexes;
 use super::view::View;
-use crate::object::{api_time, plus_seconds};
-use crate::pod::is_terminated;
 
 pub const COMPLETE: &str = "Complete";
 const FAILED: &str = "Failed";

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{annotation, has_finalizer, is_deleting};
+use balsa_controller_runtime::pod::{is_active, is_terminated, phase};
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobSpec};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::TRACKING;
 use super::failure::{Judgement, judge};
-use crate::object::{annotation, has_finalizer, is_deleting};
-use crate::pod::{is_active, is_terminated, phase};
 
 pub const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 

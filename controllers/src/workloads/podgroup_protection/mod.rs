@@ -1,25 +1,19 @@
 //! podgroup-protection: a deleted PodGroup stays until all its pods have ended. The API server adds the finalizer.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::pod::{group_of, is_terminated};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, POD_GROUP, World};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
 
-use crate::action::Action;
-use crate::driver::Controller;
 use crate::finalizer::{released, waits};
-use crate::object::{key_of, namespace_of};
-use crate::pod::is_terminated;
-use crate::world::{Change, POD_GROUP, World};
 
 pub const CONTROLLER: Controller =
     Controller { name: "podgroup-protection-controller", workers: 1, keys, plan };
 
 const FINALIZER: &str = "scheduling.k8s.io/podgroup-protection";
-
-pub(crate) fn group_of(pod: &Pod) -> Option<ObjectKey> {
-    let name = pod.spec.as_ref()?.scheduling_group.as_ref()?.pod_group_name.as_ref()?;
-    Some(ObjectKey::new(namespace_of(&pod.metadata), name))
-}
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

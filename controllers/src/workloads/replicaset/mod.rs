@@ -9,19 +9,18 @@ pub(crate) mod rank;
 mod rank_test;
 mod status;
 
-pub use status::{REPLICA_FAILURE, nonzero};
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_key, key_of, uid_of};
+use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::{Pod, ReplicationController};
 
-use crate::claim::adopters;
-use crate::driver::Controller;
-use crate::object::{controller_key, key_of, uid_of};
-use crate::selector::matches;
-use crate::world::{Change, Delta, World};
+use super::claim::adopters;
 use plan::plan;
 use pod_set::PodSet;
+pub use status::{REPLICA_FAILURE, nonzero};
 
 pub const CONTROLLER: Controller = Controller {
     name: "replicaset-controller",

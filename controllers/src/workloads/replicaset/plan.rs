@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{controller_of, is_deleting, namespace_of, uid_of};
+use balsa_controller_runtime::pod::is_active;
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 
 use super::pod_set::PodSet;
 use super::{rank, status};
-use crate::action::Action;
-use crate::claim::claim;
 use crate::limits::BURST_REPLICAS;
-use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
-use crate::pod::is_active;
-use crate::template::{create_pod, delete_pod, pod_from};
-use crate::world::{OWNER, World, owned_by};
+use crate::workloads::claim::claim;
+use crate::workloads::template::{create_pod, delete_pod, pod_from};
 
 pub fn plan<K: PodSet>(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(set) = K::table(world).find(key) else { return Vec::new() };

@@ -2,13 +2,12 @@
 
 use std::fmt::Debug;
 
+use balsa_controller_runtime::world::Tabled;
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ReplicationController, ReplicationControllerStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::world::Tabled;
 
 pub trait PodSet: Tabled + Clone + Debug {
     /// None for a set that selects nothing.

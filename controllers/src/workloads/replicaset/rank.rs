@@ -8,11 +8,10 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{annotation, created_at, name_of};
+use balsa_controller_runtime::pod::{is_ready, node_name, phase, ready_since, restarts};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
-
-use crate::object::{annotation, created_at, name_of};
-use crate::pod::{is_ready, node_name, phase, ready_since, restarts};
 
 /// The `count` pods to delete.
 pub fn worst(pods: &[Arc<Pod>], related: &[Arc<Pod>], count: usize) -> Vec<Arc<Pod>> {

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{api_time, time_until};
+use balsa_controller_runtime::pod::{available_at, is_available, is_ready};
+use balsa_controller_runtime::world::action::Action;
+use balsa_machinery::labels::includes;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ReplicaSetCondition, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::pod_set::PodSet;
-use crate::action::Action;
-use crate::object::{api_time, time_until};
-use crate::pod::{available_at, is_available, is_ready};
-use crate::selector::includes;
 
 pub const REPLICA_FAILURE: &str = "ReplicaFailure";
 

@@ -3,14 +3,16 @@
 //! The retention policy is kept by owner references: a claim that goes with the set is the set's, one that goes with a removed pod
 //! is the pod's, and the garbage collector does the rest. Claims of others are left alone.
 
+use balsa_controller_runtime::object::{
+    controller_reference, is_deleting, name_of, namespace_of, reference_to, uid_of,
+};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Announce};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
 use super::identity::wanted;
-use crate::action::{Action, Announce};
-use crate::object::{controller_reference, is_deleting, name_of, namespace_of, reference_to, uid_of};
-use crate::world::World;
 
 /// `data-web-3`
 pub fn claim_name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: i32) -> String {

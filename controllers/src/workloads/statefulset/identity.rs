@@ -1,13 +1,13 @@
 //! Names and numbers of a set's pods, and what a new one looks like.
 
+use balsa_controller_runtime::object::{name_of, namespace_of};
+use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaimVolumeSource, Pod, PodTemplateSpec, Volume};
 
 use super::claims::claim_name;
-use crate::object::{name_of, namespace_of};
-use crate::revision::HASH;
-use crate::selector::matches;
-use crate::template::pod_from;
+use crate::workloads::revision::HASH;
+use crate::workloads::template::pod_from;
 
 pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const POD_INDEX: &str = "apps.kubernetes.io/pod-index";

@@ -9,16 +9,15 @@ mod identity;
 mod plan;
 mod status;
 
-pub use plan::plan;
-
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{controller_key, key_of, name_of, namespace_of};
+use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 
-use crate::claim::adopters;
-use crate::driver::Controller;
-use crate::object::{controller_key, key_of, name_of, namespace_of};
-use crate::world::{Change, World};
+use super::claim::adopters;
+pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "statefulset-controller", workers: 5, keys, plan };
 

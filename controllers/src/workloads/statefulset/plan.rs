@@ -7,6 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::object::{is_deleting, label, name_of, reference_to};
+use balsa_controller_runtime::pod::{is_available, is_terminated, phase};
+use balsa_controller_runtime::target::{Deletion, Target};
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::{Action, Announce};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
@@ -14,14 +19,10 @@ use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use super::claims::{self, Claims};
 use super::identity::{belongs, new_pod, ordinal_of, wanted};
 use super::status::{self, is_on_delete, min_ready_seconds};
-use crate::action::{Action, Announce, Deletion, Target};
-use crate::claim::claim_if;
-use crate::deployment::scaled;
 use crate::limits::BURST_REPLICAS;
-use crate::object::{is_deleting, label, name_of, reference_to};
-use crate::pod::{is_available, is_terminated, phase};
-use crate::revision::{HASH, History, template_of};
-use crate::world::World;
+use crate::percent::scaled;
+use crate::workloads::claim::claim_if;
+use crate::workloads::revision::{HASH, History, template_of};
 
 /// Names of the revisions that pods have and shall have.
 pub struct Revisions {

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::object::{is_deleting, label, time_until};
+use balsa_controller_runtime::pod::{available_at, is_available, is_ready, phase};
+use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetStatus};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::plan::Revisions;
-use crate::action::Action;
-use crate::object::{is_deleting, label, time_until};
-use crate::pod::{available_at, is_available, is_ready, phase};
-use crate::replicaset::nonzero;
-use crate::revision::HASH;
+use crate::workloads::replicaset::nonzero;
+use crate::workloads::revision::HASH;
 
 pub fn plan(set: &StatefulSet, pods: &[Arc<Pod>], revisions: &Revisions, now: Timestamp) -> Vec<Action> {
     let status = status_of(set, pods, revisions, now);

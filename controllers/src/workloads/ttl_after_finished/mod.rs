@@ -1,13 +1,14 @@
 //! ttl_after_finished: deletes jobs some time after their end, with their pods, where they ask for it.
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::object::{is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::target::{Deletion, Target};
+use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 
-use crate::action::{Action, Deletion, Target};
-use crate::driver::Controller;
-use crate::job::ended;
-use crate::object::{is_deleting, key_of, plus_seconds, time_until};
-use crate::world::{Change, World};
+use super::job::ended;
 
 pub const CONTROLLER: Controller =
     Controller { name: "ttl-after-finished-controller", workers: 5, keys, plan };

@@ -2,11 +2,9 @@
 //!
 //! A plan returns `Action::ask(question)`. The actor puts the question to an [`Outside`], which is the apiserver or a fake, and
 //! runs the actions that the question returns before the rest of the plan. An error ends the plan, which is retried. A new
-//! question is one type beside its controller; those that several controllers share are here.
+//! question is one type beside its controller; those that several controllers share are in `questions/`.
 
-mod existence;
 mod live;
-mod owner;
 
 use std::fmt;
 
@@ -20,10 +18,8 @@ use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
-pub use self::existence::{IfGone, StillAlive};
-pub use self::owner::OwnerExists;
-use crate::action::Action;
-use crate::world::World;
+use super::World;
+use super::action::Action;
 
 /// The actions that follow from an answer.
 pub type Answer = Result<Vec<Action>, Error>;

@@ -1,0 +1,32 @@
+//! Provides the caches, the work loop, leader election and the secure port for the controllers and the scheduler.
+//!
+//! Objects are decoded here, so that an edit to a controller does not compile that code again.
+
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
+pub mod act;
+pub mod driver;
+pub mod election;
+pub mod health;
+pub mod local_provider;
+pub mod questions;
+pub mod recorder;
+pub mod world;
+
+pub mod device;
+pub mod disk;
+pub mod node;
+pub mod object;
+pub mod pod;
+pub mod service;
+pub mod target;
+pub mod volume;
+mod writable;
+
+pub mod error;
+pub mod flags;
+pub mod limits;
+pub mod metrics;
+pub mod names;
+pub mod token_key;
+pub mod upstream_names;

@@ -1,0 +1,9 @@
+//! Provides an API server in memory for the tests of the controllers and the scheduler.
+
+#![allow(clippy::unwrap_used, reason = "only tests use this crate")]
+
+pub mod cluster;
+mod merge;
+mod outside;
+pub mod pki;
+pub mod server;
