@@ -80,6 +80,14 @@ impl Driver {
 
     /// Works on the queues until `shutdown`.
     pub async fn work(&self, actor: Actor, shutdown: CancellationToken) {
+        let mut workers = self.spawn_workers(&actor, &shutdown);
+        while workers.join_next().await.is_some() {}
+        // Without a selected controller there are no workers, but the lease is held all the same.
+        shutdown.cancelled().await;
+    }
+
+    /// Not async, so that this crate compiles the workers, and not the caller of [`Driver::work`].
+    fn spawn_workers(&self, actor: &Actor, shutdown: &CancellationToken) -> JoinSet<()> {
         let mut workers = JoinSet::new();
         for lane in &self.lanes {
             let actor = actor.of(lane.controller.name);
@@ -87,9 +95,7 @@ impl Driver {
                 workers.spawn(worker(lane.clone(), self.world.clone(), actor.clone(), shutdown.clone()));
             }
         }
-        while workers.join_next().await.is_some() {}
-        // Without a selected controller there are no workers, but the lease is held all the same.
-        shutdown.cancelled().await;
+        workers
     }
 }
 

@@ -84,15 +84,15 @@ impl Severity {
 }
 
 impl Action {
-    pub fn create<K: Resource + fmt::Debug>(object: K) -> Self {
+    pub fn create<K: Resource>(object: K) -> Self {
         Action::Create { object: Box::new(object), announce: None }
     }
 
-    pub fn update<K: Resource + fmt::Debug>(object: K) -> Self {
+    pub fn update<K: Resource>(object: K) -> Self {
         Action::Update { object: Box::new(object), announce: None }
     }
 
-    pub fn update_status<K: Resource + fmt::Debug>(object: K) -> Self {
+    pub fn update_status<K: Resource>(object: K) -> Self {
         Action::UpdateStatus { object: Box::new(object) }
     }
 
@@ -167,7 +167,9 @@ impl fmt::Display for Action {
             Action::Create { object, .. } => write!(out, "create {}", object.describe()),
             Action::Update { object, .. } => write!(out, "update {}", object.describe()),
             Action::UpdateStatus { object } => write!(out, "status {}", object.describe()),
-            Action::Finalize { namespace } => write!(out, "finalize {}", namespace.describe()),
+            Action::Finalize { namespace } => {
+                write!(out, "finalize {}", <dyn Writable>::describe(&**namespace))
+            }
             Action::Patch { target, subresource: "", patch } => write!(out, "patch {target} {patch}"),
             Action::Patch { target, subresource, patch } => {
                 write!(out, "patch {target}/{subresource} {patch}")

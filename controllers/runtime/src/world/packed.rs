@@ -10,6 +10,9 @@ use parking_lot::Mutex;
 
 use crate::limits::DECODED_ROWS;
 
+/// How a table stores an object. A pointer, so that an encoder is compiled only for the kinds that are packed.
+pub type StoreFn<K> = fn(&Decoded<K>, Arc<K>) -> Stored<K>;
+
 pub enum Stored<K> {
     Plain(Arc<K>),
     Packed(Arc<Packed<K>>),
@@ -17,6 +20,8 @@ pub enum Stored<K> {
 
 pub struct Packed<K> {
     json: Box<[u8]>,
+    /// A pointer, so that a crate that only reads tables compiles no decoder.
+    decode: fn(&[u8]) -> Arc<K>,
     decoded: Mutex<Option<Arc<K>>>,
 }
 
@@ -36,7 +41,7 @@ impl<K: Resource> Decoded<K> {
     pub fn pack(&self, object: Arc<K>) -> Stored<K> {
         // The copy has no spare room.
         let json = serde_json::to_vec(&*object).expect("an object of the API is JSON").as_slice().into();
-        let packed = Arc::new(Packed { json, decoded: Mutex::new(Some(object)) });
+        let packed = Arc::new(Packed { json, decode, decoded: Mutex::new(Some(object)) });
         self.keep(&packed);
         Stored::Packed(packed)
     }
@@ -49,9 +54,7 @@ impl<K: Resource> Decoded<K> {
         if let Some(object) = &*packed.decoded.lock() {
             return object.clone();
         }
-        let mut object: K = serde_json::from_slice(&packed.json).expect("`pack` wrote this JSON");
-        super::trim::any(&mut object);
-        let object = Arc::new(object);
+        let object = (packed.decode)(&packed.json);
         *packed.decoded.lock() = Some(object.clone());
         self.keep(packed);
         object
@@ -72,6 +75,12 @@ impl<K: Resource> Decoded<K> {
             *oldest.decoded.lock() = None;
         }
     }
+}
+
+fn decode<K: Resource>(json: &[u8]) -> Arc<K> {
+    let mut object: K = serde_json::from_slice(json).expect("`pack` wrote this JSON");
+    super::trim::any(&mut object);
+    Arc::new(object)
 }
 
 #[cfg(test)]

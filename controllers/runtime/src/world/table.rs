@@ -18,7 +18,7 @@ use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use super::packed::{Decoded, Stored};
+use super::packed::{Decoded, StoreFn, Stored};
 use crate::object::{key_of, namespace_of, revision_of};
 
 /// Index: each label of the object, as [`label_pair`] writes it. [`Table::selected`] uses it where a table has it.
@@ -30,7 +30,7 @@ pub type IndexFn<K> = fn(&K) -> Vec<String>;
 pub struct Table<K> {
     rows: RwLock<Rows<K>>,
     indexers: Vec<(&'static str, IndexFn<K>)>,
-    is_packed: bool,
+    store: StoreFn<K>,
     decoded: Decoded<K>,
     /// Counts applied changes, so that a reader can wait for the next one.
     changes: watch::Sender<u64>,
@@ -83,7 +83,7 @@ impl<K: Resource> Table<K> {
         Self {
             rows: RwLock::new(rows),
             indexers,
-            is_packed: false,
+            store: |_, object| Stored::Plain(object),
             decoded: Decoded::new(),
             changes: watch::Sender::new(0),
             changed: Notify::new(),
@@ -93,7 +93,7 @@ impl<K: Resource> Table<K> {
 
     /// Trades time for memory, as `packed.rs` describes.
     pub fn packed(self) -> Self {
-        Self { is_packed: true, ..self }
+        Self { store: Decoded::pack, ..self }
     }
 
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
@@ -245,8 +245,7 @@ impl<K: Resource> Table<K> {
     pub fn apply(&self, object: Arc<K>, now: Timestamp) -> Option<Arc<K>> {
         let key = key_of(object.metadata());
         let revision = revision_of(object.metadata());
-        let stored =
-            if self.is_packed { self.decoded.pack(object.clone()) } else { Stored::Plain(object.clone()) };
+        let stored = (self.store)(&self.decoded, object.clone());
         let mut rows = self.rows.write();
         rows.saw(revision);
         let key = rows.by_key.get_key_value(&key).map_or_else(|| Arc::new(key), |(shared, _)| shared.clone());
