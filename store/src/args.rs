@@ -1,5 +1,8 @@
 //! The command line of a store member: etcd's flags, names and `ETCD_*` environment. See [`crate::flags`] for the rest.
 
+pub mod file;
+mod process;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,9 +11,10 @@ use clap::builder::PossibleValuesParser;
 use crate::config::{
     AutoCompactionMode, Config, ConfigError, Maintenance, parse_initial_cluster, parse_retention, parse_urls,
 };
-use crate::flags::{AccessFlags, LogFlags, OlderNames, Refused, ServingFlags, TlsFlags, file, gates};
+use crate::flags::{AccessFlags, LogFlags, OlderNames, Refused, ServingFlags, TlsFlags, gates};
 use crate::limits;
 use balsa_base::flags::duration;
+pub use process::{unrecognized, warn_about_unrecognized, with_two_dashes};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {

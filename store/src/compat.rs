@@ -1,11 +1,11 @@
 //! The paths and names that released programs import. Nothing in this workspace uses them.
 
-#[deprecated(note = "use `context::MemberContext`")]
+pub(crate) mod catch_up;
+
 pub mod status {
     pub use crate::context::{CLUSTER_VERSION, MemberContext as Identity, SERVER_VERSION};
 }
 
-#[deprecated(note = "use `services`, `middleware`, `net` and `maintenance`")]
 pub mod server {
     pub use crate::maintenance::{corruption, defragment, hash, quota};
     pub use crate::middleware::{client_version, need_leader, observe, rpc_stats, wording};
@@ -28,7 +28,7 @@ pub mod server {
     }
 
     pub mod gate {
-        pub use crate::auth::authorizer::Authorizer as Gate;
+        pub use crate::authorizer::Authorizer as Gate;
     }
 
     pub mod guard {
@@ -42,7 +42,7 @@ pub mod server {
     }
 
     pub mod lease_expiry {
-        pub use crate::lease::revoker::Revoker as LeaseExpiry;
+        pub use crate::lease_revoker::Revoker as LeaseExpiry;
     }
 
     pub mod range_door {
@@ -63,7 +63,49 @@ pub mod server {
     }
 
     pub mod lease {
-        pub use crate::lease::leader::LeaderLeases;
+        pub use crate::leader_leases::LeaderLeases;
         pub use crate::services::lease::*;
     }
+}
+
+pub(crate) mod apply {
+    pub use crate::mvcc::compare;
+}
+
+pub(crate) mod auth {
+    pub use crate::accounts::{AuthState, ROOT, ranges, role, state, user};
+    pub use crate::authorizer;
+    pub use crate::mvcc::auth_record as record;
+}
+
+pub(crate) mod flags {
+    pub use crate::args::file;
+}
+
+pub(crate) mod environment {
+    pub use crate::args::{unrecognized, warn_about_unrecognized};
+}
+
+pub(crate) mod spelling {
+    pub use crate::args::with_two_dashes;
+}
+
+pub(crate) mod http {
+    pub mod visitors {
+        pub use crate::http::CorsPolicy as Visitors;
+    }
+}
+
+pub(crate) mod lease {
+    pub use crate::{leader_leases as leader, lease_revoker as revoker};
+}
+
+pub(crate) mod membership {
+    pub use crate::cluster::{MemberTable, level, table, witness};
+    pub use crate::config::ids as identity;
+    pub use crate::consensus::heir;
+}
+
+pub(crate) mod mvcc {
+    pub use crate::{key_range, limits};
 }

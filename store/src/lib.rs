@@ -11,10 +11,14 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+pub mod accounts;
 pub mod apply;
 pub mod args;
 pub mod auth;
+pub mod authorizer;
 pub mod backend;
+pub mod cluster;
+mod compat;
 pub mod config;
 pub mod consensus;
 pub mod context;
@@ -22,11 +26,13 @@ pub mod data_dir;
 pub mod error;
 pub mod failpoint;
 pub mod flags;
-mod compat;
 pub mod gateway;
 pub mod host;
 pub mod http;
+pub mod key_range;
+pub mod leader_leases;
 pub mod lease;
+pub mod lease_revoker;
 pub mod limits;
 pub mod maintenance;
 pub mod member;
@@ -43,8 +49,8 @@ pub mod snapshot_file;
 pub mod watch;
 
 pub use args::Args;
+pub use compat::{server, status};
 pub use config::Config;
 pub use error::Error;
-#[allow(deprecated)]
-pub use compat::{server, status};
-pub use run::{StartError, run};
+pub use member::StartError;
+pub use run::run;

@@ -15,9 +15,10 @@ use tonic::codegen::StdError;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};
 
+use crate::cluster::{level, witness};
 use crate::consensus::PeerView;
 use crate::context::MemberContext;
-use crate::membership::{level, level_hold, witness};
+use crate::membership::level_hold;
 
 const KEY: &str = "balsa-overview-bin";
 

@@ -1,73 +1,22 @@
 //! Runs a member: finds its ids, starts it, serves until it is told to stop, and stops it in order.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::auth::jwt::JwtError;
 use crate::config::Config;
-use crate::consensus;
-use crate::consensus::log_store;
 use crate::consensus::raft_thread::RaftThread;
-use crate::data_dir::{self, ForeignData};
-use crate::maintenance::corruption::Inconsistent;
-use crate::member::{Ground, Member};
-use crate::membership::id_file;
-use crate::membership::join::{self, JoinError};
+use crate::data_dir;
+pub use crate::member::StartError;
+use crate::member::{Ground, Member, connector};
+use crate::membership::{id_file, join};
 use crate::net::connect::Connector;
-use crate::net::ports::{PortError, Ports};
-use crate::net::tls::{self, TlsError};
-
-/// Why a member does not start, or cannot go on. One sentence each, with the cause behind it.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    #[error(transparent)]
-    ForeignData(#[from] ForeignData),
-    #[error(transparent)]
-    Ports(#[from] PortError),
-    #[error("--auth-token is not usable")]
-    AuthToken(#[from] JwtError),
-    #[error("TLS is not usable")]
-    Tls(#[from] TlsError),
-    #[error("the data directory {path} is not usable")]
-    DataDir { path: PathBuf, source: io::Error },
-    #[error("the data directory {path} is in use by another process")]
-    DataDirInUse { path: PathBuf },
-    #[error(transparent)]
-    Join(#[from] JoinError),
-    #[error("the log does not take the entries of --force-new-cluster")]
-    ForceNewCluster(#[source] io::Error),
-    #[error(transparent)]
-    Log(#[from] log_store::OpenError),
-    #[error(
-        "the data directory {path} holds a state but no raft log: bring the folder wal back, or replace this member"
-    )]
-    LogMissing { path: PathBuf },
-    #[error(
-        "the data directory {path} is of a member that has run before, and its raft log and state are gone: bring the folders wal and state back, or remove this member from the cluster and add it again with an empty data directory"
-    )]
-    EverythingMissing { path: PathBuf },
-    #[error(transparent)]
-    Backend(#[from] crate::backend::BackendError),
-    #[error(transparent)]
-    State(#[from] crate::apply::OpenError),
-    #[error(transparent)]
-    Consensus(#[from] consensus::start::StartError),
-    #[error("the thread of raft does not start")]
-    RaftThread(#[source] io::Error),
-    #[error(transparent)]
-    Inconsistent(#[from] Inconsistent),
-    #[error(
-        "--advertise-peer-urls: another member is recorded at {urls}; update or remove that member first"
-    )]
-    PeerUrlTaken { urls: String },
-    #[error("raft stopped: {reason}")]
-    RaftStopped { reason: String },
-}
+use crate::net::ports::Ports;
+use crate::net::tls;
 
 /// How long the last readers may keep a database open after the stop.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -128,10 +77,6 @@ fn with_certificates(mut config: Config) -> Result<Config, StartError> {
         tls::complete(&config.client_tls, &fixtures.join("client"), &config.listen_client_urls)?;
     config.peer_tls = tls::complete(&config.peer_tls, &fixtures.join("peer"), &config.listen_peer_urls)?;
     Ok(config)
-}
-
-pub(crate) fn connector(config: &Config) -> Result<Connector, StartError> {
-    Ok(Connector { tls: tls::connector_config(&config.peer_tls, &config.tls)? })
 }
 
 /// Cluster id and member id: from the data directory, or worked out and written there on the first start. Before the ports

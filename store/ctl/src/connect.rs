@@ -11,10 +11,11 @@ use balsa_base::grpc_target::{Target, Tls};
 use balsa_base::server_cert;
 use balsa_store::config::{Address, Url};
 use balsa_store::error::Error;
-use balsa_wire::etcd::etcdserverpb::AuthenticateRequest;
 use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
+use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
+use balsa_wire::etcd::etcdserverpb::{AuthenticateRequest, MemberListRequest, MemberListResponse};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -23,6 +24,7 @@ use tonic::{Request, Status};
 
 use super::failure::{BAD_ARGS, BAD_CONNECTION, ERROR, Failure};
 use super::flags::Flags;
+pub use super::flags::Identity;
 use super::{tls, tls_mistakes};
 
 const SOCKET_WITH_TLS: &str = "unixs://";
@@ -33,19 +35,6 @@ const DEFAULT_REQUEST_BYTES: usize = 2 << 20;
 
 /// Every request on it carries the caller's token.
 pub type Connection = InterceptedService<Channel, Token>;
-
-/// Who asks.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Identity {
-    pub name: String,
-    pub password: String,
-}
-
-impl std::fmt::Debug for Identity {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Identity").field("name", &self.name).finish_non_exhaustive()
-    }
-}
 
 /// What the server gave for a password; nothing while access is not controlled.
 #[derive(Clone, Default)]
@@ -306,4 +295,10 @@ pub fn root_cause(error: &dyn std::error::Error) -> String {
         cause = source;
     }
     cause.to_string()
+}
+
+/// Lists the members of the cluster.
+pub async fn members(flags: &Flags, linearizable: bool) -> Result<MemberListResponse, Failure> {
+    let mut client = ClusterClient::new(any(flags).await?);
+    ask(flags, client.member_list(MemberListRequest { linearizable })).await
 }

@@ -1,6 +1,6 @@
 //! `endpoint status | health | hashkv`: asked of every endpoint by itself.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use balsa_store::error::Error;
 use balsa_wire::etcd::etcdserverpb as pb;
@@ -10,10 +10,11 @@ use clap::Subcommand;
 use futures::future::join_all;
 
 use super::connect::{self, Connection};
+pub use super::display::endpoint::{HashKv, Health, Status};
 use super::display::{alarm_word, simple};
 use super::failure::{BAD_CONNECTION, ERROR, Failure};
 use super::flags::{Flags, Format};
-use super::{Answer, duration, member, print, say};
+use super::{Answer, print, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -36,35 +37,6 @@ pub enum Verb {
     },
 }
 
-/// What one endpoint says of itself.
-#[derive(Debug)]
-pub struct Status {
-    pub endpoint: String,
-    pub response: pb::StatusResponse,
-}
-
-#[derive(Debug)]
-pub struct Health {
-    pub endpoint: String,
-    /// `None` if the endpoint could not be asked.
-    pub took: Option<Duration>,
-    /// `None` if it is healthy.
-    pub error: Option<String>,
-}
-
-#[derive(Debug)]
-pub struct HashKv {
-    pub endpoint: String,
-    pub response: pb::HashKvResponse,
-}
-
-impl Health {
-    /// As Go prints a time; nothing if there is none.
-    pub fn took_text(&self) -> String {
-        self.took.map(duration::print).unwrap_or_default()
-    }
-}
-
 pub async fn run(flags: &Flags, args: Args, verb: Verb) -> Result<(), Failure> {
     let endpoints = chosen(flags, args.cluster).await?;
     match verb {
@@ -79,7 +51,7 @@ pub async fn chosen(flags: &Flags, cluster: bool) -> Result<Vec<String>, Failure
     if !cluster {
         return Ok(flags.endpoints.clone());
     }
-    let listed = member::list(flags, true).await.map_err(|failure| {
+    let listed = connect::members(flags, true).await.map_err(|failure| {
         failure.within(|text| format!("failed to fetch endpoints from etcd cluster member list: {text}"))
     })?;
     Ok(listed.members.into_iter().flat_map(|member| member.client_ur_ls).collect())

@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::connect::Identity;
 use super::failure::{BAD_FEATURE, Failure};
-use super::readable::Decoder;
 use super::tls_mistakes::PlainEndpoints;
 use super::{duration, terminal};
 
@@ -117,6 +115,22 @@ pub struct Flags {
     #[arg(skip)]
     pub plain_endpoints: PlainEndpoints,
 }
+
+/// The user to authenticate as.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Identity {
+    pub name: String,
+    pub password: String,
+}
+
+impl std::fmt::Debug for Identity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Identity").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// Decodes a value that is not JSON. The program brings it, since this crate knows no Kubernetes kinds.
+pub type Decoder = fn(&[u8]) -> Option<serde_json::Value>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {

@@ -9,6 +9,7 @@ pub mod auth;
 pub mod bench;
 pub mod check;
 pub mod compaction;
+mod compat;
 pub mod completion;
 pub mod connect;
 pub mod defrag;
@@ -57,7 +58,6 @@ pub mod verify;
 pub mod version;
 pub mod watch;
 pub mod watch_exec;
-pub mod watch_interactive;
 pub mod writer;
 
 use std::process::ExitCode;
@@ -66,6 +66,7 @@ use balsa_base::flags::duration;
 use clap::error::ErrorKind;
 use clap::{FromArgMatches, Parser};
 
+pub use compat::watch_interactive;
 pub use display::{Answer, Display};
 pub use failure::Failure;
 pub use flags::Flags;
@@ -97,7 +98,7 @@ pub fn main() -> ExitCode {
 }
 
 /// The whole program, with `decoder` for values that are not JSON.
-pub fn main_with(decoder: readable::Decoder) -> ExitCode {
+pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     let command = command();
     let words = go_flags::flags_last(&command, std::env::args_os().collect());
     let parsed = command.try_get_matches_from(words).and_then(|matches| Cli::from_arg_matches(&matches));
@@ -139,7 +140,7 @@ pub fn main_with(decoder: readable::Decoder) -> ExitCode {
     }
 }
 
-async fn run(cli: Cli, decoder: readable::Decoder) -> Result<(), Failure> {
+async fn run(cli: Cli, decoder: flags::Decoder) -> Result<(), Failure> {
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
     flags.decoder = Some(decoder);

@@ -8,6 +8,7 @@ use super::connect::{self, Connection};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::Flags;
 use super::{Answer, print};
+pub use crate::compat::member::*;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -68,15 +69,9 @@ pub async fn run(flags: &Flags, verb: Verb) -> Result<(), Failure> {
                     return Err(Failure::new(BAD_FEATURE, format!("unknown consistency flag {other:?}")));
                 }
             };
-            print(flags, &Answer::MemberList(list(flags, linearizable).await?))
+            print(flags, &Answer::MemberList(connect::members(flags, linearizable).await?))
         }
     }
-}
-
-/// Who is in the cluster.
-pub async fn list(flags: &Flags, linearizable: bool) -> Result<pb::MemberListResponse, Failure> {
-    let mut client = client(flags).await?;
-    connect::ask(flags, client.member_list(pb::MemberListRequest { linearizable })).await
 }
 
 async fn client(flags: &Flags) -> Result<ClusterClient<Connection>, Failure> {

@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::endpoint::{each, maintenance};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
-use super::{display, member, say};
+use super::{connect, display, say};
 
 const HEAD: [&str; 7] = ["ID", "NAME", "ROLE", "HEARD", "LAG", "LEVEL", "HOLDS LEVEL"];
 
@@ -30,7 +30,7 @@ pub async fn run(flags: &Flags) -> Result<(), Failure> {
     if !matches!(flags.format(), Format::Simple | Format::Json | Format::Table) {
         return Err(Failure::new(BAD_FEATURE, "member status is printed as simple, table or json"));
     }
-    let members = member::list(flags, false).await?.members;
+    let members = connect::members(flags, false).await?.members;
     let mut endpoints = flags.endpoints.clone();
     endpoints.extend(members.into_iter().filter_map(|member| member.client_ur_ls.into_iter().next()));
     let answers = each(&endpoints, |endpoint| ask(flags, endpoint)).await;

@@ -6,11 +6,9 @@ use std::io::IsTerminal;
 
 use serde_json::Value;
 
+pub use super::flags::Decoder;
 use super::flags::Flags;
 use super::json_patch::{self, Step};
-
-/// Decodes a value that is not JSON. The program brings it, since this crate knows no Kubernetes kinds.
-pub type Decoder = fn(&[u8]) -> Option<Value>;
 
 /// An apiserver's encrypted values begin with this, then `provider:version:key name:`.
 const ENCRYPTED: &[u8] = b"k8s:enc:";

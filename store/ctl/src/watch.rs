@@ -1,5 +1,7 @@
 //! `watch`: prints events as they come. A connection that breaks is made anew, from the revision after the last one seen.
 
+pub(crate) mod interactive;
+
 use std::time::Duration;
 
 use balsa_wire::etcd::etcdserverpb as pb;
@@ -11,7 +13,7 @@ use tonic::Code;
 use super::failure::{Failure, INTERRUPTED};
 use super::flags::Flags;
 use super::get::{Spread, keys};
-use super::{Answer, connect, print, raw_word, say, watch_exec, watch_interactive};
+use super::{Answer, connect, print, raw_word, say, watch_exec};
 
 /// Before a broken connection is tried again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
@@ -43,7 +45,7 @@ pub struct Args {
 
 pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     if args.interactive {
-        return watch_interactive::run(flags).await;
+        return interactive::run(flags).await;
     }
     if args.exec.is_empty() && std::env::args_os().any(|word| word == "--") {
         return Err(Failure::bad_args("bad number of arguments (found separator --, but no commands)"));

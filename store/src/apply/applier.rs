@@ -12,18 +12,17 @@ use super::command::{self, Core, Reply};
 use super::members;
 use crate::auth::SimpleTokens;
 use crate::backend::{Backend, BackendError, Column, WriteBatch};
+use crate::cluster::level::{self, TooNew};
 use crate::error::Error;
 use crate::failpoint::{self, Point};
 use crate::lease::Lessor;
 use crate::limits::DEFAULT_TOKEN_TTL;
-use crate::membership::level::{self, TooNew};
-use crate::mvcc::codec::Kind;
+use crate::mvcc::Mvcc;
+use crate::mvcc::codec::{self, Kind};
 use crate::mvcc::compaction::{Job, Remover};
-use crate::mvcc::load::{self, Loaded};
-use crate::mvcc::load::{APPLIED_INDEX, APPLIED_LOG_ID, MEMBERSHIP};
+use crate::mvcc::load::{self, APPLIED_INDEX, APPLIED_LOG_ID, Loaded, MEMBERSHIP};
 use crate::mvcc::read::ReadError;
 use crate::mvcc::write::{Changed, Writer};
-use crate::mvcc::{Mvcc, codec};
 use crate::watch::WatchHub;
 
 /// Where an entry stands in the raft log; travels in the same batch as what the entry does.

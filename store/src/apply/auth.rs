@@ -4,9 +4,9 @@ use balsa_wire::store::command::Op;
 use balsa_wire::store::{AuthChanged, IssueToken};
 
 use super::command::Core;
-use crate::auth::record;
-use crate::auth::state::Touched;
+use crate::accounts::state::Touched;
 use crate::error::Error;
+use crate::mvcc::auth_record;
 
 pub fn apply(core: &mut Core, op: &Op) -> Result<AuthChanged, Error> {
     let state = core.writer.auth_mut();
@@ -31,7 +31,7 @@ pub fn apply(core: &mut Core, op: &Op) -> Result<AuthChanged, Error> {
 
 fn save(core: &mut Core, touched: &Touched) {
     let state = core.writer.auth().clone();
-    record::save(core.writer.batch(), &state, touched);
+    auth_record::save(core.writer.batch(), &state, touched);
 }
 
 /// Tokens are this member's memory and no state, so that it does not matter when each member forgets them.

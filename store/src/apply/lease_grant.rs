@@ -8,10 +8,10 @@ use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse};
 
 use super::command::Core;
 use crate::backend::Column;
+use crate::cluster::level::LEADER_DECIDES_TTL;
 use crate::error::Error;
 use crate::lease::Terms;
 use crate::limits::MAX_LEASE_TTL_SECONDS;
-use crate::membership::level::LEADER_DECIDES_TTL;
 use crate::mvcc::codec;
 use crate::mvcc::range::header;
 use crate::mvcc::read::ReadError;

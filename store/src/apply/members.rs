@@ -1,4 +1,4 @@
-//! The commands that change the table of members; its rules are in [`crate::membership::table`].
+//! The commands that change the table of members; its rules are in [`crate::cluster::table`].
 //!
 //! Each writes down what differs afterwards, and answers with all members.
 
@@ -7,8 +7,8 @@ use prost::Message;
 
 use super::command::{Core, Reply};
 use crate::backend::Column;
+use crate::cluster::MemberTable;
 use crate::error::Error;
-use crate::membership::MemberTable;
 use crate::mvcc::{codec, load};
 
 pub fn add(core: &mut Core, request: &MemberAdd) -> Result<Reply, Error> {

@@ -21,12 +21,9 @@ pub mod members;
 pub mod put;
 pub mod txn;
 
+pub use crate::compat::apply::*;
 pub use applier::{AppliedPosition, Applier, ApplyOptions, FatalError, OpenError, Syncer};
 pub use command::Reply;
-
-// Released programs import these paths.
-#[doc(hidden)]
-pub use crate::mvcc::compare;
 
 #[cfg(test)]
 mod entry_memory_test;

@@ -8,25 +8,16 @@
 //! passwords are hashed before they enter the log, and neither they nor tokens are ever logged. *Not* promised: that a
 //! simple token outlives a restart of its member; clients then ask for another. Source: etcd v3.6 `server/auth`.
 
-pub mod authorizer;
 pub mod caller;
 pub mod jwt;
 pub mod password;
 pub(crate) mod password_checks;
 pub mod permit;
-pub mod ranges;
-pub mod record;
-pub mod role;
 pub mod simple_token;
-pub mod state;
 pub mod token;
-pub mod user;
 
+pub use crate::compat::auth::*;
 pub use caller::Caller;
 pub use permit::Permit;
 pub use simple_token::SimpleTokens;
-pub use state::AuthState;
 pub use token::{TokenOptions, Tokens};
-
-/// The user and the role that may do everything.
-pub const ROOT: &str = "root";

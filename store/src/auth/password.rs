@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bcrypt::Version;
 
-use super::state::PasswordHash;
+use crate::accounts::state::PasswordHash;
 
 /// bcrypt reads this many bytes and would silently ignore more.
 pub const MAX_PASSWORD_BYTES: usize = 72;

@@ -15,7 +15,8 @@ use balsa_wire::etcd::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeReques
 use balsa_wire::store::command::Op;
 use bytes::Bytes;
 
-use super::{AuthState, Caller};
+use super::Caller;
+use crate::accounts::AuthState;
 use crate::error::Error;
 use crate::lease::Lessor;
 

@@ -107,7 +107,7 @@ fn flags_that_act_have_a_variable_of_etcds_name() {
 #[test]
 fn variables_that_name_no_flag_are_told() {
     let names = ["ETCD_NAME", "ETCD_NOSUCH", "ETCDCTL_API", "PATH"].map(str::to_owned);
-    assert_eq!(crate::flags::environment::unrecognized(names.into_iter()), ["ETCD_NOSUCH"]);
+    assert_eq!(crate::args::unrecognized(names.into_iter()), ["ETCD_NOSUCH"]);
 }
 
 #[test]

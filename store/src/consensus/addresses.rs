@@ -10,9 +10,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::MemberNode;
+use crate::cluster::MemberTable;
 use crate::config::parse_urls;
 use crate::host::watch;
-use crate::membership::MemberTable;
 
 /// Cheap to clone.
 #[derive(Clone)]

@@ -17,8 +17,8 @@ use tokio::time::Instant;
 use super::heir;
 use super::raft::{Raft, peer_views};
 use super::write_clock::WriteClock;
+use crate::cluster::MemberTable;
 use crate::host::watch;
-use crate::membership::MemberTable;
 
 /// Watches the duration of log writes while this member leads.
 pub struct HandOver {

@@ -1,7 +1,7 @@
 //! Chooses the member to which a leader hands its leadership.
 
 use super::PeerView;
-use crate::membership::MemberTable;
+use crate::cluster::MemberTable;
 
 /// The one of `voters` with the longest log, among those that answer and are neither removed nor witnesses.
 pub fn choose(

@@ -11,8 +11,8 @@ use prost::Message;
 
 use super::types::EncodedBatch;
 use crate::apply::lease_grant;
+use crate::cluster::{MemberTable, level};
 use crate::host::{self, watch};
-use crate::membership::{MemberTable, level};
 
 /// Cheap to clone.
 #[derive(Clone)]

@@ -18,9 +18,9 @@ use super::raft::{Raft, RaftConsensus};
 use super::snapshot::{SnapshotFiles, SnapshotRoot};
 use super::types::TypeConfig;
 use super::{Consensus, peer_traffic, read_index, reply_wire, snapshot_stream, wire};
+use crate::cluster::level;
 use crate::error::Error;
 use crate::limits::MAX_FORWARDED_REPLY_BYTES;
-use crate::membership::level;
 use crate::metrics::{InstallMetrics, Metrics};
 
 /// The calls of other members that are not about the log. The layers above consensus answer them.

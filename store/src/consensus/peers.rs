@@ -29,6 +29,7 @@ use super::confirmations::Confirmations;
 use super::peer_traffic::Outbound;
 use super::tunnel::Tunnels;
 use super::{ConsensusHandle, MemberNode};
+use crate::cluster::MemberTable;
 use crate::config::parse_urls;
 use crate::error::Error;
 use crate::host::watch;
@@ -36,7 +37,6 @@ use crate::limits::{
     CONNECTION_WINDOW_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES, PEER_CONNECT_TIMEOUT,
     SNAPSHOT_PING_TIMEOUT, STREAM_WINDOW_BYTES,
 };
-use crate::membership::MemberTable;
 use crate::metrics::PeerMetrics;
 use crate::metrics::peers::PeerCounts;
 use crate::net::connect::Connector;

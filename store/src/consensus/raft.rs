@@ -18,7 +18,6 @@ use openraft::{ChangeMembers, Instant};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::heir;
 use super::leader_stamp::LeaderStamp;
 use super::peers::{Client, Lane};
 use super::proposer::{CommandResult, Proposal};
@@ -26,12 +25,12 @@ use super::read_index::Reader;
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
 use super::{
-    Answer, Consensus, Leadership, MemberNode, Members, PeerView, Progress, Reconfiguration, Routes,
+    Answer, Consensus, Leadership, MemberNode, Members, PeerView, Progress, Reconfiguration, Routes, heir,
 };
 use crate::auth::Caller;
+use crate::cluster::level::TooNew;
 use crate::error::Error;
 use crate::host::watch;
-use crate::membership::level::TooNew;
 use crate::metrics::Metrics;
 
 pub type Raft = openraft::Raft<TypeConfig, StateMachine>;

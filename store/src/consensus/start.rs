@@ -32,9 +32,9 @@ use super::transport::Network;
 use super::types::LogId;
 use super::{ConsensusHandle, InitialMembers, Leadership, Routes, apply_thread};
 use crate::apply::Applier;
+use crate::cluster::MemberTable;
 use crate::host::watch;
 use crate::limits;
-use crate::membership::MemberTable;
 use crate::metrics::Metrics;
 
 /// The configuration of consensus, and its links to the rest of the member.

@@ -5,13 +5,12 @@
 
 use std::ffi::OsString;
 
+pub use crate::compat::environment::*;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args as _, Command};
+use clap::{ArgMatches, Command};
 
-use crate::args::Args;
-
-const PREFIX: &str = "ETCD_";
+pub(crate) const PREFIX: &str = "ETCD_";
 const CONFIG_FILE: &str = "config_file";
 
 /// The environment variable of a flag, or of the id that clap gives to it.
@@ -52,19 +51,4 @@ pub fn without_overruled(command: Command, arguments: impl Iterator<Item = OsStr
         return command;
     }
     command.mut_args(|arg| if arg.get_id() == CONFIG_FILE { arg } else { arg.env(None::<&'static str>) })
-}
-
-/// Names that look like a setting and are none.
-pub fn unrecognized(names: impl Iterator<Item = String>) -> Vec<String> {
-    let command = Args::augment_args(Command::new("store"));
-    let known = command.get_arguments().map(|arg| variable(arg.get_id().as_str()));
-    let known: Vec<String> = known.chain(super::spelling::older_variables()).collect();
-    names.filter(|name| name.starts_with(PREFIX) && !known.contains(name)).collect()
-}
-
-pub fn warn_about_unrecognized() {
-    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for variable in unrecognized(names) {
-        tracing::warn!(variable, "unrecognized environment variable");
-    }
 }

@@ -6,7 +6,6 @@
 
 pub mod access;
 pub mod environment;
-pub mod file;
 pub mod gates;
 pub mod logging;
 pub mod refused;
@@ -14,6 +13,7 @@ pub mod serving;
 pub mod spelling;
 pub mod tls;
 
+pub use crate::compat::flags::*;
 pub use access::AccessFlags;
 pub use logging::{LogFlags, LogFormat, LogOutput, LogSettings, Rotation};
 pub use refused::Refused;

@@ -1,12 +1,10 @@
 //! Spellings that etcd takes beside those of its help: `-name` for `--name`, and `experimental-` before flags that 3.6
 //! renamed, whose variables and keys of `--config-file` have the older names as well.
 
-use std::ffi::OsString;
-
-use clap::{ArgMatches, Args as _, Command};
+use clap::{ArgMatches, Command};
 
 use super::environment::variable;
-use crate::args::Args;
+pub use crate::compat::spelling::*;
 
 /// etcd 3.4 and 3.5 call these flags `experimental-…`.
 const RENAMED: [&str; 18] = [
@@ -77,47 +75,9 @@ pub fn newer(name: &str) -> &str {
     name.strip_prefix(PREFIX).filter(|name| RENAMED.contains(name)).unwrap_or(name)
 }
 
-/// A process's own words, with two dashes before each flag that has one, if they start a store.
-pub fn with_two_dashes(words: impl Iterator<Item = OsString>) -> Vec<OsString> {
-    let mut words: Vec<OsString> = words.collect();
-    if words.get(1).is_none_or(|verb| verb != "store") {
-        return words;
-    }
-    let command = Args::augment_args(Command::new("store"));
-    let names: Vec<&str> = command
-        .get_arguments()
-        .flat_map(|arg| arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default()))
-        .collect();
-    for word in words.iter_mut().skip(2) {
-        let Some(text) = word.to_str().and_then(|word| word.strip_prefix('-')) else { continue };
-        let name = text.split_once('=').map_or(text, |(name, _)| name);
-        if names.contains(&name) {
-            *word = format!("--{text}").into();
-        }
-    }
-    words
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn one_dash_is_as_good_as_two() {
-        let words = |line: &str| {
-            let words = with_two_dashes(line.split(' ').map(OsString::from));
-            words.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
-        };
-        assert_eq!(
-            words("balsa store -name a -pre-vote=false -wal-dir= --data-dir -x -h"),
-            "balsa store --name a --pre-vote=false --wal-dir= --data-dir -x -h"
-        );
-        assert_eq!(
-            words("balsa store -experimental-memory-mlock"),
-            "balsa store --experimental-memory-mlock"
-        );
-        assert_eq!(words("balsa up -name a"), "balsa up -name a");
-    }
 
     #[test]
     fn keys_have_their_older_names_too() {

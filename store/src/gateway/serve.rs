@@ -16,7 +16,7 @@ use tower::Service;
 use super::call::{self, Answers};
 use super::value_end::ValueEnd;
 use super::{PATHS, failure, from_json, schema, to_json};
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::limits::MAX_ANONYMOUS_MESSAGE_BYTES;
 use crate::net::credentials::Credentials;
 

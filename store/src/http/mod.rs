@@ -7,6 +7,9 @@ mod metrics_page;
 pub mod peer;
 pub mod vars;
 
+pub use crate::compat::http::*;
+// The names of earlier releases.
+pub use self::{CorsPolicy as Visitors, PortRouter as Doors};
 pub use cors::CorsPolicy;
 
 use std::convert::Infallible;
@@ -19,20 +22,12 @@ use hyper::body::Incoming;
 use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
 use crate::gateway;
 use crate::metrics::{self, Metrics};
 use crate::middleware::rpc_stats::RpcStats;
 use crate::watch::WatchHub;
-
-// Released programs import these paths.
-#[doc(hidden)]
-pub use self::{CorsPolicy as Visitors, PortRouter as Doors};
-#[doc(hidden)]
-pub mod visitors {
-    pub use super::cors::CorsPolicy as Visitors;
-}
 
 const JSON: &str = "application/json";
 const TEXT: &str = "text/plain; charset=utf-8";

@@ -7,11 +7,10 @@
 //! its full time again. Source: etcd v3.6 `server/lease/lessor.go`.
 
 pub mod expiry;
-pub mod leader;
 pub mod lessor;
-pub mod revoker;
 pub mod terms;
 
+pub use crate::compat::lease::*;
 pub use lessor::{Lessor, NotPrimary, TimeToLive};
 pub use terms::Terms;
 

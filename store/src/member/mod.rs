@@ -1,9 +1,12 @@
 //! A member whose parts run: how they are put together, and what it serves. [`crate::run`] says when.
 
+mod error;
 mod serve;
 mod start;
 
+pub use error::StartError;
 pub use start::Ground;
+pub(crate) use start::connector;
 
 use std::sync::Arc;
 

@@ -11,7 +11,9 @@ use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 use tower::Layer;
 
-use super::Member;
+use super::{Member, StartError};
+use crate::cluster::level::LEVEL;
+use crate::cluster::witness;
 use crate::config::Config;
 use crate::consensus::peer_traffic::Inbound;
 use crate::consensus::peers::StampCheck;
@@ -22,8 +24,7 @@ use crate::context::MemberContext;
 use crate::http::{GatewayLimits, NoGrpc, Pages, Port, PortRouter};
 use crate::limits::{GRPC_OVERHEAD_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES};
 use crate::maintenance::corruption::CorruptionChecker;
-use crate::membership::level::LEVEL;
-use crate::membership::{Publisher, witness};
+use crate::membership::Publisher;
 use crate::middleware::authz::{Authz, AuthzLayer};
 use crate::middleware::client_version::ClientVersion;
 use crate::middleware::filter::{FilterLayer, Filtered};
@@ -34,7 +35,6 @@ use crate::middleware::witness::WitnessFilter;
 use crate::net::listen::Listener;
 use crate::net::ports::Ports;
 use crate::net::tls;
-use crate::run::StartError;
 use crate::services;
 
 /// The services of the client port with all that stands before them.

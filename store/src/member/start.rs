@@ -11,10 +11,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::Member;
+use super::{Member, StartError};
 use crate::apply::{Applier, ApplyOptions};
-use crate::auth::authorizer::Authorizer;
 use crate::auth::{SimpleTokens, Tokens};
+use crate::authorizer::Authorizer;
 use crate::backend::{Backend, BackendError, RocksBackend};
 use crate::config::{self, Config, Url};
 use crate::consensus::log_store::{self, LogStore};
@@ -22,12 +22,12 @@ use crate::consensus::peers::Dialer;
 use crate::consensus::raft_thread::RaftThread;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::consensus::start::{Settings, Tasks};
-use crate::consensus::wal::{Disk, HostDisk};
-use crate::consensus::{self, InitialMembers, MemberNode, wal};
+use crate::consensus::wal::{self, Disk, HostDisk};
+use crate::consensus::{self, InitialMembers, MemberNode};
 use crate::context::MemberContext;
 use crate::http::CorsPolicy;
-use crate::lease::leader::LeaderLeases;
-use crate::lease::revoker::Revoker;
+use crate::leader_leases::LeaderLeases;
+use crate::lease_revoker::Revoker;
 use crate::limits::{ADVISED_QUOTA_BYTES, MAX_REQUEST_BYTES};
 use crate::maintenance::auto_compaction;
 use crate::maintenance::corruption::CorruptionChecker;
@@ -38,7 +38,8 @@ use crate::membership::{LeaderMembers, Rules, Steward};
 use crate::metrics::Metrics;
 use crate::middleware::rpc_stats::RpcStats;
 use crate::mvcc::Mvcc;
-use crate::run::{StartError, connector};
+use crate::net::connect::Connector;
+use crate::net::tls;
 use crate::services::Shared;
 
 /// Opens the state; the token counts how long it is open.
@@ -269,4 +270,8 @@ fn sole_member(config: &Config, member_id: u64, mvcc: &Mvcc) -> MemberRecord {
         ..Default::default()
     };
     mvcc.members().get(member_id).cloned().unwrap_or_else(by_flags)
+}
+
+pub(crate) fn connector(config: &Config) -> Result<Connector, StartError> {
+    Ok(Connector { tls: tls::connector_config(&config.peer_tls, &config.tls)? })
 }

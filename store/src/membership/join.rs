@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use balsa_wire::store::MemberRecord;
 use serde::{Deserialize, Serialize};
 
-use super::{peer_page, witness};
+use super::peer_page;
+use crate::cluster::witness;
 use crate::config::{Config, Url};
 use crate::consensus::ConsensusHandle;
 use crate::limits::FOREIGN_PEER_INTERVAL;

@@ -9,9 +9,9 @@ use balsa_wire::store::{
     ChangeMembersRequest, MemberAdd, MemberPromote, MemberRecord, MemberRemove, MemberUpdate,
 };
 
-use super::table::MemberTable;
 use crate::apply::Reply;
 use crate::auth::Caller;
+use crate::cluster::table::MemberTable;
 use crate::config::ids::added_member_id;
 use crate::consensus::{MemberView, PeerView};
 use crate::context::MemberContext;

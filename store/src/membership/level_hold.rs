@@ -1,4 +1,4 @@
-//! The file `hold-level` in a member's data directory keeps the cluster at its present [level](super::level).
+//! The file `hold-level` in a member's data directory keeps the cluster at its present [level](crate::cluster::level).
 //!
 //! While the file exists, the member publishes the level in force instead of its program's. One such member holds the whole
 //! cluster. The file must exist before the newer program starts; its removal takes effect without a restart.

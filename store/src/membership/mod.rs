@@ -1,6 +1,6 @@
 //! The members of the cluster, and how they change while it runs.
 //!
-//! The truth is the [`MemberTable`] in the applied state: changes are commands in the log, judged by the table's rules
+//! The truth is the [`crate::cluster::MemberTable`] in the applied state: changes are commands in the log, judged by the table's rules
 //! when they are applied, so that every member agrees and a restart or a snapshot keeps them. Raft's own membership
 //! follows: the leader's [`Steward`] compares the two and takes one step at a time ([`plan`]). A leader that dies between
 //! two steps leaves nothing to roll back; the next one compares again and goes on.
@@ -11,22 +11,15 @@
 pub mod id_file;
 pub mod join;
 pub mod leader;
-pub mod level;
 pub mod level_hold;
 pub mod peer_page;
 pub mod plan;
 pub mod probe;
 pub mod publisher;
 pub mod steward;
-pub mod table;
-pub mod witness;
 
+pub use crate::compat::membership::*;
 pub use crate::config::ids::{cluster_id, member_id};
 pub use leader::{Change, LeaderMembers, Rules};
 pub use publisher::Publisher;
 pub use steward::Steward;
-pub use table::MemberTable;
-
-// Released programs import these paths.
-#[doc(hidden)]
-pub use crate::{config::ids as identity, consensus::heir};

@@ -5,9 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use super::MemberTable;
-use crate::consensus::heir;
-use crate::consensus::{MemberNode, MemberView, PeerView, Reconfiguration};
+use crate::cluster::MemberTable;
+use crate::consensus::{MemberNode, MemberView, PeerView, Reconfiguration, heir};
 use crate::limits::MAX_HEIR_LAG_ENTRIES;
 
 /// The input of a leader's plan.

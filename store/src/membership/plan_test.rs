@@ -5,7 +5,7 @@ use std::sync::Arc;
 use balsa_wire::store::MemberRecord;
 
 use super::*;
-use crate::membership::witness;
+use crate::cluster::witness;
 
 fn url(id: u64) -> Vec<String> {
     vec![format!("http://m{id}")]

@@ -8,7 +8,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::peer_page;
-use super::table::MemberTable;
+use crate::cluster::table::MemberTable;
 use crate::config::parse_urls;
 use crate::host::watch;
 use crate::limits::PEER_PROBE_INTERVAL;

@@ -13,9 +13,9 @@ use balsa_wire::store::{MemberAttributes, MemberUpdate};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::MemberTable;
-use super::{level, level_hold};
+use super::level_hold;
 use crate::auth::Caller;
+use crate::cluster::{MemberTable, level};
 use crate::consensus::ConsensusHandle;
 use crate::error::Error;
 use crate::host::watch;

@@ -10,7 +10,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::plan::{self, Action, Situation};
-use super::table::MemberTable;
+use crate::cluster::table::MemberTable;
 use crate::consensus::ConsensusHandle;
 use crate::consensus::peers::{Lane, says_removed};
 use crate::host::watch;

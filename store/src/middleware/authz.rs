@@ -13,7 +13,7 @@ use tower::{Layer, Service};
 
 use super::large_messages;
 use crate::auth::Permit;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::error::Error;
 use crate::net::credentials::Credentials;
 

@@ -11,7 +11,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::frames::Frames;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::limits::MAX_ANONYMOUS_MESSAGE_BYTES;
 use crate::net::credentials::Credentials;
 

@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::codec::{Kind, Meta};
-use super::key_range::KeyRange;
+use crate::key_range::KeyRange;
 use crate::revision::Revision;
 
 const LEAF_MAX: usize = 32;

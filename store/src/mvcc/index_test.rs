@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::index::*;
-use super::key_range::KeyRange;
+use crate::key_range::KeyRange;
 use crate::revision::Revision;
 
 fn live(main: i64) -> Live {

@@ -7,10 +7,9 @@ use balsa_wire::store::MemberRecord;
 use prost::Message;
 
 use super::read::corrupt;
-use super::{Alarms, Version, codec, load_index};
-use crate::auth::record;
+use super::{Alarms, Version, auth_record, codec, load_index};
 use crate::backend::{Backend, BackendError, Column, View};
-use crate::membership::MemberTable;
+use crate::cluster::MemberTable;
 use crate::revision::Revision;
 
 /// Records of the column family `meta`.
@@ -23,7 +22,7 @@ pub const COMPACT_FINISHED: &[u8] = b"compact_finished";
 pub const COMPACT_REACHED: &[u8] = b"compact_reached";
 pub const MEMBER_PREFIX: &[u8] = b"member/";
 pub const REMOVED_MEMBER_PREFIX: &[u8] = b"member_removed/";
-/// The level that a member needs to take part: see [`crate::membership::level`].
+/// The level that a member needs to take part: see [`crate::cluster::level`].
 pub const LEVEL_IN_FORCE: &[u8] = b"level";
 
 pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
@@ -61,7 +60,7 @@ pub fn load(backend: &Arc<dyn Backend>) -> Result<Loaded, BackendError> {
             compact_revision: number(view, COMPACT_SCHEDULED)?.unwrap_or(NEVER_COMPACTED),
             members: Arc::new(load_members(view)?),
             alarms: Arc::new(Alarms::load(view)?),
-            auth: Arc::new(record::load(view)?),
+            auth: Arc::new(auth_record::load(view)?),
         };
         let compact_finished = number(view, COMPACT_FINISHED)?.unwrap_or(NEVER_COMPACTED);
         Ok(Loaded { version, compact_finished, made_unix_ms: super::times::last(view)? })

@@ -9,6 +9,7 @@
 //! starts again. Source of the semantics: etcd v3.6 `server/storage/mvcc`.
 
 pub mod alarms;
+pub mod auth_record;
 pub mod codec;
 pub mod compaction;
 pub mod compare;
@@ -18,7 +19,6 @@ mod far_past;
 pub mod hash;
 pub mod history;
 pub mod index;
-pub mod key_range;
 pub mod load;
 mod load_batch;
 mod load_index;
@@ -41,24 +41,21 @@ use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::BytesMut;
 use prost::Message;
 
+pub use crate::compat::mvcc::*;
+pub use crate::key_range::{KeyRange, prefix_end};
 pub use alarms::Alarms;
 pub use counts::Counts;
 pub use index::{Index, Live};
-pub use key_range::{KeyRange, prefix_end};
 
-use crate::auth::AuthState;
+use crate::accounts::AuthState;
 use crate::backend::{Backend, BackendSize};
+use crate::cluster::MemberTable;
 use crate::error::Error;
 use crate::host::watch;
-use crate::membership::MemberTable;
 use crate::revision::Revision;
 use hash::CompactionHashes;
 use read::{ReadError, Reader};
 use value_cache::ValueCache;
-
-// Released programs import these paths.
-#[doc(hidden)]
-pub use crate::limits;
 
 /// The state at one revision. Never changes.
 #[derive(Debug, Clone)]

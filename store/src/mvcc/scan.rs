@@ -6,10 +6,10 @@
 use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::Bytes;
 
-use super::key_range::{KeyRange, successor};
 use super::read::Bound;
 use super::{Mvcc, Reader};
 use crate::error::Error;
+use crate::key_range::{KeyRange, successor};
 
 #[derive(Debug)]
 pub struct Scan {

@@ -11,9 +11,9 @@ use bytes::Bytes;
 use super::codec::{self, Kind, Meta, Record};
 use super::read::{Pending, ReadError, Reader};
 use super::{Alarms, KeyRange, Live, Version, load};
-use crate::auth::AuthState;
+use crate::accounts::AuthState;
 use crate::backend::{BackendError, Column, WriteBatch};
-use crate::membership::MemberTable;
+use crate::cluster::MemberTable;
 use crate::revision::Revision;
 
 /// A change of one key, as watchers will hear of it.

@@ -24,10 +24,11 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
 use super::Shared;
+use crate::accounts::{AuthState, ROOT};
 use crate::apply::Reply;
-use crate::auth::authorizer::Authorizer;
 use crate::auth::password_checks::PasswordChecks;
-use crate::auth::{AuthState, Caller, Permit, ROOT, Tokens, password, simple_token};
+use crate::auth::{Caller, Permit, Tokens, password, simple_token};
+use crate::authorizer::Authorizer;
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;

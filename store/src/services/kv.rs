@@ -14,11 +14,10 @@ use futures::stream::BoxStream;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
-use super::Shared;
-use super::range_stream;
+use super::{Shared, range_stream};
 use crate::apply::{Reply, check, txn};
 use crate::auth::Caller;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;

@@ -1,6 +1,6 @@
 //! `etcdserverpb.Lease`: grants and revokes go through the log; renewals are answered by the leader alone.
 //!
-//! A follower passes renewals and questions on to the leader ([`crate::lease::leader`]).
+//! A follower passes renewals and questions on to the leader ([`crate::leader_leases`]).
 
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -24,15 +24,14 @@ use tonic::{Request, Response, Status, Streaming};
 use super::Shared;
 use crate::apply::Reply;
 use crate::auth::Permit;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
-use crate::lease::leader::LeaderLeases;
+use crate::leader_leases::LeaderLeases;
 use crate::limits::{MAX_LEASE_TTL_SECONDS, RENEWALS_AT_ONCE};
 use crate::maintenance::quota::Quota;
-use crate::middleware::need_leader;
-use crate::middleware::wording;
+use crate::middleware::{need_leader, wording};
 use crate::net::credentials::Credentials;
 
 /// Cheap to clone.

@@ -22,7 +22,7 @@ use tonic::{Code, Request, Status};
 use super::Shared;
 use super::kv::KvService;
 use super::lease::LeaseService;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::error::Error;
 use crate::limits::SESSION_TTL_SECONDS;
 use crate::mvcc::prefix_end;

@@ -16,10 +16,9 @@ use futures::stream::BoxStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
-use super::Shared;
-use super::snapshot;
+use super::{Shared, snapshot};
 use crate::apply::Reply;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::context::{CLUSTER_VERSION, MemberContext};
 use crate::error::Error;

@@ -16,12 +16,11 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Shared;
 use crate::auth::Permit;
-use crate::auth::authorizer::Authorizer;
+use crate::authorizer::Authorizer;
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::limits::{GRPC_OVERHEAD_BYTES, RESPONSES_IN_A_ROW};
-use crate::middleware::need_leader;
-use crate::middleware::wording;
+use crate::middleware::{need_leader, wording};
 use crate::net::credentials::Credentials;
 use crate::watch::{StreamOptions, WatchHub, WatchStream};
 

@@ -4,20 +4,19 @@
 use std::io::{Seek, Write};
 
 use super::{BoltWriter, FileError, records};
-use crate::auth::record;
 use crate::backend::{Column, View};
-use crate::mvcc::{alarms, prefix_end};
+use crate::mvcc::{alarms, auth_record, prefix_end};
 
 /// Bucket, and the prefix of its keys here. In the order of the buckets in a file, but for [`AUTH_RECORDS`].
 const BUCKETS: [(&str, &[u8]); 3] = [
     (records::ALARM, alarms::PREFIX),
-    (records::AUTH_ROLES, record::ROLE_PREFIX),
-    (records::AUTH_USERS, record::USER_PREFIX),
+    (records::AUTH_ROLES, auth_record::ROLE_PREFIX),
+    (records::AUTH_USERS, auth_record::USER_PREFIX),
 ];
 
 /// Key in the bucket `auth`, and the key here.
 const AUTH_RECORDS: [(&str, &[u8]); 2] =
-    [("authEnabled", record::ENABLED), ("authRevision", record::REVISION)];
+    [("authEnabled", auth_record::ENABLED), ("authRevision", auth_record::REVISION)];
 
 /// The buckets that come first in a file.
 pub fn export<W: Write + Seek>(view: &dyn View, file: &mut BoltWriter<W>) -> Result<(), FileError> {

@@ -12,10 +12,9 @@ use bytes::Bytes;
 use super::backlog::Backlog;
 pub use super::backlog::Follower;
 use super::event::Event;
-#[allow(deprecated)]
-pub use super::former::{Caught, Outcome, read};
 use super::watcher::Token;
 use crate::backend::{BackendError, Column, View};
+pub use crate::compat::catch_up::*;
 use crate::limits::{
     CATCH_UP_BYTES, CATCH_UP_DELIVERIES, CATCH_UP_EVENTS, CATCH_UP_RELEASES, CATCH_UP_REVISIONS,
 };

@@ -18,7 +18,6 @@ pub mod backlog;
 pub mod catch_up;
 pub mod counts;
 pub mod event;
-mod former;
 pub mod fragment;
 pub mod hub;
 pub mod inbox;

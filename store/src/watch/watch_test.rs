@@ -497,7 +497,6 @@ async fn a_replaced_state_repeats_nothing() {
 }
 
 #[test]
-#[allow(deprecated)]
 fn the_released_catch_up_answers_each_follower() {
     use super::catch_up::{Follower, Outcome, read};
     use super::watcher::{Token, Watcher};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use balsa_store::apply::{AppliedPosition, Applier, ApplyOptions, Reply};
 use balsa_store::auth::Caller;
 use balsa_store::backend::{Backend, Column, MemoryBackend, RocksBackend, WriteBatch};
+use balsa_store::cluster::level::LEVEL;
 use balsa_store::consensus::peers::{CLUSTER_ID_KEY, TARGET_KEY};
-use balsa_store::membership::level::LEVEL;
 use balsa_store::membership::level_hold;
 use balsa_wire::etcd::etcdserverpb::{
     LeaseGrantRequest, LeaseTimeToLiveRequest, MoveLeaderRequest, PutRequest,

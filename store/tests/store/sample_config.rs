@@ -1,7 +1,7 @@
 //! The settings of etcd's sample configuration file start a member.
 
 use balsa_store::Config;
-use balsa_store::flags::file;
+use balsa_store::args::file;
 
 use crate::harness::Cluster;
 

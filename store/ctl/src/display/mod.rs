@@ -1,6 +1,7 @@
 //! How an answer looks in each format. What stock etcdctl has no look for is refused in its words.
 
 pub mod decoded;
+pub(crate) mod endpoint;
 pub mod fields;
 pub mod json;
 pub mod protobuf;
@@ -9,9 +10,9 @@ pub mod table;
 
 use balsa_wire::etcd::etcdserverpb as pb;
 
-use super::endpoint::{HashKv, Health, Status};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
+use endpoint::{HashKv, Health, Status};
 
 /// What a verb found out.
 #[derive(Debug)]

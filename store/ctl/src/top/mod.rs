@@ -8,13 +8,13 @@ pub mod view;
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
-use balsa_store::membership::witness;
+use balsa_store::cluster::witness;
 use balsa_wire::etcd::etcdserverpb as pb;
 
 use super::endpoint::{each, status_of};
 use super::failure::Failure;
 use super::flags::Flags;
-use super::{duration, member, say, signal};
+use super::{connect, duration, say, signal};
 use prefixes::Prefix;
 
 /// Puts the cursor at the top left and clears what is below it, so that the picture does not flicker.
@@ -74,7 +74,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 
 /// All members at once, each at its first client URL.
 async fn look(flags: &Flags) -> Result<Sample, Failure> {
-    let mut members = member::list(flags, false).await?.members;
+    let mut members = connect::members(flags, false).await?.members;
     // A witness publishes no client URL; `member status` shows it.
     members.retain(|member| !witness::is_witness(&member.name, &member.client_ur_ls));
     let (names, endpoints): (Vec<String>, Vec<String>) = members

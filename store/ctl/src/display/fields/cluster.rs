@@ -4,7 +4,7 @@ use balsa_wire::etcd::etcdserverpb as pb;
 
 use super::super::alarm_word;
 use super::Lines;
-use crate::endpoint::{HashKv, Health, Status};
+use crate::display::endpoint::{HashKv, Health, Status};
 
 pub(super) fn member(out: &mut Lines, member: &pb::Member) {
     out.member_id("ID", member.id);

@@ -4,7 +4,7 @@ use balsa_wire::etcd::etcdserverpb as pb;
 use serde::Serialize;
 
 use super::{Header, zero};
-use crate::endpoint;
+use crate::display::endpoint;
 
 /// A number, or with `--hex` a word.
 #[derive(Serialize, PartialEq)]

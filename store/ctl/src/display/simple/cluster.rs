@@ -3,7 +3,7 @@
 use balsa_wire::etcd::etcdserverpb as pb;
 
 use super::super::{alarm_word, status_word, unused_percent};
-use crate::endpoint::{HashKv, Health, Status};
+use crate::display::endpoint::{HashKv, Health, Status};
 
 pub(super) fn member(member: &pb::Member) -> String {
     member_cells(member).join(", ") + "\n"

@@ -3,7 +3,7 @@
 use balsa_wire::etcd::authpb::Permission;
 use bytes::Bytes;
 
-use crate::mvcc::key_range::successor;
+use crate::key_range::successor;
 
 /// Disjoint ranges that do not touch, in key order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -10,10 +10,10 @@ use balsa_base::flags::complaints::first_part;
 use clap::{Arg, Args as _, Command, FromArgMatches};
 use serde_json::{Map, Value};
 
-use super::environment::IGNORED;
-use super::spelling;
-use crate::args::Args;
+use super::Args;
 pub use crate::config::FileError;
+use crate::flags::environment::IGNORED;
+use crate::flags::spelling;
 
 /// The sections, and what their keys are called on the command line where the section's prefix alone does not say it.
 const SECTIONS: [(&str, &str); 2] = [("client-transport-security", ""), ("peer-transport-security", "peer-")];

@@ -6,9 +6,9 @@ use balsa_wire::etcd::etcdserverpb::{
     LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 
-use super::{Lessor, NotPrimary};
 use crate::context::MemberContext;
 use crate::error::Error;
+use crate::lease::{Lessor, NotPrimary};
 use crate::limits::LEASE_APPLIED_WAIT;
 
 /// Answers the leader's clients and the other members about leases. Cheap to clone.

@@ -5,7 +5,7 @@
 //! From then on the level is *in force*: it is written down in the state, is never taken back, and a program with a lower one
 //! stops at the first such batch, snapshot or data directory with a sentence, instead of skipping what it cannot read.
 //! So a cluster can go back to the older program until its last member is upgraded, and after that for as long as a member
-//! holds the level ([`super::level_hold`]).
+//! holds the level ([`crate::membership::level_hold`]).
 //!
 //! | level | what it brought |
 //! |---|---|

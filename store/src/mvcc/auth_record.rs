@@ -13,7 +13,7 @@ use balsa_wire::etcd::authpb;
 use bytes::Bytes;
 use prost::Message;
 
-use super::state::{AuthState, FRESH_REVISION, PasswordHash, Role, Touched, User};
+use crate::accounts::state::{AuthState, FRESH_REVISION, PasswordHash, Role, Touched, User};
 use crate::backend::{BackendError, Column, View, WriteBatch};
 use crate::mvcc::read::corrupt;
 use crate::mvcc::{codec, prefix_end};
@@ -57,8 +57,8 @@ fn load_all<T>(
 
 /// Writes the records that a change touched, and those that any change may touch.
 pub fn save(batch: &mut WriteBatch, state: &AuthState, touched: &Touched) {
-    batch.put(Column::Meta, ENABLED, vec![u8::from(state.enabled)]);
-    batch.put(Column::Meta, REVISION, codec::i64_value(state.revision as i64));
+    batch.put(Column::Meta, ENABLED, vec![u8::from(state.is_enabled())]);
+    batch.put(Column::Meta, REVISION, codec::i64_value(state.revision() as i64));
     for name in &touched.users {
         let value = state.user(name).map(|user| user_to(name, user).encode_to_vec());
         save_one(batch, USER_PREFIX, name, value);

@@ -50,7 +50,7 @@ pub struct Role {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Grants {
+pub(crate) struct Grants {
     pub root: bool,
     pub read: Ranges,
     pub write: Ranges,
@@ -70,7 +70,7 @@ impl Default for AuthState {
 }
 
 impl AuthState {
-    pub(super) fn new(
+    pub(crate) fn new(
         enabled: bool,
         revision: u64,
         users: BTreeMap<String, User>,
@@ -105,7 +105,7 @@ impl AuthState {
         self.roles.keys().cloned().collect()
     }
 
-    pub(super) fn grants(&self, user: &str) -> Option<&Grants> {
+    pub(crate) fn grants(&self, user: &str) -> Option<&Grants> {
         self.grants.get(user)
     }
 

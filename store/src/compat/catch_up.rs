@@ -1,23 +1,20 @@
 //! The form of catch-up that released programs call. Nothing in this workspace uses it.
-#![allow(deprecated)]
 
 use std::sync::Arc;
 
-use super::backlog::{Backlog, Follower};
-use super::catch_up::{Pass, pass};
-use super::event::Event;
-use super::watcher::Watcher;
 use crate::backend::BackendError;
 use crate::mvcc::Mvcc;
+use crate::watch::backlog::{Backlog, Follower};
+use crate::watch::catch_up::{Pass, pass};
+use crate::watch::event::Event;
+use crate::watch::watcher::Watcher;
 
-#[deprecated(note = "use `catch_up::Pass`")]
 #[derive(Debug)]
 pub struct Caught {
     pub watcher: Arc<Watcher>,
     pub outcome: Outcome,
 }
 
-#[deprecated(note = "use `catch_up::Pass`")]
 #[derive(Debug)]
 pub enum Outcome {
     /// All events from where it was up to and including `revision`, read from a state at `newest`.
@@ -26,7 +23,6 @@ pub enum Outcome {
     Compacted { compact_revision: i64 },
 }
 
-#[deprecated(note = "use `catch_up::pass`, which keeps the routes from pass to pass")]
 pub fn read(mvcc: &Mvcc, followers: &[Follower]) -> Result<Vec<Caught>, BackendError> {
     // A pass that meets a compacted watcher reads nothing for the others, so those stay out of it.
     let compacted = mvcc.compact_revision();

@@ -8,9 +8,9 @@ use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::failure::{Failure, INTERRUPTED, INVALID_INPUT};
-use super::flags::Flags;
-use super::{connect, go_flags, raw_word, txn_syntax, watch};
+use crate::failure::{Failure, INTERRUPTED, INVALID_INPUT};
+use crate::flags::Flags;
+use crate::{connect, go_flags, raw_word, txn_syntax, watch};
 
 /// Commands to run for the events of each watch, by its id.
 type Commands = BTreeMap<i64, Vec<String>>;
