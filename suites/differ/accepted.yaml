@@ -4,9 +4,9 @@
   matches: ' is missing \| [^|]* \| null \| absent$'
 - divergence: a JSON patch that cannot be applied
   matches: '^any: UnexpectedServerResponse is reported in excess \| [^|]* \| 422 Invalid: the server rejected our request'
-- divergence: an invalid binding, a `resourceVersion` that is no number
+- divergence: an invalid binding, or a non-numeric `resourceVersion`
   matches: '^any: 4(00|22) instead of 500 .* \| 500 : (\[?target\.|strconv\.ParseUint)'
-- divergence: '`managedFields` in the answer to a review'
+- divergence: '`managedFields` in the response to a review'
   matches: '^any: metadata\.managedFields is missing \| create[^|]* \| \{"differ Update auth(entication|orization)\.k8s\.io/v1"'
 - divergence: an inlined struct in protobuf
   matches: '^(mutating\w+|validating\w+|pods): protobuf field [\d.\[\]]+ has another value \| get-protobuf \| \{[^|]* \| \[\{'
@@ -16,16 +16,16 @@
   matches: '^any: 422 instead of 500 .* \| 500 : unsupported role reference kind.* \| 422 .*roleRef\.kind: Unsupported'
 - divergence: an update of a role or binding that is stale
   matches: '^any: 409 instead of 40[34] .* \| 40[34] \w+: \w*role\w*\.rbac\.authorization\.k8s\.io "[^"]*" (not found|is forbidden: user .* is attempting).* \| 409 Conflict: Operation cannot be fulfilled on \w*role'
-- divergence: an API service for a version that the server answers itself
+- divergence: an APIService that routes a built-in version
   matches: '^apiservices: spec\.service Forbidden is reported in excess .* this server answers the version itself$'
 - divergence: an update or apply that would create an object
   matches: '^any: 403 instead of (4\d\d|500) [^|]* \| (apply|replace) [^|]*as=[^|]* \| .* \| 403 Forbidden: .* cannot create '
-- divergence: '`selfLink` and an invalid `resourceVersion` in the answer to a dry run'
+- divergence: '`selfLink` and an invalid `resourceVersion` in the response to a dry run'
   matches: '^any: metadata\.(selfLink is missing \||resourceVersion is missing \| [^|]*dryRun=All)'
 - divergence: '`deletionTimestamp` and its grace period in an update or apply that creates'
   matches: '^any: metadata\.deletion(Timestamp|GracePeriodSeconds) is missing \| (apply|replace)( [?a]| \|)'
   stops: true
-- divergence: '`resourceVersion` in the answer to the update that removes the last finalizer'
+- divergence: '`resourceVersion` in the response to the update that removes the last finalizer'
   matches: '^any: metadata\.resourceVersion has another value in a deleted object \| (update|replace|apply|\w+-patch)[^|]* \| "<same>" \| "<new>"$'
 - divergence: a quantity such as `+1`
   matches: ' has another value \| [^|]* \| "([+0]\d+|\d+\.|\d+E\d+)" \| "(\d+|\d+e\d+)"$'
@@ -51,7 +51,7 @@
   matches: 'metadata\.resourceVersion has another value \| [^|]* \| "<new>" \| "<same>"$'
 - divergence: a `nodePort` on a Service of type `ExternalName`
   matches: '^services: spec\.ports\[\]\.nodePort Forbidden is (refused|reported in excess) .* is ''ExternalName''$'
-- divergence: an invalid binding, a `resourceVersion` that is no number
+- divergence: an invalid binding, or a non-numeric `resourceVersion`
   matches: '^any: 422 instead of 500 .* \| 500 : \[?metadata\.(labels|annotations): .* \| 422 Invalid: Binding '
 - divergence: a Service's `healthCheckNodePort` that is taken
   matches: '^any: 422 instead of 500 .* \| 500 [^|]*(failed to allocate requested HealthCheck NodePort|: duplicate nodePort: )'
@@ -66,7 +66,7 @@
   stops: true
 - divergence: a PersistentVolume with `flexVolume`
   matches: '^persistentvolumes: spec\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
-- divergence: an empty list or map where the API tells it
+- divergence: an empty list or map where upstream distinguishes it from an absent one
   matches: '^horizontalpodautoscalers: spec\.behavior\.scale(Up|Down)\.policies Required is (accepted|not reported) '
 - divergence: '`status.qosClass` of a new pod'
   matches: '^pods: status\.qosClass has another value \| (create|apply)'
@@ -76,7 +76,7 @@
   stops: true
 - divergence: the default of a schema whose `type` is unknown
   matches: '^customresourcedefinitions: \S+\.default TypeInvalid is not reported \| .* in body must be of type .* \| 422 '
-- divergence: '`managedFields` in the answer to a review'
+- divergence: '`managedFields` in the response to a review'
   matches: '^any: metadata\.managedFields is missing \| create /token[^|]* \| \{"differ Update authentication\.k8s\.io/v1 token"'
 - divergence: a TokenReview of a token that begins with a space
   matches: '^tokenreviews: status\.(authenticated is missing \| [^|]* \| true|error is extra \| [^|]* \| absent) \| '
@@ -121,7 +121,7 @@
 - divergence: '`null` as a value in a Secret'
   matches: '^(secrets: data|configmaps: binaryData)\S* has another value \| [^|]* \| null \| ""$'
   stops: true
-- divergence: the labels of a Job in the answer
+- divergence: the labels of a Job in the response to the update that deletes it
   matches: '^any: metadata\.labels is extra \| (replace|update|\w+-patch) /status'
   resources: [jobs]
 - divergence: an empty or ignored value in a webhook configuration
@@ -129,49 +129,49 @@
   sent: ':(""|\[\]|\{\})|"\$patch"|"items":[^{]'
   resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations, networkpolicies, customresourcedefinitions]
   stops: true
-- divergence: an update of an object that breaks a rule already
+- divergence: an update of an object that is already invalid
   # A binding may name any node.
   matches: '^pod spec: nodeName Invalid is (accepted|not reported) \| (update|replace|apply|\w+-patch)'
   resources: [pods]
 - divergence: a quantity such as `+1`
   matches: '^pod spec: \S+\.divisor Invalid is (accepted|not reported) '
   sent: '"divisor":"([+0]\d+|\d+\.)"'
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # An invalid name is copied into the labels that a Job takes from its template.
   matches: '^any: metadata\.labels Invalid is reported in excess \| [^|]* \| 422 Invalid: Job'
   resources: [jobs]
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream checks the selector of a Job against the UID that was sent.
   matches: '^jobs: spec\.(selector|template\.metadata\.labels\[\]) Invalid is not reported .* \| 422 Invalid: Job.batch "sample" is invalid: metadata\.uid: '
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream checks the addresses against the stored type.
   matches: '^endpointslices: endpoints\[\]\.addresses\S* Invalid is (reported in excess|not reported) \| (update|replace|apply|\w+-patch)'
   sent: '"addressType":(null|"(?:[^I]|IPv6|"))|"path":"/addressType"'
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream sees no change in a label key that becomes empty.
   matches: '^persistentvolumes: nodeAffinity Invalid is reported in excess \| [^|]* \| 422 .*\.key: Invalid value: ""'
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream tells an emptied map of requests from none.
   matches: '^persistentvolumeclaims: spec Forbidden is reported in excess \| [^|]* \| 422 .*spec\.resources\[storage\]: Required value'
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream spells this field with a capital.
   matches: '^resourceclaimtemplates: spec\.metadata\.(uID Forbidden is not reported|uid Forbidden is reported in excess) '
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream numbers the volumes of claim templates in the order of a Go map.
   matches: '^pod spec: volumes\[\]\.(name|persistentVolumeClaim\.claimName) \w+ is (not reported|reported in excess) '
   resources: [statefulsets]
   sent: volumeClaimTemplates
 - divergence: an update of a role or binding that is stale
   matches: '^any: 422 instead of 40[34] .* \| \w+-patch[^|]*as=.* \| 422 Invalid: \w*Role\w*\.rbac\S+ "sample" is invalid: metadata\.uid: '
-- divergence: an empty list or map where the API tells it
+- divergence: an empty list or map where upstream distinguishes it from an absent one
   matches: '^resourceslices: spec Invalid is accepted .* only one of `sharedCounters` or `devices`'
   sent: ':\[\]'
-- divergence: an empty list or map where the API tells it
+- divergence: an empty list or map where upstream distinguishes it from an absent one
   matches: '^\w+: (\S+\.(dependencies|ownerReferences) Forbidden is (accepted|not reported)|metadata\.managedFields\[\]\.fieldsV1\.status\.allocatable is extra) '
   sent: '(dependencies|ownerReferences|allocatable)"(,"value")?:(\{\}|\[\])'
   resources: [customresourcedefinitions, resourceclaimtemplates, nodes]
   stops: true
-- divergence: '`items: []` in the schema of a definition'
+- divergence: '`items: []` in a CRD'
   matches: '^customresourcedefinitions: \S+\.items Forbidden is (refused|reported in excess) '
   sent: 'items"(,"value")?:\[\]'
 - divergence: malformed `managedFields` in an apply
@@ -180,10 +180,10 @@
 - divergence: an update of a role or binding that is stale
   matches: '^any: 400 instead of 40[34] .* \| 400 BadRequest: resourceVersion: Invalid value'
   resources: [roles, rolebindings, clusterroles, clusterrolebindings]
-- divergence: further errors of a refused write
+- divergence: additional errors of a rejected write
   # Upstream checks the right to read parameters even if the metadata is invalid.
   matches: '^\w+policybindings: spec\.paramRef Forbidden is not reported .* \| 422 .* is invalid: \[?metadata\.'
-- divergence: an update of an object that breaks a rule already
+- divergence: an update of an object that is already invalid
   matches: '^any: 403 instead of 422 [^|]* \| \S+ /resize.* spec\.nodeName: Invalid value.* \| 403 .* node ".*" not found$'
 - divergence: a write that changes nothing
   matches: '^any: metadata\.managedFields\[\] is (extra|missing) '
@@ -212,7 +212,7 @@
   matches: '^any: metadata\.managedFields\[\] is (extra|missing) .*"fieldsV1":\{"f:spec":\{"f:internalTrafficPolicy":\{\}\}\},'
   sent_before: '"type":"ExternalName"'
   stops: true
-- divergence: an update of an object that breaks a rule already
+- divergence: an update of an object that is already invalid
   # Both servers let a write to the status store any prefix.
   matches: '^any: metadata\.generateName Invalid is (accepted|not reported) \| (update|\w+-patch)'
   sent_before: '"generateName":.*"status":'
