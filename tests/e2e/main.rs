@@ -11,6 +11,7 @@ mod devices;
 mod down;
 mod faults;
 mod flood;
+mod getting_started;
 mod hello;
 mod ingress;
 mod kube_rs;
@@ -122,6 +123,7 @@ fn main() -> ExitCode {
         shared.trial("node_faults_leak_nothing", faults::faults_leak_nothing),
         shared.trial("kill_nine_under_load_loses_nothing", crash::kill_nine_under_load),
         shared.trial("down_leaves_nothing_in_the_kernel", down::down_leaves_nothing_in_the_kernel),
+        trial("getting_started_commands_run", getting_started::commands_run),
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),
         trial("kubeadms_file_starts_and_acts", config::kubeadms_file_starts_and_acts),
         trial("node_limits_hold_and_a_full_disk_passes", limits::hold_and_a_full_disk_passes),
