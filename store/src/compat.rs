@@ -109,3 +109,7 @@ pub(crate) mod membership {
 pub(crate) mod mvcc {
     pub use crate::{key_range, limits};
 }
+
+pub(crate) mod proposer {
+    pub use crate::consensus::leader_stamp::unix_ms_now;
+}

@@ -71,8 +71,7 @@ async fn expects_tls(address: &str) -> io::Result<bool> {
     if matches!(plain.read_u8().await, Ok(0)) {
         return Ok(false);
     }
-    let config = rustls::ClientConfig::builder().dangerous().with_custom_certificate_verifier(tls::anyone());
-    let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));
+    let connector = TlsConnector::from(Arc::new(balsa_base::tls_client::anonymous(tls::anyone())));
     let stream = TcpStream::connect(address).await?;
     Ok(match connector.connect(stream.peer_addr()?.ip().into(), stream).await {
         Ok(_) => true,

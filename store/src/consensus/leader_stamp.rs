@@ -36,7 +36,7 @@ impl LeaderStamp {
     }
 }
 
-fn unix_ms_now() -> i64 {
+pub fn unix_ms_now() -> i64 {
     let since_epoch = host::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX)
 }

@@ -23,6 +23,7 @@ use super::peers::{Lane, never_sent};
 use super::raft::Raft;
 use super::{Leadership, Routes, reply_wire, until_another_leads};
 use crate::apply::Reply;
+pub use crate::compat::proposer::*;
 use crate::error::Error;
 use crate::host::watch;
 use crate::limits::{MAX_BATCH_BYTES, MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT};

@@ -2,7 +2,8 @@
 //!
 //! A value that asks for what happens anyway is taken: a manifest that spells out etcd's defaults starts ours.
 
-use balsa_base::flags::refused::{self, Refusal, no};
+pub use balsa_base::flags::refused::Refusal;
+use balsa_base::flags::refused::{self, no};
 use clap::ArgMatches;
 
 use super::environment;

@@ -6,9 +6,11 @@
 
 #![expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::Path;
+
+use balsa_base::atomic_file;
 
 pub const FILE: &str = "id";
 /// The file has this name until it is whole.
@@ -63,12 +65,12 @@ pub fn mark_started(dir: &Path, ids: (u64, u64)) -> io::Result<()> {
 
 /// Whole or not at all: a crash leaves no half of it behind.
 fn replace(dir: &Path, line: &str) -> io::Result<()> {
-    let unfinished = dir.join(UNFINISHED);
-    let mut file = File::create(&unfinished)?;
-    writeln!(file, "{line}")?;
-    file.sync_all()?;
-    fs::rename(&unfinished, dir.join(FILE))?;
-    File::open(dir)?.sync_all()
+    atomic_file::write_via(
+        &dir.join(UNFINISHED),
+        &dir.join(FILE),
+        format!("{line}\n").as_bytes(),
+        atomic_file::PUBLIC,
+    )
 }
 
 #[cfg(test)]

@@ -20,13 +20,12 @@ use std::time::Duration;
 use tokio::sync::mpsc::{self, error::TryRecvError};
 use tokio::time::Instant;
 
-use super::Mvcc;
 use super::codec::{self, Kind, Meta};
 use super::counts::Counts;
 use super::hash::{KvHash, hash_for_compaction};
 use super::load::{self, COMPACT_FINISHED, COMPACT_REACHED};
 use super::read::{corrupt, log_record};
-use super::times;
+use super::{Mvcc, times};
 use crate::backend::{Backend, BackendError, Column, View, WriteBatch};
 use crate::failpoint::{self, Point};
 use crate::host::{self, Thread};
@@ -82,6 +81,12 @@ impl Piece {
 }
 
 impl Compaction {
+    /// Like [`Self::resume`], but ignores the progress of an earlier process.
+    pub fn new(finished: i64, target: i64) -> Self {
+        let place = Place::Log(Revision::new(finished.clamp(0, target.max(0)), 0));
+        Self { finished, target, place, step_records: COMPACTION_STEP_RECORDS, removed: 0 }
+    }
+
     /// From the last finished compaction (the delete kept at exactly that revision goes now) to `target`, or from where an
     /// earlier process was on that way.
     pub fn resume(backend: &dyn Backend, finished: i64, target: i64) -> Result<Self, BackendError> {

@@ -49,7 +49,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
             return Err(failure);
         }
     };
-    std::fs::rename(&partial, path).map_err(|error| {
+    balsa_base::atomic_file::commit(&partial, path).map_err(|error| {
         io_failure(&format!("could not rename {} to {}", partial.display(), path.display()), &error)
     })?;
     say(format!("Snapshot saved at {}\n", path.display()))?;

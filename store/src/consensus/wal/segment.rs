@@ -137,7 +137,7 @@ impl Spare {
 
     /// Creates a sparse file, which is quick to make but slower to sync. It serves as the first segment of a new log, and for
     /// frames that are larger than a segment.
-    fn hollow(disk: &dyn Disk, dir: &Path, name: &str, bytes: u64) -> io::Result<Spare> {
+    pub fn hollow(disk: &dyn Disk, dir: &Path, name: &str, bytes: u64) -> io::Result<Spare> {
         let path = dir.join(format!("{name}{SPARE_SUFFIX}"));
         let file = disk.create(&path, bytes)?;
         Ok(Spare { path, file, bytes })
