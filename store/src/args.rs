@@ -1,4 +1,4 @@
-//! The command line of a store member: etcd's flags, names and `ETCD_*` environment. See [`crate::flags`] for the rest.
+//! Reads a member's settings from etcd's flags, `ETCD_*` variables or a configuration file.
 
 pub mod file;
 mod process;
@@ -22,139 +22,139 @@ pub struct Args {
     #[command(flatten)]
     pub refused: Refused,
 
-    /// Human-readable name of this member.
+    /// Name of this member, as used in --initial-cluster.
     #[arg(long, env = "ETCD_NAME", default_value = "default")]
     pub name: String,
 
-    /// Where the member keeps its data; `<name>.etcd` in the working directory if not given.
+    /// Data directory of this member. Default: `<name>.etcd` in the working directory.
     #[arg(long, env = "ETCD_DATA_DIR")]
     pub data_dir: Option<PathBuf>,
 
-    /// URLs to serve clients on. The scheme decides about TLS.
+    /// Comma-separated URLs to serve clients on. An https URL enables TLS.
     #[arg(long, env = "ETCD_LISTEN_CLIENT_URLS", default_value = "http://localhost:2379")]
     pub listen_client_urls: String,
 
-    /// URLs that clients are told; the listen URLs if not given.
+    /// Client URLs to publish in the member list. Default: --listen-client-urls.
     #[arg(long, env = "ETCD_ADVERTISE_CLIENT_URLS")]
     pub advertise_client_urls: Option<String>,
 
-    /// URLs to serve the other members on.
+    /// Comma-separated URLs to serve the other members on.
     #[arg(long, env = "ETCD_LISTEN_PEER_URLS", default_value = "http://localhost:2380")]
     pub listen_peer_urls: String,
 
-    /// This member's peer URLs, as the initial cluster names them.
+    /// Peer URLs of this member at its first start. They must match its entry in --initial-cluster.
     #[arg(long, env = "ETCD_INITIAL_ADVERTISE_PEER_URLS", default_value = "http://localhost:2380")]
     pub initial_advertise_peer_urls: String,
 
-    /// This member's present peer URLs. If the cluster has recorded others, the member corrects the record.
+    /// Current peer URLs of this member. If they have changed, the member updates the member list.
     #[arg(long, env = "ETCD_ADVERTISE_PEER_URLS")]
     pub advertise_peer_urls: Option<String>,
 
-    /// Vote and keep the data, but serve no client: the third member beside two full ones.
+    /// Run as a witness, which votes and stores data but serves no clients. Use it as the third member beside two full members.
     #[arg(long, env = "ETCD_WITNESS", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set)]
     pub witness: bool,
 
-    /// The members of the new cluster: `name=url,name=url,…`; this member alone if not given.
+    /// Members of the cluster at the first start, as `name=url,name=url,…`. Default: only this member.
     #[arg(long, env = "ETCD_INITIAL_CLUSTER")]
     pub initial_cluster: Option<String>,
 
-    /// Whether a member without data makes a new cluster, or joins one that knows it already.
+    /// Whether a member without data creates a new cluster, or joins an existing one to which it has been added.
     #[arg(long, env = "ETCD_INITIAL_CLUSTER_STATE", default_value = "new",
           value_parser = PossibleValuesParser::new(["new", "existing"]))]
     pub initial_cluster_state: String,
 
-    /// Start from the data directory as the only member: for a cluster that has lost its majority for good.
+    /// Keep the data and remove all other members. Use it only when the cluster has permanently lost its quorum.
     #[arg(long, env = "ETCD_FORCE_NEW_CLUSTER", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set)]
     pub force_new_cluster: bool,
 
-    /// Refuse changes of the membership that could cost the cluster its majority.
+    /// Reject membership changes that could leave the cluster without a quorum.
     #[arg(long, env = "ETCD_STRICT_RECONFIG_CHECK", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set)]
     pub strict_reconfig_check: bool,
 
-    /// Most learners at a time; 0 for no bound.
+    /// Maximum number of learners; 0 means no limit.
     #[arg(long, env = "ETCD_MAX_LEARNERS", default_value_t = 1)]
     pub max_learners: u64,
 
-    /// Ask whether an election could be won before it is begun.
+    /// Use Raft's pre-vote, so that a member starts an election only if it could win.
     #[arg(long, env = "ETCD_PRE_VOTE", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set)]
     pub pre_vote: bool,
 
-    /// Sets apart clusters with the same URLs.
+    /// Text from which the cluster and member IDs are derived. Give each cluster its own.
     #[arg(long, env = "ETCD_INITIAL_CLUSTER_TOKEN", default_value = "etcd-cluster")]
     pub initial_cluster_token: String,
 
-    /// Milliseconds between two heartbeats of the leader.
+    /// Interval between the leader's heartbeats, in milliseconds.
     #[arg(long, env = "ETCD_HEARTBEAT_INTERVAL", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     pub heartbeat_interval: u64,
 
-    /// Milliseconds without a leader after which a member stands for election.
+    /// How long a follower waits for the leader before it starts an election, in milliseconds.
     #[arg(long, env = "ETCD_ELECTION_TIMEOUT", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     pub election_timeout: u64,
 
-    /// Applied entries after which the log may be cut.
+    /// Number of applied entries after which the Raft log may be truncated.
     #[arg(long, env = "ETCD_SNAPSHOT_COUNT", default_value_t = limits::DEFAULT_SNAPSHOT_COUNT,
           value_parser = clap::value_parser!(u64).range(1..))]
     pub snapshot_count: u64,
 
-    /// Largest client request, bytes.
+    /// Maximum size of a client request, in bytes.
     #[arg(long, env = "ETCD_MAX_REQUEST_BYTES", default_value_t = limits::DEFAULT_MAX_REQUEST_BYTES,
           value_parser = clap::value_parser!(u64).range(1..=32 * 1024 * 1024))]
     pub max_request_bytes: u64,
 
-    /// Most compares or operations in one branch of a transaction.
+    /// Maximum number of comparisons in a transaction, and of operations in each branch.
     #[arg(long, env = "ETCD_MAX_TXN_OPS", default_value_t = limits::DEFAULT_MAX_TXN_OPS)]
     pub max_txn_ops: u64,
 
-    /// Bytes of data after which writes are refused until room is made; 0: 2 GiB; negative: without bound.
+    /// Database size in bytes above which writes are rejected; 0 means 2 GiB, and a negative value means no limit.
     #[arg(long, env = "ETCD_QUOTA_BACKEND_BYTES", default_value_t = 0, allow_negative_numbers = true)]
     pub quota_backend_bytes: i64,
 
-    /// Whether --auto-compaction-retention counts time or revisions.
+    /// Whether --auto-compaction-retention is a time or a number of revisions.
     #[arg(long, env = "ETCD_AUTO_COMPACTION_MODE", default_value = "periodic")]
     pub auto_compaction_mode: AutoCompactionMode,
 
-    /// How much history to keep: hours, a duration such as 30m, or a number of revisions; 0: all.
+    /// How much history to keep: a number of hours, a duration such as 30m, or a number of revisions; 0 disables automatic compaction.
     #[arg(long, env = "ETCD_AUTO_COMPACTION_RETENTION", default_value = "0")]
     pub auto_compaction_retention: String,
 
-    /// How often the leader compares the members' data; 0: never.
+    /// How often the leader compares hashes of the members' data; 0 disables the check.
     #[arg(long, env = "ETCD_CORRUPT_CHECK_TIME", default_value = "0s",
           value_parser = duration::parse)]
     pub corrupt_check_time: Duration,
 
-    /// How often the leader compares what compactions left on the members, if the gate CompactHashCheck is on.
+    /// How often the leader compares the members' compaction hashes. Requires the feature gate CompactHashCheck.
     #[arg(long, env = "ETCD_COMPACT_HASH_CHECK_TIME",
           default_value = "1m", value_parser = duration::parse)]
     pub compact_hash_check_time: Duration,
 
-    /// What is logged.
+    /// Lowest severity to log.
     #[arg(long, env = "ETCD_LOG_LEVEL", default_value = "info",
           value_parser = PossibleValuesParser::new(["debug", "info", "warn", "error", "panic", "fatal"]))]
     pub log_level: String,
 
-    /// Switches of etcd's features, `Name=true,…`.
+    /// etcd feature gates, as `Name=true,…`.
     #[arg(long, env = "ETCD_FEATURE_GATES", default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 
-    /// The older name of the gate InitialCorruptCheck: manifests of kubeadm give it.
+    /// Older name of the feature gate InitialCorruptCheck, used in kubeadm's manifests.
     #[arg(long, env = "ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set, hide = true)]
     pub experimental_initial_corrupt_check: bool,
 
-    /// The older name of the gate CompactHashCheck.
+    /// Older name of the feature gate CompactHashCheck.
     #[arg(long, env = "ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set, hide = true)]
     pub experimental_compact_hash_check_enabled: bool,
 
-    /// A YAML file with all settings; flags and `ETCD_*` variables do not count beside it.
+    /// YAML file in etcd's format. If set, all other flags and `ETCD_*` variables are ignored.
     #[arg(long, env = "ETCD_CONFIG_FILE")]
     pub config_file: Option<PathBuf>,
 
-    /// Print which version of etcd this stands in for, and exit.
+    /// Print the etcd version that this store is compatible with, and exit.
     #[arg(long)]
     pub version: bool,
 

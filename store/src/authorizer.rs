@@ -1,4 +1,5 @@
-//! Identifies the sender of a request and checks its permissions. Every service does this first.
+//! Identifies the sender of a request and checks its permissions.
+//! Every service does this first.
 //!
 //! A follower may lag behind a change of users and roles that its client already knows of. So a refusal counts only
 //! after this member has caught up: it then looks a second time.

@@ -1,4 +1,4 @@
-//! The paths and names that released programs import. Nothing in this workspace uses them.
+//! Keeps the Rust paths of earlier releases.
 
 pub(crate) mod catch_up;
 

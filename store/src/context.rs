@@ -1,4 +1,4 @@
-//! A member's ids and handles, its `Status`, and the header on every answer.
+//! Bundles a member's ids and handles, and builds its status and response headers.
 
 use balsa_wire::etcd::etcdserverpb::{AlarmMember, AlarmType, ResponseHeader, StatusResponse};
 

@@ -1,4 +1,4 @@
-//! Whose a data directory is: looked at before anything in it is made, changed or removed.
+//! Refuses a data directory that etcd or another program wrote, before anything in it is changed.
 //!
 //! A member of ours has written `member/id` before all else. Without that file there may be what a first start left that was cut
 //! short, or a log whose member lost the file. Anything else belongs to another program: a stock etcd keeps its data in folders

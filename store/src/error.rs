@@ -1,4 +1,4 @@
-//! Errors that clients see, and the one table from error to gRPC code and exact text.
+//! Maps the errors that clients see to etcd's gRPC codes and exact texts.
 //!
 //! Stock clients match on the text, byte for byte, so the texts are facts and not prose.
 //! Source: etcd v3.6 `api/v3rpc/rpctypes/error.go`.

@@ -1,4 +1,4 @@
-//! Places where a test ends the process, as a power failure of the process would: at once, without cleaning up.
+//! Lets a test kill the process at a named place, without any cleanup.
 //!
 //! `BALSA_FAILPOINT=<name>` or `<name>=<n>` (the n-th time, from 1) in the environment of a process arms one of them.
 //! Release builds have none. A pass through a point that is not armed costs one load.

@@ -1,4 +1,4 @@
-//! The keys that a request means: etcd's `key` and `range_end` pair.
+//! Interprets the `key` and `range_end` of a request.
 //!
 //! | `range_end` | meaning |
 //! |---|---|

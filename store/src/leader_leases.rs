@@ -1,4 +1,4 @@
-//! Renewals and remaining times, which only the leader knows.
+//! Renews leases and reports their remaining time, on the leader.
 //!
 //! The leader asks a majority whether it still leads before it answers: a deposed leader must not renew a lease (etcd #15247).
 

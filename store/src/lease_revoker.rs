@@ -1,4 +1,4 @@
-//! Ends leases: the leader looks for those whose time is over and proposes their revokes.
+//! Proposes the revocation of expired leases, on the leader.
 //!
 //! Invariant: revokes are appended only in the term in which this member found them expired. A leader that was deposed
 //! in between must not end what its successor may have renewed.

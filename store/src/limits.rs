@@ -1,4 +1,4 @@
-//! Every bound of the store, with its unit and its reason.
+//! Lists every limit of the store, with its unit and reason.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The member's metrics, under etcd's names and with its labels and buckets, so that its dashboards and alerts work.
+//! Defines the metrics with etcd's names, labels and buckets, so that its dashboards work.
 //!
 //! Events are counted in the fields here, in [`crate::mvcc::counts`] and in [`crate::watch::counts`]. Readings of the state are
 //! taken when the page is requested.

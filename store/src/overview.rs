@@ -1,4 +1,4 @@
-//! Levels, roles and lag of all members, which etcd's API has no fields for.
+//! Reports the version, role and lag of each member, for which etcd's API has no fields.
 //!
 //! A client asks for the overview in the metadata of `Maintenance.Status`, and gets it as JSON in the metadata of the answer.
 //! An etcd or an older Balsa ignores the question. The call needs no majority.

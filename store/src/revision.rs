@@ -1,4 +1,4 @@
-//! The store's clock: a revision is the number of a change, a sub-revision its place within that change.
+//! Numbers each change with a revision, and its operations with sub-revisions.
 //!
 //! Every write that has an effect takes the next main revision; all operations of one transaction share it and are
 //! told apart by `sub`, in the order of their execution. A fresh store is at revision 1 and the first write takes 2.

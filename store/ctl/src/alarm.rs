@@ -1,4 +1,4 @@
-//! `alarm list | disarm`.
+//! `alarm` lists and clears alarms.
 
 use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -12,12 +12,12 @@ use super::{Answer, print};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Disarms all alarms
+    /// Clear all active alarms
     Disarm {
         #[arg(hide = true)]
         words: Vec<String>,
     },
-    /// Lists all alarms
+    /// Show the active alarms
     List {
         #[arg(hide = true)]
         words: Vec<String>,

@@ -1,4 +1,4 @@
-//! `auth enable | disable | status`.
+//! `auth` turns authentication on or off.
 
 use balsa_store::error::Error;
 use balsa_wire::etcd::etcdserverpb as pb;
@@ -14,17 +14,17 @@ const ROOT: &str = "root";
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Enables authentication
+    /// Require clients to authenticate. The user root must exist
     Enable {
         #[arg(hide = true)]
         words: Vec<String>,
     },
-    /// Disables authentication
+    /// Stop requiring authentication
     Disable {
         #[arg(hide = true)]
         words: Vec<String>,
     },
-    /// Returns authentication status
+    /// Show whether authentication is enabled
     Status {
         #[arg(hide = true)]
         words: Vec<String>,

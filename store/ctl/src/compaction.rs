@@ -1,4 +1,4 @@
-//! `compaction`: forgets what was before a revision.
+//! `compaction` discards the history before a revision.
 
 use balsa_wire::etcd::etcdserverpb::CompactionRequest;
 
@@ -10,7 +10,7 @@ use super::{connect, say};
 pub struct Args {
     #[arg(value_name = "REVISION")]
     words: Vec<String>,
-    /// 'true' to wait for compaction to physically remove all old revisions
+    /// Wait until the old revisions have been removed from the database
     #[arg(long)]
     physical: bool,
 }

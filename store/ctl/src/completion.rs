@@ -1,4 +1,4 @@
-//! `completion`: a script that teaches a shell our words.
+//! `completion` prints a shell completion script.
 
 use clap::Command;
 use clap_complete::Shell;
@@ -8,7 +8,7 @@ use super::say;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// bash, zsh, fish or powershell
+    /// The shell: bash, zsh, fish or powershell
     shell: Shell,
 }
 

@@ -1,4 +1,4 @@
-//! From endpoints, certificates and a password to a connection.
+//! Connects to an endpoint and authenticates.
 //!
 //! Endpoints are tried in turn until one takes a connection; a short command gives up when its time is over, as stock does,
 //! a lasting one never. A connection belongs to one endpoint: what breaks it is told to the verb, which decides whether

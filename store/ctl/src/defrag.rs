@@ -1,4 +1,4 @@
-//! `defrag`: gives the space of what was deleted back to the file system, member by member.
+//! `defrag` returns unused space to the file system, one member at a time.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -12,10 +12,10 @@ use super::{connect, duration, endpoint, offline, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Use all endpoints from the cluster member list
+    /// Contact every member of the cluster instead of only --endpoints
     #[arg(long)]
     cluster: bool,
-    /// Optional. If present, defragments a data directory not in use by a server
+    /// Defragment this data directory offline. Its member must be stopped
     #[arg(long, conflicts_with = "cluster")]
     data_dir: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! `del`: one key, a range, a prefix, or everything from a key.
+//! `del` deletes a key, a range or a prefix.
 
 use balsa_wire::etcd::etcdserverpb::DeleteRangeRequest;
 
@@ -9,19 +9,19 @@ use super::{Answer, connect, print, raw_word};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The key, and where the range ends
+    /// A key, optionally followed by the exclusive end of a range
     #[arg(value_name = "KEY RANGE_END", value_parser = raw_word::parser())]
     pub keys: Vec<String>,
-    /// Delete keys with matching prefix
+    /// Delete all keys that start with the given key
     #[arg(long)]
     pub prefix: bool,
-    /// Return deleted key-value pairs
+    /// Print the deleted keys and values
     #[arg(long)]
     pub prev_kv: bool,
-    /// Delete keys that are greater than or equal to the given key using byte compare
+    /// Delete the given key and all keys that sort after it
     #[arg(long)]
     pub from_key: bool,
-    /// Delete range of keys
+    /// State explicitly that the two arguments are a range
     #[arg(long)]
     pub range: bool,
 }

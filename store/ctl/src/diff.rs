@@ -1,4 +1,4 @@
-//! `diff REV REV [PREFIX]`: what changed between two revisions; of JSON values, what changed inside.
+//! `diff` shows the changes between two revisions, also inside JSON values.
 //!
 //! Both revisions are listed by key, in pages and without values; values are read of keys that differ alone.
 
@@ -14,9 +14,8 @@ use super::connect::{self, Connection};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::json_patch::{self, Step};
-use super::raw_word;
 use super::readable::{Readable, ValueFlags, printable};
-use super::say;
+use super::{raw_word, say};
 
 const PAGE: i64 = 1_000;
 
@@ -24,12 +23,12 @@ const PAGE: i64 = 1_000;
 pub struct Args {
     /// The older revision
     from: i64,
-    /// The newer revision; 0 is now
+    /// The newer revision; 0 means the current one
     to: i64,
-    /// Only keys that begin with this
+    /// Compare only keys with this prefix
     #[arg(default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     prefix: String,
-    /// Only which keys changed, and how
+    /// List the changed keys without their values
     #[arg(long)]
     keys_only: bool,
     #[command(flatten)]

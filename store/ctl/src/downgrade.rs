@@ -1,4 +1,4 @@
-//! `downgrade validate | enable | cancel`.
+//! `downgrade` checks, begins or aborts a downgrade.
 
 use balsa_wire::etcd::etcdserverpb::DowngradeRequest;
 use balsa_wire::etcd::etcdserverpb::downgrade_request::DowngradeAction;
@@ -11,17 +11,17 @@ use super::{Answer, connect, print};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Validate downgrade capability before starting downgrade
+    /// Check whether the cluster can be downgraded to a version
     Validate {
         #[arg(value_name = "TARGET_VERSION")]
         words: Vec<String>,
     },
-    /// Start a downgrade action to cluster
+    /// Begin a downgrade to a version
     Enable {
         #[arg(value_name = "TARGET_VERSION")]
         words: Vec<String>,
     },
-    /// Cancel the ongoing downgrade action to cluster
+    /// Abort a downgrade in progress
     Cancel,
 }
 

@@ -1,4 +1,4 @@
-//! `elect`: campaigns in an election until elected and then leads until a signal comes; or looks on (`--listen`).
+//! `elect` campaigns in an election, or follows one.
 
 use balsa_wire::etcd::etcdserverpb as pb;
 use balsa_wire::etcd::v3electionpb::LeaderRequest;
@@ -15,10 +15,10 @@ const TTL_SECONDS: i64 = 60;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The election, and what to propose
+    /// The name of the election, and the value to publish as its leader
     #[arg(value_name = "ELECTION-NAME [PROPOSAL]", value_parser = raw_word::parser())]
     words: Vec<String>,
-    /// Observation mode
+    /// Print each new leader instead of campaigning
     #[arg(short, long)]
     listen: bool,
 }

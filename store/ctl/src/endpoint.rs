@@ -1,4 +1,4 @@
-//! `endpoint status | health | hashkv`: asked of every endpoint by itself.
+//! `endpoint` asks each endpoint for its status, health or hash.
 
 use std::time::Instant;
 
@@ -18,20 +18,20 @@ use super::{Answer, print, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Use all endpoints from the cluster member list
+    /// Contact every member of the cluster instead of only --endpoints
     #[arg(long, global = true)]
     cluster: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Prints out the status of endpoints specified in `--endpoints` flag
+    /// Show each endpoint's version, database size and Raft state
     Status,
-    /// Checks the healthiness of endpoints specified in `--endpoints` flag
+    /// Check that each endpoint serves linearizable reads and has no alarm
     Health,
-    /// Prints the KV history hash for each endpoint in --endpoints
+    /// Print a hash of each endpoint's key history
     Hashkv {
-        /// Maximum revision to hash (default: latest revision)
+        /// Hash the history up to this revision; 0 means the latest
         #[arg(long, default_value_t = 0)]
         rev: i64,
     },

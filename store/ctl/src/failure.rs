@@ -1,4 +1,4 @@
-//! What went wrong, with etcdctl's exit code.
+//! Pairs an error message with etcdctl's exit code.
 
 use tonic::{Code, Status};
 

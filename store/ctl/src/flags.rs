@@ -1,4 +1,4 @@
-//! Flags of every command, each also an `ETCDCTL_…` variable.
+//! Defines the global flags and their `ETCDCTL_…` variables.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::{duration, terminal};
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Flags {
-    /// gRPC endpoints
+    /// Comma-separated addresses of store members
     #[arg(
         long,
         global = true,
@@ -21,13 +21,13 @@ pub struct Flags {
         default_value = "127.0.0.1:2379"
     )]
     pub endpoints: Vec<String>,
-    /// Domain name to query for SRV records describing cluster endpoints; not offered: give --endpoints
+    /// Not supported: use --endpoints instead of DNS discovery
     #[arg(short, long, global = true, env = "ETCDCTL_DISCOVERY_SRV", default_value = "")]
     pub discovery_srv: String,
-    /// Service name to query when using DNS discovery; not offered: give --endpoints
+    /// Not supported: use --endpoints instead of DNS discovery
     #[arg(long, global = true, env = "ETCDCTL_DISCOVERY_SRV_NAME", default_value = "")]
     pub discovery_srv_name: String,
-    /// Accept insecure SRV records describing cluster endpoints; as there is no discovery, it has nothing to decide
+    /// Has no effect, because DNS discovery is not supported
     #[arg(
         long,
         global = true,
@@ -39,16 +39,16 @@ pub struct Flags {
         default_missing_value = "true"
     )]
     pub insecure_discovery: bool,
-    /// Verify certificates of TLS-enabled secure servers using this CA bundle
+    /// CA bundle for verifying the server's certificate (PEM)
     #[arg(long, global = true, env = "ETCDCTL_CACERT")]
     pub cacert: Option<PathBuf>,
-    /// Identify secure client using this TLS certificate file
+    /// Client certificate (PEM)
     #[arg(long, global = true, env = "ETCDCTL_CERT")]
     pub cert: Option<PathBuf>,
-    /// Identify secure client using this TLS key file
+    /// Private key for --cert (PEM)
     #[arg(long, global = true, env = "ETCDCTL_KEY")]
     pub key: Option<PathBuf>,
-    /// Disable transport security for endpoints without a scheme
+    /// Use plain text for endpoints without a scheme, unless a TLS flag is given
     #[arg(
         long,
         global = true,
@@ -60,40 +60,40 @@ pub struct Flags {
         default_missing_value = "true"
     )]
     pub insecure_transport: bool,
-    /// Skip server certificate verification (CAUTION: this option should be enabled only for testing purposes)
+    /// Accept any server certificate. This is insecure; use it only for tests
     #[arg(long, global = true, env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY")]
     pub insecure_skip_tls_verify: bool,
-    /// username[:password] for authentication (prompt if password is not supplied)
+    /// User to authenticate as, given as NAME or NAME:PASSWORD. A missing password is prompted for
     #[arg(long, global = true, env = "ETCDCTL_USER")]
     pub user: Option<String>,
-    /// Password for authentication (if this option is used, --user option shouldn't include password)
+    /// Password for --user, which must then be only a name
     #[arg(long, global = true, env = "ETCDCTL_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
-    /// Signed token to show in place of what --user and --password would get
+    /// JWT to authenticate with, instead of --user and --password
     #[arg(long, global = true, env = "ETCDCTL_AUTH_JWT_TOKEN", hide_env_values = true)]
     pub auth_jwt_token: Option<String>,
-    /// Dial timeout for client connections
+    /// How long to wait for a connection
     #[arg(long, global = true, env = "ETCDCTL_DIAL_TIMEOUT", default_value = "2s", value_parser = duration::parse)]
     pub dial_timeout: Duration,
-    /// Timeout for short running command (excluding dial timeout)
+    /// How long to wait for a response once connected. Does not limit long-running commands such as watch
     #[arg(long, global = true, env = "ETCDCTL_COMMAND_TIMEOUT", default_value = "5s", value_parser = duration::parse)]
     pub command_timeout: Duration,
-    /// Keepalive time for client connections
+    /// How often to ping the server
     #[arg(long, global = true, env = "ETCDCTL_KEEPALIVE_TIME", default_value = "2s", value_parser = duration::parse)]
     pub keepalive_time: Duration,
-    /// Keepalive timeout for client connections
+    /// How long to wait for the reply to a ping
     #[arg(long, global = true, env = "ETCDCTL_KEEPALIVE_TIMEOUT", default_value = "6s", value_parser = duration::parse)]
     pub keepalive_timeout: Duration,
-    /// Client-side request send limit in bytes (if 0, it defaults to 2.0 MiB)
+    /// Largest request to send, in bytes; 0 means 2 MiB
     #[arg(long, global = true, env = "ETCDCTL_MAX_REQUEST_BYTES", default_value_t = 0)]
     pub max_request_bytes: usize,
-    /// Client-side response receive limit in bytes (if 0, there is none)
+    /// Largest response to accept, in bytes; 0 means no limit
     #[arg(long, global = true, env = "ETCDCTL_MAX_RECV_BYTES", default_value_t = 0)]
     pub max_recv_bytes: usize,
-    /// Say on stderr what the client does: which endpoint answers, which does not, and why
+    /// Log connection attempts and their errors to stderr
     #[arg(long, global = true, env = "ETCDCTL_DEBUG")]
     pub debug: bool,
-    /// Set the output format (fields, json, protobuf, simple, table; yaml for get)
+    /// Output format: simple, table, json, fields or protobuf; get also supports yaml
     #[arg(
         short = 'w',
         long = "write-out",
@@ -102,7 +102,7 @@ pub struct Flags {
         default_value = "simple"
     )]
     pub write_out: String,
-    /// Print byte strings as hex encoded strings
+    /// Print keys and values in hexadecimal
     #[arg(long, global = true, env = "ETCDCTL_HEX")]
     pub hex: bool,
     /// Who asks; known once [`Flags::resolve`] has run.

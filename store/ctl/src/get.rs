@@ -1,4 +1,4 @@
-//! `get`: one key, a range, a prefix, or everything from a key.
+//! `get` reads a key, a range or a prefix.
 
 use balsa_store::mvcc::prefix_end;
 use balsa_wire::etcd::etcdserverpb::RangeRequest;
@@ -11,49 +11,49 @@ use super::{Answer, connect, print, raw_word, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The key, and where the range ends
+    /// A key, optionally followed by the exclusive end of a range
     #[arg(value_name = "KEY RANGE_END", value_parser = raw_word::parser())]
     pub keys: Vec<String>,
-    /// Linearizable(l) or Serializable(s)
+    /// Read consistency: l (linearizable) or s (serializable, which may be stale)
     #[arg(long, default_value = "l")]
     pub consistency: String,
-    /// Order of results; ASCEND or DESCEND (ASCEND by default)
+    /// Sort direction: ASCEND (the default) or DESCEND
     #[arg(long, default_value = "")]
     pub order: String,
-    /// Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION
+    /// Field to sort by: KEY, VALUE, VERSION, CREATE or MODIFY
     #[arg(long, default_value = "")]
     pub sort_by: String,
-    /// Maximum number of results
+    /// Return at most this many keys; 0 means no limit
     #[arg(long, default_value_t = 0)]
     pub limit: i64,
-    /// Get keys with matching prefix
+    /// Read all keys that start with the given key
     #[arg(long)]
     pub prefix: bool,
-    /// Get keys that are greater than or equal to the given key using byte compare
+    /// Read the given key and all keys that sort after it
     #[arg(long)]
     pub from_key: bool,
-    /// Specify the kv revision
+    /// Read the data as of this revision; 0 means the latest
     #[arg(long, default_value_t = 0)]
     pub rev: i64,
-    /// Get only the keys
+    /// Omit the values
     #[arg(long)]
     pub keys_only: bool,
-    /// Get only the count
+    /// Print only the number of keys. Requires --write-out=fields
     #[arg(long)]
     pub count_only: bool,
-    /// Only write values when using the "simple" output format
+    /// Omit the keys. Requires the simple or yaml output format
     #[arg(long)]
     pub print_value_only: bool,
-    /// Minimum revision of creation
+    /// Return only keys created at or after this revision
     #[arg(long, default_value_t = 0)]
     pub min_create_rev: i64,
-    /// Maximum revision of creation
+    /// Return only keys created at or before this revision
     #[arg(long, default_value_t = 0)]
     pub max_create_rev: i64,
-    /// Minimum revision of modification
+    /// Return only keys last modified at or after this revision
     #[arg(long, default_value_t = 0)]
     pub min_mod_rev: i64,
-    /// Maximum revision of modification
+    /// Return only keys last modified at or before this revision
     #[arg(long, default_value_t = 0)]
     pub max_mod_rev: i64,
     #[command(flatten)]

@@ -1,4 +1,5 @@
-//! Makes clap read flags as Go's flag packages do: `--prefix=true` beside `--prefix`, values that begin with a dash, flags
+//! Makes clap read flags as Go's flag packages do.
+//! That means `--prefix=true` beside `--prefix`, values that begin with a dash, flags
 //! that are repeated, and flags before their subcommand.
 
 use std::ffi::OsString;

@@ -1,4 +1,4 @@
-//! `hashkv FILE`: what `endpoint hashkv` would say of a server with the data of a snapshot file. Printed as etcdutl does.
+//! `hashkv` hashes a snapshot file as a server would hash the same data.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ use super::say;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     filename: Vec<PathBuf>,
-    /// Maximum revision to hash (default: latest revision)
+    /// Hash the history up to this revision; 0 means the latest
     #[arg(long, default_value_t = 0)]
     rev: i64,
 }

@@ -1,4 +1,4 @@
-//! `history KEY`: every retained version of a key, newest first, with the time that the leader gave it.
+//! `history` shows the retained versions of a key, with the times that the leader gave them.
 //! On a terminal each version is shown as its difference from the one before, with its [`writer`].
 //!
 //! Any etcd keeps the versions since the last compaction; a watch from there tells them all, in order. The times come from
@@ -34,10 +34,10 @@ pub struct Args {
     /// The key
     #[arg(value_name = "KEY", value_parser = raw_word::parser())]
     name: String,
-    /// At most so many versions, the newest (0 is all)
+    /// Show only this many of the newest versions; 0 shows all
     #[arg(long, default_value_t = 0)]
     limit: usize,
-    /// Without values
+    /// Omit the values
     #[arg(long)]
     keys_only: bool,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `inspect DATA_DIR`: what is in a member's data directory, without a server and without changing a file.
+//! `inspect` summarizes a data directory without a server, and changes no file.
 //!
 //! The state reaches the disk long after the log, so the entries that it lacks are replayed in memory first.
 
@@ -25,7 +25,7 @@ pub struct Args {
     /// The store's `--data-dir`
     #[arg(value_name = "DATA_DIR")]
     data_dir: PathBuf,
-    /// Print the last entries of the raft log, at most so many
+    /// Print up to this many of the newest Raft log entries
     #[arg(long, default_value_t = 10)]
     entries: usize,
 }

@@ -1,4 +1,4 @@
-//! What turns one JSON value into another, member by member: RFC 6902's `add`, `remove` and `replace`, with what was there.
+//! Computes the RFC 6902 steps between two JSON values, with the old values.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! `lease grant | revoke | timetolive | list | keep-alive`.
+//! `lease` creates, renews, inspects and revokes leases.
 
 use std::time::Duration;
 
@@ -6,40 +6,40 @@ use balsa_wire::etcd::etcdserverpb as pb;
 use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
 use clap::Subcommand;
 
-use super::connect::Connection;
+use super::connect::{self, Connection};
 use super::failure::{BAD_ARGS, BAD_CONNECTION, Failure};
 use super::flags::Flags;
 use super::put::lease_id;
 use super::renewals::Renewals;
-use super::{Answer, connect, print, say};
+use super::{Answer, print, say};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Creates leases
+    /// Create a lease with a time to live in seconds
     Grant {
         #[arg(value_name = "TTL", allow_negative_numbers = true)]
         words: Vec<String>,
     },
-    /// Revokes leases
+    /// Revoke a lease and delete its keys
     Revoke {
         #[arg(value_name = "LEASE_ID")]
         words: Vec<String>,
     },
-    /// Get lease information
+    /// Show the remaining time of a lease
     Timetolive {
         #[arg(value_name = "LEASE_ID")]
         words: Vec<String>,
-        /// Get keys attached to this lease
+        /// Also list the lease's keys
         #[arg(long)]
         keys: bool,
     },
-    /// List all active leases
+    /// Print the IDs of all leases
     List,
-    /// Keeps leases alive (renew)
+    /// Renew a lease until interrupted
     KeepAlive {
         #[arg(value_name = "LEASE_ID")]
         words: Vec<String>,
-        /// Resets the keep-alive time to its original value and exits immediately
+        /// Renew once and exit
         #[arg(long)]
         once: bool,
     },

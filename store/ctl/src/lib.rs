@@ -76,7 +76,7 @@ use verbs::Verb;
 #[command(
     name = "balsactl",
     bin_name = "balsactl",
-    about = "A simple command line client for etcd3.",
+    about = "Read, write and administer a Balsa store or an etcd cluster, with etcdctl's commands and flags",
     disable_version_flag = true
 )]
 #[command(arg_required_else_help = true)]

@@ -1,4 +1,4 @@
-//! Many clients that each do one thing after the other, at full speed or at a given rate.
+//! Runs many concurrent clients, at full speed or at a given rate.
 //!
 //! At a given rate a request that starts late counts from when it should have started: a stalled server cannot hide its
 //! stall by slowing down who measures it.

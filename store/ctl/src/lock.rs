@@ -1,4 +1,4 @@
-//! `lock`: holds a named lock until a signal comes, or while a command runs.
+//! `lock` holds a lock until a signal arrives, or while a command runs.
 //!
 //! As in etcdctl, a signal fails the wait for the lock, and does not affect a command that runs.
 
@@ -14,13 +14,13 @@ use super::{Answer, connect, print, raw_word, signal};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The lock's name, and a command to run under it
+    /// The name of the lock, optionally followed by a command to run while holding it
     #[arg(value_name = "LOCKNAME [EXEC-COMMAND ARG...]", value_parser = raw_word::parser())]
     words: Vec<String>,
-    /// The command, after `--`, where it has flags of its own
+    /// The command to run; put it after `--` if it has flags of its own
     #[arg(last = true, value_name = "EXEC-COMMAND ARG", value_parser = raw_word::parser())]
     rest: Vec<String>,
-    /// Timeout for session
+    /// Seconds after which the lock is released if this process dies
     #[arg(long, default_value_t = 10)]
     ttl: i64,
 }

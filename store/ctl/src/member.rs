@@ -1,4 +1,4 @@
-//! `member add | remove | update | promote | list | status`.
+//! `member` lists, adds, changes and removes members.
 
 use balsa_wire::etcd::etcdserverpb as pb;
 use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
@@ -12,40 +12,40 @@ pub use crate::compat::member::*;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Adds a member into the cluster
+    /// Register a new member, before you start it
     Add {
         #[arg(value_name = "MEMBER_NAME")]
         words: Vec<String>,
-        /// Comma separated peer URLs for the new member
+        /// Peer URLs of the new member, separated by commas
         #[arg(long, default_value = "", hide_default_value = true)]
         peer_urls: String,
-        /// Indicates if the new member is raft learner
+        /// Add the member as a learner, which does not vote until it is promoted
         #[arg(long)]
         learner: bool,
     },
-    /// Removes a member from the cluster
+    /// Remove a member permanently
     Remove {
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
     },
-    /// Updates a member in the cluster
+    /// Change a member's peer URLs
     Update {
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
-        /// Comma separated peer URLs for the updated member
+        /// New peer URLs, separated by commas
         #[arg(long, default_value = "", hide_default_value = true)]
         peer_urls: String,
     },
-    /// Promotes a non-voting member in the cluster
+    /// Make a learner a voting member
     Promote {
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
     },
-    /// Shows each member's role, lag and level (Balsa only)
+    /// Show each member's role, replication lag and supported cluster version (LEVEL). Balsa only
     Status,
-    /// Lists all members in the cluster
+    /// Show the members with their IDs and URLs
     List {
-        /// Linearizable(l) or Serializable(s)
+        /// Read consistency: l (linearizable) or s (serializable, which may be stale)
         #[arg(long, default_value = "l")]
         consistency: String,
     },

@@ -1,4 +1,4 @@
-//! `member status`: role, lag and level of each member, witnesses included.
+//! `member status` shows the role, lag and version of each member, including witnesses.
 
 use balsa_store::overview::{self, MemberOverview, Overview};
 use serde::Serialize;

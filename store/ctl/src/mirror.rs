@@ -1,4 +1,4 @@
-//! `make-mirror`: copies a live store into another one and keeps the copy up to date.
+//! `make-mirror` copies a live store into another and keeps the copy up to date.
 //!
 //! First every key under the prefix as of one revision, then every change after it, a revision's changes together. It
 //! reconnects and goes on where it was; stopped, it says with which `--rev` to go on. Leases are not mirrored, as in stock.
@@ -18,11 +18,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
-use super::connect::Connection;
+use super::connect::{self, Connection};
 use super::failure::Failure;
 use super::flags::{Flags, identity};
 use super::progress::Progress;
-use super::{connect, raw_word, signal, watch};
+use super::{raw_word, signal, watch};
 
 /// Keys per question while the base is copied.
 const PAGE: i64 = 1_000;
@@ -31,22 +31,22 @@ const TELL: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The endpoint of the other store
+    /// Endpoint of the destination cluster
     #[arg(value_name = "DESTINATION")]
     words: Vec<String>,
-    /// Key-value prefix to mirror
+    /// Copy only keys with this prefix
     #[arg(long, default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     prefix: String,
-    /// Specify the kv revision to start to mirror
+    /// Copy the changes from this revision on, instead of starting with a full copy
     #[arg(long, default_value_t = 0)]
     rev: i64,
-    /// Maximum number of operations permitted in a transaction during syncing updates
+    /// Write at most this many changes in one transaction
     #[arg(long, default_value_t = 128)]
     max_txn_ops: usize,
-    /// Destination prefix to mirror a prefix to a different prefix in the destination cluster
+    /// Replace --prefix with this prefix in the destination
     #[arg(long, default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     dest_prefix: String,
-    /// Mirror key-values to the root of the destination cluster
+    /// Strip --prefix from the keys in the destination
     #[arg(long)]
     no_dest_prefix: bool,
     #[command(flatten)]
@@ -55,16 +55,16 @@ pub struct Args {
 
 #[derive(Debug, clap::Args)]
 struct Destination {
-    /// Verify certificates of TLS enabled secure servers using this CA bundle
+    /// CA bundle for verifying the destination's certificate (PEM)
     #[arg(long)]
     dest_cacert: Option<std::path::PathBuf>,
-    /// Identify secure client using this TLS certificate file for the destination cluster
+    /// Client certificate for the destination (PEM)
     #[arg(long)]
     dest_cert: Option<std::path::PathBuf>,
-    /// Identify secure client using this TLS key file
+    /// Private key for --dest-cert (PEM)
     #[arg(long)]
     dest_key: Option<std::path::PathBuf>,
-    /// Disable transport security for client connections
+    /// Allow plain text if the destination has no scheme
     #[arg(
         long,
         action = clap::ArgAction::Set,
@@ -74,10 +74,10 @@ struct Destination {
         default_missing_value = "true"
     )]
     dest_insecure_transport: bool,
-    /// Destination username[:password] for authentication (prompt if password is not supplied)
+    /// User for the destination, given as NAME or NAME:PASSWORD. A missing password is prompted for
     #[arg(long)]
     dest_user: Option<String>,
-    /// Destination password for authentication (if this option is used, --dest-user should not include password)
+    /// Password for --dest-user, which must then be only a name
     #[arg(long)]
     dest_password: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! `move-leader`: hands the leadership to another member. Only the leader can, so it must be among the endpoints.
+//! `move-leader` transfers the leadership to another member.
+//! Only the leader can do that, so it must be among the endpoints.
 
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::{MoveLeaderRequest, StatusRequest};

@@ -1,4 +1,4 @@
-//! What etcdutl does to a data directory whose member is stopped: `defrag` and `migrate`.
+//! Runs `defrag` and `migrate` on the data directory of a stopped member.
 
 use std::path::PathBuf;
 
@@ -28,13 +28,13 @@ fn state_of(data_dir: &std::path::Path) -> Result<PathBuf, Failure> {
 
 #[derive(Debug, clap::Args)]
 pub struct MigrateArgs {
-    /// Path to the etcd data dir
+    /// Data directory of a stopped member
     #[arg(long)]
     data_dir: PathBuf,
-    /// Target etcd version to migrate contents of data dir
+    /// The storage version that you need, as MAJOR.MINOR
     #[arg(long)]
     target_version: String,
-    /// Not supported: a storage version that does not fit the data is never written
+    /// Not supported: the storage version must match the data
     #[arg(long)]
     force: bool,
 }

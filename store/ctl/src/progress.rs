@@ -1,4 +1,4 @@
-//! A bar on stderr for work that takes long. Drawn only on a terminal: a log or a script gets none.
+//! Draws a progress bar if stderr is a terminal.
 
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! `put`: one key, the value from the command line or from stdin.
+//! `put` writes a key, with a value from the command line or stdin.
 
 use std::io::{IsTerminal, Read};
 
@@ -10,19 +10,19 @@ use super::{Answer, connect, print, raw_word};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The key and the value; `--` before a value that begins with a dash
+    /// The key and the value. Without a value, it is read from stdin. Put `--` before a value that starts with a dash
     #[arg(value_name = "KEY VALUE", value_parser = raw_word::parser())]
     pub key_value: Vec<String>,
-    /// Lease ID (in hexadecimal) to attach to the key
+    /// Attach the key to the lease with this hexadecimal ID
     #[arg(long, default_value = "0")]
     pub lease: String,
-    /// Return the previous key-value pair before modification
+    /// Print the key and value that were overwritten
     #[arg(long)]
     pub prev_kv: bool,
-    /// Updates the key using its current value
+    /// Keep the key's current value
     #[arg(long)]
     pub ignore_value: bool,
-    /// Updates the key using its current lease
+    /// Keep the key's current lease
     #[arg(long)]
     pub ignore_lease: bool,
 }

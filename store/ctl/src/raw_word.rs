@@ -1,4 +1,4 @@
-//! Arguments that may hold any bytes: keys, values and the words of a command to run.
+//! Carries arbitrary bytes in arguments such as keys and values.
 //!
 //! They are kept as text, like all other arguments. A byte that is not UTF-8 is written as NUL and two hex digits, and so is
 //! NUL itself, which no argument of a process can hold. [`bytes`] restores them.

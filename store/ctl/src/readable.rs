@@ -1,4 +1,4 @@
-//! Stored values as people read them: JSON and Kubernetes' protobuf decoded, without `managedFields`.
+//! Decodes stored JSON and Kubernetes protobuf for display, without `managedFields`.
 //!
 //! That is the default on a terminal only. A pipe gets values as they are stored, as from etcdctl.
 
@@ -18,7 +18,7 @@ pub struct ValueFlags {
     /// Print values as they are stored (the default in a pipe)
     #[arg(long, env = "ETCDCTL_RAW")]
     pub raw: bool,
-    /// Print values decoded, for reading (the default on a terminal); overrules --raw
+    /// Decode JSON and Kubernetes objects (the default on a terminal). Overrides --raw
     #[arg(long)]
     pub pretty: bool,
     /// Keep metadata.managedFields in decoded values

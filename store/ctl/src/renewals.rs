@@ -1,4 +1,5 @@
-//! Renews one lease. A broken connection is replaced, at any endpoint, so a restart of a member does not cost the lease.
+//! Renews one lease.
+//! A broken connection is replaced, at any endpoint, so a restart of a member does not cost the lease.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What a load did: figures and text as etcd's benchmark tool reports them.
+//! Reports the results of a load as etcd's benchmark tool does.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `role add | delete | get | list | grant-permission | revoke-permission`.
+//! `role` manages roles and their permissions.
 
 use balsa_store::mvcc::prefix_end;
 use balsa_wire::etcd::authpb::Permission;
@@ -14,35 +14,35 @@ use super::{Answer, connect, print, raw_word};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Adds a new role
+    /// Create a role without permissions
     Add {
         #[arg(value_name = "ROLE")]
         words: Vec<String>,
     },
-    /// Deletes a role
+    /// Delete a role
     Delete {
         #[arg(value_name = "ROLE")]
         words: Vec<String>,
     },
-    /// Gets detailed information of a role
+    /// Show a role's permissions
     Get {
         #[arg(value_name = "ROLE")]
         words: Vec<String>,
     },
-    /// Lists all roles
+    /// Print the names of all roles
     List {
         #[arg(hide = true)]
         words: Vec<String>,
     },
-    /// Grants a key to a role
+    /// Allow a role to read or write a key or a range
     GrantPermission {
-        /// The role, `read`, `write` or `readwrite`, and the keys
+        /// The role, the access (`read`, `write` or `readwrite`), and a key or a range
         #[arg(value_name = "ROLE TYPE KEY [ENDKEY]", value_parser = raw_word::parser())]
         words: Vec<String>,
         #[command(flatten)]
         spread: Spread,
     },
-    /// Revokes a key from a role
+    /// Remove a role's permission for a key or a range
     RevokePermission {
         #[arg(value_name = "ROLE KEY [ENDKEY]", value_parser = raw_word::parser())]
         words: Vec<String>,
@@ -54,10 +54,10 @@ pub enum Verb {
 /// How far a key without an end reaches.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Spread {
-    /// A permission of all keys with this prefix
+    /// Cover all keys that start with the given key
     #[arg(long)]
     prefix: bool,
-    /// A permission of keys that are greater than or equal to the given key using byte compare
+    /// Cover the given key and all keys that sort after it
     #[arg(long)]
     from_key: bool,
 }

@@ -1,4 +1,4 @@
-//! A lease that lives as long as this process wants it to.
+//! Keeps a lease alive in the background.
 
 use std::time::Duration;
 

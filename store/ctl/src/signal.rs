@@ -1,4 +1,4 @@
-//! Asked to stop: control-C, or a polite kill.
+//! Waits for Ctrl-C or SIGTERM.
 
 use tokio::signal::unix::{SignalKind, signal};
 

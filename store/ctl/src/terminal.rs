@@ -1,4 +1,4 @@
-//! What only a terminal can do: a question whose answer is not echoed.
+//! Prompts for a password without echoing it.
 
 use std::io::{BufRead, IsTerminal, Write};
 

@@ -1,4 +1,4 @@
-//! Whom balsactl believes: the machine's certificate authorities, or, where `--insecure-skip-tls-verify` asks for it, anyone.
+//! Finds the system's CA bundle, or skips verification for `--insecure-skip-tls-verify`.
 
 use std::sync::Arc;
 

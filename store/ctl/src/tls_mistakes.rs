@@ -1,4 +1,4 @@
-//! Recognises the usual mistakes with TLS and says what to change: plain text to a TLS port, and PEM files of the wrong kind.
+//! Explains common TLS mistakes, such as plain text to a TLS port or the wrong PEM file.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,4 +1,4 @@
-//! A place in a queue under a prefix: the oldest key owns the lock, or is the leader.
+//! Queues for a lock or an election, which the oldest key under a prefix wins.
 //!
 //! The key is `PREFIX/LEASE` (hexadecimal) and hangs on the caller's lease, so that who dies leaves the queue. Waiting is for
 //! the key just before one's own, so that a leaving owner wakes one waiter and not all. Layout as in stock

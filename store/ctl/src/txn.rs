@@ -1,4 +1,5 @@
-//! `txn`: compares, then what to do if they hold, then what to do if not; each list ends with an empty line.
+//! `txn` reads a transaction from stdin and runs it.
+//! The comparisons come first, then the operations for success, then those for failure. Each list ends with an empty line.
 
 use std::io::BufRead;
 
@@ -10,7 +11,7 @@ use super::{Answer, connect, print, say, txn_syntax};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Input transaction in interactive mode
+    /// Prompt for each part of the transaction
     #[arg(short, long)]
     interactive: bool,
     #[arg(hide = true)]

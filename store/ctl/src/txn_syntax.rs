@@ -1,4 +1,4 @@
-//! One line of a transaction: a compare (`mod("key") > "0"`), or an operation in the words of the command line.
+//! Parses one line of a transaction: a comparison (`mod("key") > "0"`) or an operation.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;

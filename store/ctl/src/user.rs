@@ -1,4 +1,5 @@
-//! `user add | delete | get | list | passwd | grant-role | revoke-role`. Passwords are asked for, not shown, and never printed.
+//! `user` manages users and their roles.
+//! Passwords are never echoed or printed.
 
 use balsa_wire::etcd::authpb::UserAddOptions;
 use balsa_wire::etcd::etcdserverpb as pb;
@@ -11,39 +12,39 @@ use super::{Answer, connect, print, role, say, terminal};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Adds a new user
+    /// Create a user
     Add(Add),
-    /// Deletes a user
+    /// Delete a user
     Delete {
         #[arg(value_name = "USER")]
         words: Vec<String>,
     },
-    /// Gets detailed information of a user
+    /// Show a user's roles
     Get {
         #[arg(value_name = "USER")]
         words: Vec<String>,
-        /// Show permissions of roles granted to the user
+        /// Also show each role's permissions
         #[arg(long)]
         detail: bool,
     },
-    /// Lists all users
+    /// Print the names of all users
     List {
         #[arg(hide = true)]
         words: Vec<String>,
     },
-    /// Changes password of user
+    /// Set a new password for a user
     Passwd {
         #[arg(value_name = "USER")]
         words: Vec<String>,
         #[command(flatten)]
         interactive: Interactive,
     },
-    /// Grants a role to a user
+    /// Give a user a role
     GrantRole {
         #[arg(value_name = "USER ROLE")]
         words: Vec<String>,
     },
-    /// Revokes a role from a user
+    /// Take a role away from a user
     RevokeRole {
         #[arg(value_name = "USER ROLE")]
         words: Vec<String>,
@@ -52,13 +53,13 @@ pub enum Verb {
 
 #[derive(Debug, clap::Args)]
 pub struct Add {
-    /// The name, or the name and the password
+    /// NAME or NAME:PASSWORD
     #[arg(value_name = "USER or USER:PASSWORD")]
     words: Vec<String>,
-    /// Supply password from the command line flag
+    /// Use this password instead of prompting for one
     #[arg(long, default_value = "", hide_default_value = true)]
     new_user_password: String,
-    /// Create a user without password (CN based auth only)
+    /// Set no password. The user authenticates by the common name of a client certificate
     #[arg(long)]
     no_password: bool,
     #[command(flatten)]
@@ -67,7 +68,7 @@ pub struct Add {
 
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Interactive {
-    /// Ask for the password twice; if false, one line of stdin is the password
+    /// Prompt for the password twice. If false, read it from one line of stdin
     #[arg(
         long,
         action = clap::ArgAction::Set,

@@ -1,4 +1,4 @@
-//! The tree of commands.
+//! Defines and dispatches the subcommands.
 
 use clap::Subcommand;
 
@@ -12,105 +12,105 @@ use super::{
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Gets the key or a range of keys
+    /// Read a key, a range or a prefix
     Get(get::Args),
-    /// Puts the given key into the store
+    /// Write a key
     Put(put::Args),
-    /// Removes the specified key or range of keys [key, range_end)
+    /// Delete a key, a range or a prefix
     Del(del::Args),
-    /// Txn processes all the requests in one transaction
+    /// Run a transaction that is read from stdin
     Txn(txn::Args),
-    /// Watches events stream on keys or prefixes
+    /// Print changes to keys as they happen
     Watch(watch::Args),
-    /// Lease related commands
+    /// Create, renew, inspect and revoke leases
     Lease {
         #[command(subcommand)]
         verb: lease::Verb,
     },
-    /// Acquires a named lock
+    /// Hold a distributed lock until interrupted, or while a command runs
     Lock(lock::Args),
-    /// Observes and participates in leader election
+    /// Campaign in a leader election, or follow one
     Elect(elect::Args),
-    /// Compacts the event history in etcd
+    /// Discard the history before a revision
     #[command(alias = "compact")]
     Compaction(compaction::Args),
-    /// Makes a mirror at the destination etcd cluster
+    /// Continuously copy keys to another cluster
     MakeMirror(mirror::Args),
-    /// Membership related commands
+    /// List, add, change and remove members
     Member {
         #[command(subcommand)]
         verb: member::Verb,
     },
-    /// Transfers leadership to another etcd cluster member
+    /// Make another member the leader
     MoveLeader(move_leader::Args),
-    /// Endpoint related commands
+    /// Show the status, health or data hash of each endpoint
     Endpoint {
         #[command(flatten)]
         args: endpoint::Args,
         #[command(subcommand)]
         verb: endpoint::Verb,
     },
-    /// Alarm related commands
+    /// List and clear alarms
     Alarm {
         #[command(subcommand)]
         verb: alarm::Verb,
     },
-    /// Defragments the storage of the etcd members with given endpoints
+    /// Return unused database space to the file system, one member at a time
     Defrag(defrag::Args),
-    /// Downgrade related commands
+    /// Check, begin or abort the downgrade of an etcd cluster
     Downgrade {
         #[command(subcommand)]
         verb: downgrade::Verb,
     },
-    /// Enable or disable authentication
+    /// Turn authentication on or off, or show its status
     Auth {
         #[command(subcommand)]
         verb: auth::Verb,
     },
-    /// User related commands
+    /// Manage users and their roles
     User {
         #[command(subcommand)]
         verb: user::Verb,
     },
-    /// Role related commands
+    /// Manage roles and their permissions
     Role {
         #[command(subcommand)]
         verb: role::Verb,
     },
-    /// Commands for checking properties of the etcd cluster
+    /// Test the cluster's throughput or memory use
     Check {
         #[command(subcommand)]
         verb: check::Verb,
     },
-    /// Every retained version of a key, newest first, with the time it was made
+    /// Show all retained versions of a key with their times, newest first
     History(history::Args),
-    /// What changed between two revisions
+    /// Show the changes between two revisions
     Diff(diff::Args),
-    /// The members, rates and largest prefixes, live
+    /// Show members, rates and the largest prefixes, refreshed continuously
     Top(top::Args),
-    /// What is in a member's data directory, without a server
+    /// Summarize a member's data directory without starting a server
     Inspect(inspect::Args),
-    /// Checks that the members agree: hashes, revisions, raft positions
+    /// Check that the members agree on hashes, revisions and Raft positions
     Verify(verify::Args),
-    /// Prints the KV history hash of a given file
+    /// Print a hash of the key history in a snapshot file
     Hashkv(hashkv::Args),
-    /// Migrates schema of etcd data dir files to make them compatible with different etcd version
+    /// Check a data directory's storage version. Balsa has only one, so nothing is converted
     Migrate(offline::MigrateArgs),
-    /// Manages etcd node snapshots
+    /// Save, inspect and restore snapshots
     Snapshot {
         #[command(subcommand)]
         verb: snapshot::Verb,
     },
-    /// Loads with the names, flags and report of etcd's benchmark tool, on any etcd
+    /// Benchmark Balsa or etcd, with the workloads and flags of etcd's benchmark tool
     Bench {
         #[command(flatten)]
         common: bench::Common,
         #[command(subcommand)]
         verb: bench::Verb,
     },
-    /// Generate completion script
+    /// Print a shell completion script
     Completion(completion::Args),
-    /// Prints the version of balsactl
+    /// Print the versions of balsactl and its API
     Version,
 }
 

@@ -1,4 +1,4 @@
-//! `verify`: do the members agree? Hashes at one revision, revisions, and raft positions. The exit code says it.
+//! `verify` checks that the members agree on hashes, revisions and Raft positions.
 
 use balsa_wire::etcd::etcdserverpb as pb;
 
@@ -15,7 +15,7 @@ const ATTEMPTS: usize = 5;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Use all endpoints from the cluster member list
+    /// Contact every member of the cluster instead of only --endpoints
     #[arg(long)]
     cluster: bool,
 }

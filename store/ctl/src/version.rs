@@ -1,4 +1,4 @@
-//! `version`: of this program, and of the API it speaks.
+//! `version` prints the versions of the binary and its API.
 
 use super::failure::Failure;
 use super::say;

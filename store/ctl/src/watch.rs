@@ -1,4 +1,5 @@
-//! `watch`: prints events as they come. A connection that breaks is made anew, from the revision after the last one seen.
+//! `watch` prints events as they arrive.
+//! After a broken connection it resumes at the revision after the last one seen.
 
 pub(crate) mod interactive;
 
@@ -20,25 +21,25 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The key, and where the range ends; `ETCDCTL_WATCH_KEY` and `ETCDCTL_WATCH_RANGE_END` stand in for them
+    /// A key, optionally followed by the exclusive end of a range. Default: `ETCDCTL_WATCH_KEY` and `ETCDCTL_WATCH_RANGE_END`
     #[arg(value_name = "KEY RANGE_END", value_parser = raw_word::parser())]
     pub keys: Vec<String>,
     /// A command to run for each event
     #[arg(last = true, value_name = "COMMAND", value_parser = raw_word::parser())]
     pub exec: Vec<String>,
-    /// Interactive mode
+    /// Read `watch` and `progress` commands from stdin
     #[arg(short, long)]
     interactive: bool,
-    /// Watch on a prefix if prefix is set
+    /// Watch all keys that start with the given key
     #[arg(long)]
     prefix: bool,
-    /// Revision to start watching
+    /// Replay events from this revision on; 0 shows only new events
     #[arg(long, default_value_t = 0)]
     rev: i64,
-    /// Get the previous key-value pair before the event happens
+    /// Include the previous value in each event
     #[arg(long)]
     prev_kv: bool,
-    /// Get periodic watch progress notification from server
+    /// Ask the server to report its revision at intervals while there are no events
     #[arg(long)]
     progress_notify: bool,
 }

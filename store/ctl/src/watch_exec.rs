@@ -1,4 +1,5 @@
-//! `watch … -- COMMAND`: runs a command for each event, with the event in its environment. A command that fails ends the watch.
+//! Runs a command for each watch event.
+//! The event is in its environment. A command that fails ends the watch.
 
 use balsa_wire::etcd::etcdserverpb::WatchResponse;
 use tokio::process::Command;

@@ -1,4 +1,4 @@
-//! Apply: what a committed command does to the state. One command per file.
+//! Applies committed commands to the state, one command per file.
 //!
 //! Apply is a pure function of the log and the state: no clock (lease time is kept apart, by the leader), no randomness,
 //! no look at how far a compaction's removal or a watcher has come. Every member ends with the same bytes.

@@ -1,4 +1,4 @@
-//! Access control: users, roles, and the permissions of roles on ranges of keys.
+//! Checks passwords, tokens and permissions on ranges of keys.
 //!
 //! Users and roles are state: they change through the log, live in the backend beside the keys and travel in
 //! checkpoints. Every change raises the *auth revision*; a request carries the one at which its sender was recognised,

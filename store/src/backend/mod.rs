@@ -1,4 +1,4 @@
-//! Where the state lives: ordered column families with atomic batches and consistent views.
+//! Stores the state in ordered column families, with atomic batches and consistent views.
 //!
 //! Guaranteed: a [`WriteBatch`] is applied whole or not at all, also across a crash; a [`View`] never changes while it
 //! is held and never blocks a writer. Ordered: a [`Cursor`] walks keys bytewise. *Not* promised: that a write survives a

@@ -1,4 +1,4 @@
-//! The configuration of a member. [`check`] says what it must not be told.
+//! Defines and validates the configuration of a member.
 
 mod check;
 pub mod ids;

@@ -1,4 +1,4 @@
-//! Agreement between the members: one log, in one order, on a majority of disks.
+//! Replicates one ordered log to a majority of the members with Raft.
 //!
 //! The rest of the store sees only the trait [`Consensus`]: proposals, a read barrier, and the current leader. openraft
 //! implements it ([`raft`]), and replacing openraft would change only this folder.

@@ -8,16 +8,16 @@ use crate::limits;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct AccessFlags {
-    /// Tokens of clients: `simple`, or `jwt,sign-method=…,pub-key=…,priv-key=…,ttl=5m`.
+    /// Type of authentication token: `simple`, or `jwt,sign-method=…,pub-key=…,priv-key=…,ttl=5m`.
     #[arg(long, env = "ETCD_AUTH_TOKEN", default_value = "simple")]
     pub auth_token: String,
 
-    /// Seconds that a simple token lives after its last use.
+    /// How long a simple token stays valid after its last use, in seconds.
     #[arg(long, env = "ETCD_AUTH_TOKEN_TTL", default_value_t = limits::DEFAULT_TOKEN_TTL.as_secs(),
           value_parser = clap::value_parser!(u64).range(1..))]
     pub auth_token_ttl: u64,
 
-    /// Two to this power rounds of bcrypt for a password.
+    /// bcrypt cost for password hashes. Each step doubles the work.
     #[arg(long, env = "ETCD_BCRYPT_COST", default_value_t = limits::DEFAULT_BCRYPT_COST,
           value_parser = clap::value_parser!(u32)
               .range(i64::from(limits::MIN_BCRYPT_COST)..=i64::from(limits::MAX_BCRYPT_COST)))]

@@ -7,26 +7,30 @@ pub const COMPACT_HASH_CHECK: &str = "CompactHashCheck";
 pub const INITIAL_CORRUPT_CHECK: &str = "InitialCorruptCheck";
 
 const GATES: &[Gate] = &[
-    gate("AllAlpha", Some(false), "name the gates that you want"),
+    gate("AllAlpha", Some(false), "enable each gate by name"),
     gate("AllBeta", None, "no beta gate changes anything"),
     gate(COMPACT_HASH_CHECK, None, "the leader compares what compactions left on the members"),
     gate(INITIAL_CORRUPT_CHECK, None, "a member compares its data with the others before it serves"),
     gate(
         "LeaseCheckpoint",
         Some(false),
-        "a new leader extends leases instead of knowing what remained of them",
+        "leases are not checkpointed; a new leader resets each lease to its full TTL",
     ),
     gate(
         "LeaseCheckpointPersist",
         Some(false),
-        "a new leader extends leases instead of knowing what remained of them",
+        "leases are not checkpointed; a new leader resets each lease to its full TTL",
     ),
-    gate("SetMemberLocalAddr", Some(false), "connections to peers use the address that the routes give"),
-    gate("StopGRPCServiceOnDefrag", None, "defragmenting does not stop the service"),
-    gate("TxnModeWriteWithSharedBuffer", None, "transactions read from a version that nobody changes"),
+    gate(
+        "SetMemberLocalAddr",
+        Some(false),
+        "the routing table chooses the source address of peer connections",
+    ),
+    gate("StopGRPCServiceOnDefrag", None, "a member keeps serving during defragmentation"),
+    gate("TxnModeWriteWithSharedBuffer", None, "transactions read from an immutable snapshot"),
     // etcd 3.7 added this one.
     gate("FastLeaseKeepAlive", None, "a renewal waits for what was committed before it, with either value"),
-    gate("PriorityRequest", Some(false), "requests are served in the order in which they come"),
+    gate("PriorityRequest", Some(false), "requests are served in order of arrival"),
 ];
 
 /// For clap.

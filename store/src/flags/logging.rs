@@ -12,20 +12,20 @@ const DEFAULT_FILE_MEGABYTES: u64 = 100;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct LogFlags {
-    /// Where the log goes: `default` (stderr), `stderr`, `stdout`, or files, separated by commas.
+    /// Comma-separated log destinations: `default` (stderr), `stderr`, `stdout` or file paths.
     #[arg(long, env = "ETCD_LOG_OUTPUTS", default_value = "default", value_delimiter = ',')]
     pub log_outputs: Vec<String>,
 
-    /// Lines of JSON, or lines for reading by eye.
+    /// Log format.
     #[arg(long, env = "ETCD_LOG_FORMAT", default_value = "json")]
     pub log_format: LogFormat,
 
-    /// Begin a new log file when the old one has its size: needs one file among --log-outputs.
+    /// Rotate the log file by size. Requires exactly one file in --log-outputs.
     #[arg(long, env = "ETCD_ENABLE_LOG_ROTATION", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = ArgAction::Set)]
     pub enable_log_rotation: bool,
 
-    /// When, and which old log files are kept: maxsize (megabytes), maxage (days), maxbackups, localtime, compress.
+    /// Log rotation settings as JSON: maxsize (megabytes), maxage (days), maxbackups, localtime, compress.
     #[arg(long, env = "ETCD_LOG_ROTATION_CONFIG_JSON", default_value = DEFAULT_ROTATION)]
     pub log_rotation_config_json: String,
 }

@@ -1,4 +1,4 @@
-//! The command line in groups, where else settings come from, and flags of etcd that mean nothing here.
+//! Defines the groups of flags, and rejects the etcd flags that Balsa does not support.
 //!
 //! A flag acts, or is refused with a sentence; none is taken and ignored. The list of etcd's flags is in
 //! `testdata/stock-flags.txt`, those of 3.4 among them, and a test walks over it. As in etcd, settings come from the flags and

@@ -11,31 +11,35 @@ use super::environment;
 const OFF: &[&str] = &["false", ""];
 const ON: &[&str] = &["true"];
 
-const DISCOVERY: &str = "there is no discovery service; name the members with --initial-cluster";
-const TRACING: &str = "spans are not exported; the log and /metrics tell how long requests take";
-const CHECKPOINTS: &str = "a new leader extends leases instead of knowing what remained of them";
-const BBOLT: &str = "there is no bbolt database whose pages or batches could be tuned";
-const COMPACTION: &str = "old versions are removed in the background by RocksDB, without batches to tune";
-const PROXY: &str = "there is no proxy mode; put a TCP load balancer in front of the members";
-const V2: &str = "there is no v2 API; its clients must move to v3 first";
+const DISCOVERY: &str = "Balsa has no discovery service; list the members in --initial-cluster";
+const TRACING: &str = "Balsa exports no traces; see the log and /metrics for request latency";
+const CHECKPOINTS: &str = "leases are not checkpointed; a new leader resets each lease to its full TTL";
+const BBOLT: &str = "Balsa stores data in RocksDB, so bbolt settings do not apply";
+const COMPACTION: &str = "compaction runs in the background and sets its own pace";
+const PROXY: &str = "Balsa has no proxy mode; put a TCP load balancer in front of the members";
+const V2: &str = "Balsa has no v2 API; migrate its clients to v3 first";
 
 pub const REFUSALS: &[Refusal] = &[
-    no("wal-dir", &[""], "the raft log lives in the data directory; put --data-dir on the faster disk"),
-    no("max-snapshots", &["5", "0"], "no snapshot files are kept; the state itself is on disk"),
-    no("max-wals", &["5", "0"], "the raft log is one database, cut after --snapshot-count entries"),
-    no("memory-mlock", OFF, "the state is not mapped into memory; give the machine enough of it instead"),
+    no("wal-dir", &[""], "the Raft log is always in the data directory; put --data-dir on the faster disk"),
+    no("max-snapshots", &["5", "0"], "Balsa keeps no snapshot files, because its database is the snapshot"),
+    no("max-wals", &["5", "0"], "old Raft log files are removed automatically; see --snapshot-count"),
+    no("memory-mlock", OFF, "the database is not memory-mapped, so it cannot be locked in memory"),
     no("backend-bbolt-freelist-type", &["map", "array", ""], BBOLT),
     no("backend-batch-interval", &["", "0", "0s", "100ms"], BBOLT),
     no("backend-batch-limit", &["0", "10000"], BBOLT),
-    no("bootstrap-defrag-threshold-megabytes", &["0", ""], "RocksDB gives space back by itself"),
-    no("raft-read-timeout", &["5s"], "a silent peer connection is dropped after one --election-timeout"),
-    no("raft-write-timeout", &["5s"], "a silent peer connection is dropped after one --election-timeout"),
+    no("bootstrap-defrag-threshold-megabytes", &["0", ""], "RocksDB reclaims space automatically"),
     no(
-        "initial-election-tick-advance",
-        ON,
-        "a member that starts never waits longer than one election timeout",
+        "raft-read-timeout",
+        &["5s"],
+        "an unresponsive peer connection is closed after one --election-timeout",
     ),
-    no("v2-deprecation", &["write-only", "write-only-drop-data", "gone", ""], "there is no v2 store"),
+    no(
+        "raft-write-timeout",
+        &["5s"],
+        "an unresponsive peer connection is closed after one --election-timeout",
+    ),
+    no("initial-election-tick-advance", ON, "a starting member never waits longer than one election timeout"),
+    no("v2-deprecation", &["write-only", "write-only-drop-data", "gone", ""], "Balsa has no v2 store"),
     no("discovery", &[""], DISCOVERY),
     no("discovery-token", &[""], DISCOVERY),
     no("discovery-endpoints", &[""], DISCOVERY),
@@ -53,13 +57,21 @@ pub const REFUSALS: &[Refusal] = &[
     // Either value applies only after a discovery has failed.
     no("discovery-fallback", &["exit", "proxy"], DISCOVERY),
     no("discovery-proxy", &[""], DISCOVERY),
-    no("discovery-srv", &[""], "members are not looked up in DNS; name them with --initial-cluster"),
-    no("discovery-srv-name", &[""], "members are not looked up in DNS; name them with --initial-cluster"),
-    no("grpc-keepalive-min-time", &["5s", "0", "0s"], "how often clients ping is not limited"),
+    no("discovery-srv", &[""], "Balsa has no DNS discovery; list the members in --initial-cluster"),
+    no("discovery-srv-name", &[""], "Balsa has no DNS discovery; list the members in --initial-cluster"),
+    no("grpc-keepalive-min-time", &["5s", "0", "0s"], "Balsa does not limit how often clients ping"),
     no("socket-reuse-address", &["true", "false"], "ports are always bound with SO_REUSEADDR"),
-    no("client-cert-file", &[""], "nobody is called on the client port"),
-    no("client-key-file", &[""], "nobody is called on the client port"),
-    no("logger", &["zap", ""], "there is one logger; --log-format decides what it writes"),
+    no(
+        "client-cert-file",
+        &[""],
+        "the store never connects to a client port, so it needs no certificate for that",
+    ),
+    no(
+        "client-key-file",
+        &[""],
+        "the store never connects to a client port, so it needs no certificate for that",
+    ),
+    no("logger", &["zap", ""], "Balsa has only one logger; choose its format with --log-format"),
     no("enable-distributed-tracing", OFF, TRACING),
     no("distributed-tracing-address", &["localhost:4317"], TRACING),
     no("distributed-tracing-service-name", &["etcd"], TRACING),
@@ -67,23 +79,23 @@ pub const REFUSALS: &[Refusal] = &[
     no("distributed-tracing-sampling-rate", &["0"], TRACING),
     no("compaction-batch-limit", &["1000"], COMPACTION),
     no("compaction-sleep-interval", &["", "10ms", "0s"], COMPACTION),
-    no("downgrade-check-time", &["", "5s"], "the storage has one version; a downgrade never runs"),
     no(
-        "unsafe-no-fsync",
-        OFF,
-        "every acknowledged write is on a majority of disks; there is no switch for that",
+        "downgrade-check-time",
+        &["", "5s"],
+        "Balsa has only one storage version, so it never checks for a downgrade",
     ),
+    no("unsafe-no-fsync", OFF, "Balsa always syncs a write to a majority of disks before acknowledging it"),
     no("experimental-enable-lease-checkpoint", OFF, CHECKPOINTS),
     no("experimental-enable-lease-checkpoint-persist", OFF, CHECKPOINTS),
     no(
         "experimental-stop-grpc-service-on-defrag",
         &["true", "false", ""],
-        "defragmenting does not stop the service",
+        "a member keeps serving during defragmentation",
     ),
     no(
         "experimental-txn-mode-write-with-shared-buffer",
         &["true", "false", ""],
-        "transactions read from a version that nobody changes",
+        "transactions read from an immutable snapshot",
     ),
     // etcd 3.4 has these, and 3.5 and 3.6 dropped them.
     no("debug", OFF, "etcd 3.5 removed this flag; use --log-level=debug"),

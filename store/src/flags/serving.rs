@@ -10,23 +10,23 @@ use balsa_base::flags::duration;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct ServingFlags {
-    /// URLs for plain HTTP alone: health, version, metrics. Given, the client URLs serve gRPC alone.
+    /// Separate URLs for HTTP requests such as /health, /version and /metrics. If set, --listen-client-urls serves only gRPC.
     #[arg(long, env = "ETCD_LISTEN_CLIENT_HTTP_URLS")]
     pub listen_client_http_urls: Option<String>,
 
-    /// Further URLs for metrics and health.
+    /// Additional URLs that serve metrics and health checks.
     #[arg(long, env = "ETCD_LISTEN_METRICS_URLS")]
     pub listen_metrics_urls: Option<String>,
 
-    /// Streams that one client connection may have open.
+    /// Maximum concurrent streams per client connection.
     #[arg(long, env = "ETCD_MAX_CONCURRENT_STREAMS", default_value_t = u32::MAX)]
     pub max_concurrent_streams: u32,
 
-    /// Between two pings to a silent client; 0 for none.
+    /// How often to ping an idle client; 0 disables pings.
     #[arg(long, env = "ETCD_GRPC_KEEPALIVE_INTERVAL", default_value = "2h", value_parser = duration::parse)]
     pub grpc_keepalive_interval: Duration,
 
-    /// How long a client may take to answer a ping.
+    /// How long to wait for the reply to a ping before closing the connection.
     #[arg(long, env = "ETCD_GRPC_KEEPALIVE_TIMEOUT", default_value = "20s", value_parser = duration::parse)]
     pub grpc_keepalive_timeout: Duration,
 
@@ -35,40 +35,40 @@ pub struct ServingFlags {
           default_missing_value = "true", default_value_t = false, action = ArgAction::Set)]
     pub socket_reuse_port: bool,
 
-    /// Serve JSON below /v3 as well.
+    /// Also serve the API as JSON under /v3.
     #[arg(long, env = "ETCD_ENABLE_GRPC_GATEWAY", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = true, action = ArgAction::Set)]
     pub enable_grpc_gateway: bool,
 
-    /// Origins whose pages may read the answers; `*` for any.
+    /// Comma-separated origins allowed by CORS; `*` allows all.
     #[arg(long, env = "ETCD_CORS", default_value = "*", value_delimiter = ',')]
     pub cors: Vec<String>,
 
-    /// Host names that a request without TLS may name; `*` for any.
+    /// Host names accepted in HTTP requests without TLS; `*` accepts all.
     #[arg(long, env = "ETCD_HOST_WHITELIST", default_value = "*", value_delimiter = ',')]
     pub host_whitelist: Vec<String>,
 
-    /// Whether the metrics count how long each RPC takes.
+    /// Level of detail of the metrics; `extensive` adds latency histograms for RPCs.
     #[arg(long, env = "ETCD_METRICS", default_value = "basic", value_parser = ["basic", "extensive"])]
     pub metrics: String,
 
-    /// A slower request is logged.
+    /// Log a warning for requests that take longer than this.
     #[arg(long, env = "ETCD_WARNING_UNARY_REQUEST_DURATION", default_value = "300ms", value_parser = duration::parse)]
     pub warning_unary_request_duration: Duration,
 
-    /// A slower apply is logged and counted.
+    /// Log a warning and count a slow apply when applying takes longer than this.
     #[arg(long, env = "ETCD_WARNING_APPLY_DURATION", default_value = "100ms", value_parser = duration::parse)]
     pub warning_apply_duration: Duration,
 
-    /// Between two progress notifications of a silent watcher that wants them.
+    /// Interval between progress notifications to idle watchers that request them.
     #[arg(long, env = "ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL", default_value = "10m", value_parser = duration::parse)]
     pub watch_progress_notify_interval: Duration,
 
-    /// Entries kept behind a snapshot for followers that lag.
+    /// Number of Raft entries to keep when the log is truncated, so that slow followers can catch up.
     #[arg(long, env = "ETCD_SNAPSHOT_CATCHUP_ENTRIES", default_value_t = limits::MAX_CATCH_UP_ENTRIES)]
     pub snapshot_catchup_entries: u64,
 
-    /// Only logs a warning, since there are no Go profiles. etcd's sample configuration sets it.
+    /// Has no effect except a warning, because Balsa has no Go profiler. Accepted because etcd's sample configuration sets it.
     #[arg(long, env = "ETCD_ENABLE_PPROF", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set,
           value_parser = clap::builder::FalseyValueParser::new())]

@@ -9,96 +9,96 @@ use balsa_base::tls_choice::{TlsChoice, TlsVersion};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct TlsFlags {
-    /// Certificate of the client server, PEM.
+    /// Serving certificate for the client URLs (PEM).
     #[arg(long, env = "ETCD_CERT_FILE")]
     pub cert_file: Option<PathBuf>,
 
-    /// Key of the client server, PEM.
+    /// Private key for --cert-file (PEM).
     #[arg(long, env = "ETCD_KEY_FILE")]
     pub key_file: Option<PathBuf>,
 
-    /// Refuse clients without a certificate of the trusted CA.
+    /// Require clients to present a certificate signed by --trusted-ca-file.
     #[arg(long, env = "ETCD_CLIENT_CERT_AUTH", num_args = 0..=1, require_equals = true, default_missing_value = "true",
           default_value_t = false, action = ArgAction::Set)]
     pub client_cert_auth: bool,
 
-    /// CA of client certificates, PEM. Given, it turns client certificates on.
+    /// CA bundle for verifying client certificates (PEM). Setting it makes client certificates required.
     #[arg(long, env = "ETCD_TRUSTED_CA_FILE")]
     pub trusted_ca_file: Option<PathBuf>,
 
-    /// Revoked client certificates, PEM or DER.
+    /// Revocation list for client certificates (PEM or DER).
     #[arg(long, env = "ETCD_CLIENT_CRL_FILE")]
     pub client_crl_file: Option<PathBuf>,
 
-    /// Hostnames of which one must stand in a client's certificate; any if not given.
+    /// Accept only client certificates that are valid for one of these host names.
     #[arg(long, env = "ETCD_CLIENT_CERT_ALLOWED_HOSTNAME", value_delimiter = ',')]
     pub client_cert_allowed_hostname: Vec<String>,
 
-    /// Serve clients with a certificate that the member makes for itself.
+    /// Generate a self-signed certificate for the client URLs.
     #[arg(long, env = "ETCD_AUTO_TLS", num_args = 0..=1, require_equals = true, default_missing_value = "true",
           default_value_t = false, action = ArgAction::Set)]
     pub auto_tls: bool,
 
-    /// Certificate of this member among its peers, PEM.
+    /// Certificate for connections between members (PEM).
     #[arg(long, env = "ETCD_PEER_CERT_FILE")]
     pub peer_cert_file: Option<PathBuf>,
 
-    /// Its key, PEM.
+    /// Private key for --peer-cert-file (PEM).
     #[arg(long, env = "ETCD_PEER_KEY_FILE")]
     pub peer_key_file: Option<PathBuf>,
 
-    /// Certificate to call peers with, PEM; that of the peer server if not given.
+    /// Separate certificate for outgoing connections to peers (PEM). Default: --peer-cert-file.
     #[arg(long, env = "ETCD_PEER_CLIENT_CERT_FILE")]
     pub peer_client_cert_file: Option<PathBuf>,
 
-    /// Its key, PEM.
+    /// Private key for --peer-client-cert-file (PEM).
     #[arg(long, env = "ETCD_PEER_CLIENT_KEY_FILE")]
     pub peer_client_key_file: Option<PathBuf>,
 
-    /// Refuse peers without a certificate of the peer CA.
+    /// Require peers to present a certificate signed by --peer-trusted-ca-file.
     #[arg(long, env = "ETCD_PEER_CLIENT_CERT_AUTH", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = ArgAction::Set)]
     pub peer_client_cert_auth: bool,
 
-    /// CA of peer certificates, PEM.
+    /// CA bundle for verifying peer certificates (PEM).
     #[arg(long, env = "ETCD_PEER_TRUSTED_CA_FILE")]
     pub peer_trusted_ca_file: Option<PathBuf>,
 
-    /// Revoked peer certificates, PEM or DER.
+    /// Revocation list for peer certificates (PEM or DER).
     #[arg(long, env = "ETCD_PEER_CRL_FILE")]
     pub peer_crl_file: Option<PathBuf>,
 
-    /// Common names of which one must stand in a peer's certificate; any if not given.
+    /// Accept only peer certificates with one of these common names.
     #[arg(long, env = "ETCD_PEER_CERT_ALLOWED_CN", value_delimiter = ',')]
     pub peer_cert_allowed_cn: Vec<String>,
 
-    /// Hostnames of which one must stand in a peer's certificate; any if not given.
+    /// Accept only peer certificates that are valid for one of these host names.
     #[arg(long, env = "ETCD_PEER_CERT_ALLOWED_HOSTNAME", value_delimiter = ',')]
     pub peer_cert_allowed_hostname: Vec<String>,
 
-    /// Let peers in from other hosts and addresses than those that their certificates name.
+    /// Accept a peer even if its source address does not match the names in its certificate.
     #[arg(long, env = "ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", default_value_t = false, action = ArgAction::Set)]
     pub peer_skip_client_san_verification: bool,
 
-    /// Talk to peers with certificates that the members make for themselves.
+    /// Generate a self-signed certificate for connections between members.
     #[arg(long, env = "ETCD_PEER_AUTO_TLS", num_args = 0..=1, require_equals = true, default_missing_value = "true",
           default_value_t = false, action = ArgAction::Set)]
     pub peer_auto_tls: bool,
 
-    /// Years that a certificate of the member's own making is valid.
+    /// Lifetime of generated self-signed certificates, in years.
     #[arg(long, env = "ETCD_SELF_SIGNED_CERT_VALIDITY", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub self_signed_cert_validity: u32,
 
-    /// Suites for TLS 1.2, by their IANA names; all that are safe if not given.
+    /// TLS 1.2 cipher suites to allow, as comma-separated IANA names. Default: all supported suites.
     #[arg(long, env = "ETCD_CIPHER_SUITES", value_delimiter = ',')]
     pub cipher_suites: Vec<String>,
 
-    /// The oldest version that is spoken.
+    /// Lowest TLS version to accept.
     #[arg(long, env = "ETCD_TLS_MIN_VERSION", default_value = "TLS1.2", value_parser = ["TLS1.2", "TLS1.3"])]
     pub tls_min_version: String,
 
-    /// The newest version that is spoken; the newest there is if not given.
+    /// Highest TLS version to accept. Default: TLS 1.3.
     #[arg(long, env = "ETCD_TLS_MAX_VERSION", value_parser = ["TLS1.2", "TLS1.3", ""])]
     pub tls_max_version: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! JSON over HTTP beside gRPC: `POST /v3/kv/range` with a message as JSON is `etcdserverpb.KV/Range`.
+//! Serves the gRPC API as JSON over HTTP.
+//! `POST /v3/kv/range` is `etcdserverpb.KV/Range`.
 //!
 //! A path is a row in a table; everything else follows from the descriptors of the messages, so that no message has
 //! code of its own here. A request becomes a gRPC request to this member's own services: it meets the same limits and the

@@ -1,4 +1,5 @@
-//! The services that a member takes from its machine: threads, the wall clock, random numbers, and the order in which waiting
+//! Wraps the services of the machine, so that the simulator can replace them.
+//! These are threads, the wall clock, random numbers, and the order in which waiting
 //! tasks wake.
 //!
 //! In earnest these are the operating system's. A simulator ([`Simulated`]) brings its own for the thread that it plays members

@@ -1,4 +1,5 @@
-//! Plain HTTP beside gRPC, on each port what etcd has there, and JSON below `/v3` for clients. A request with gRPC's content
+//! Serves etcd's HTTP endpoints beside gRPC on each port.
+//! Clients also get JSON below `/v3`. A request with gRPC's content
 //! type goes to the services.
 
 pub mod cors;

@@ -1,4 +1,4 @@
-//! Leases: keys that live as long as a client renews them.
+//! Tracks leases, whose keys live as long as a client renews them.
 //!
 //! A lease's id, time to live and keys are state: they change only through apply and are the same on every member. When it
 //! *ends* is known to the leader alone: it keeps deadlines in memory, renews them without consensus, and asks for revokes, which

@@ -1,4 +1,4 @@
-//! Work on the state as a whole: compaction on a schedule, the space quota, defragmentation, hashes and their comparison.
+//! Runs scheduled compaction, the space quota, defragmentation and corruption checks.
 
 pub mod auto_compaction;
 pub mod corruption;

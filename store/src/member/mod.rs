@@ -1,4 +1,4 @@
-//! A member whose parts run: how they are put together, and what it serves. [`crate::run`] says when.
+//! Assembles a running member and serves its ports.
 
 mod error;
 mod serve;

@@ -1,4 +1,4 @@
-//! The members of the cluster, and how they change while it runs.
+//! Adds, promotes and removes members while the cluster runs.
 //!
 //! The truth is the [`crate::cluster::MemberTable`] in the applied state: changes are commands in the log, judged by the table's rules
 //! when they are applied, so that every member agrees and a restart or a snapshot keeps them. Raft's own membership

@@ -1,4 +1,4 @@
-//! The layers that a gRPC request passes before its service. [`crate::member`] stacks them.
+//! Filters, authorizes and measures gRPC requests before they reach their service.
 
 pub mod authz;
 pub mod client_version;

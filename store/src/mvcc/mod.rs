@@ -1,4 +1,4 @@
-//! The multi-version store: every retained version of every key, readable at any retained revision.
+//! Keeps the versions of every key, and reads them at any retained revision.
 //!
 //! One writer ([`write::Writer`], driven by `apply`) and any number of readers ([`Mvcc`]). The writer publishes a new
 //! [`Version`] after each batch is in the backend. A reader works on the version that it took and blocks no other thread.

@@ -1,4 +1,4 @@
-//! Sockets and TLS for the client and peer ports, in both directions. Nothing here knows what is served on them.
+//! Opens the sockets and TLS connections of the client and peer ports.
 
 pub mod authority_rewriter;
 pub mod connect;

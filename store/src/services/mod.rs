@@ -1,4 +1,4 @@
-//! The gRPC services of the client port, one file each, and the router in front of them.
+//! Implements the gRPC services of the client port, one per file.
 
 pub mod auth;
 pub mod cluster;

@@ -1,4 +1,4 @@
-//! etcd's snapshot file: what moves a whole store from here to a stock etcd, and from there to here.
+//! Reads and writes etcd's snapshot file.
 //!
 //! A snapshot file is a bbolt database (a tree of pages per *bucket*) with etcd's buckets in it, followed by the SHA-256 of all
 //! before. [`export`] writes one from a view of the state, in key order and with one open page per level of the tree, so that

@@ -1,4 +1,4 @@
-//! Watch: applied changes as ordered event streams.
+//! Delivers applied changes to watchers as ordered event streams.
 //!
 //! Guaranteed to each watcher: every revision from its start, once, in order, never split (but by `fragment`); a progress
 //! notification at R comes after every event at or before R and before every later one; if history is gone it is told so

@@ -13,10 +13,10 @@ const TTL_SECONDS: i64 = 100;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Maximum requests per second (0 is no limit)
+    /// Send at most this many requests per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     rate: u64,
-    /// Total number of keepalive requests
+    /// Number of lease renewals to send
     #[arg(long, default_value_t = 10_000)]
     total: u64,
 }

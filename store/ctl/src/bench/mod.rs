@@ -1,4 +1,4 @@
-//! `bench`: loads, with the names, flags and report of etcd's own benchmark tool, on any etcd.
+//! `bench` runs the workloads of etcd's benchmark tool, with its flags and report.
 //!
 //! A bench writes into the store that it measures and leaves its keys there, as the stock tool does.
 
@@ -21,49 +21,48 @@ use clap::Subcommand;
 use super::connect::Connection;
 use super::failure::Failure;
 use super::flags::Flags;
-use super::load;
 use super::report::Report;
-use super::{endpoint, say};
+use super::{endpoint, load, say};
 
 /// What all benches take.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Common {
-    /// Total number of gRPC connections
+    /// Number of connections, shared by the clients
     #[arg(long, global = true, default_value_t = 1)]
     conns: usize,
-    /// Total number of gRPC clients
+    /// Number of concurrent clients
     #[arg(long, global = true, default_value_t = 1)]
     clients: usize,
-    /// Use full floating point precision
+    /// Print figures without rounding
     #[arg(long, global = true)]
     precise: bool,
-    /// 'true' to sample requests for every second
+    /// Also print figures for each second of the run
     #[arg(long, global = true)]
     sample: bool,
-    /// Connect only to the leader node
+    /// Send all requests to the leader
     #[arg(long, global = true)]
     target_leader: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Benchmark put
+    /// Measure single writes
     Put(put::Args),
-    /// Benchmark txn-put: transactions of puts
+    /// Measure transactions that write
     TxnPut(txn::PutArgs),
-    /// Benchmark a mixed load of txn-put & txn-range
+    /// Measure a mix of read and write transactions
     TxnMixed(txn::MixedArgs),
-    /// Benchmark range
+    /// Measure reads of a key or a range
     Range(range::Args),
-    /// Benchmark watch: first the creation of many watchers, then the events to them
+    /// Measure creating many watchers, and then delivering events to them
     Watch(watch::Args),
-    /// Benchmark watch latency: from the start of a put to the arrival of its event at every watcher
+    /// Measure the time from the start of a write until each watcher receives it
     WatchLatency(watch_latency::Args),
-    /// Benchmark watch with get: many watchers that are behind catch up
+    /// Measure reads while many watchers catch up from an old revision
     WatchGet(watch_get::Args),
-    /// Benchmark lease keepalive
+    /// Measure lease renewals
     LeaseKeepalive(lease_keepalive::Args),
-    /// Benchmark software transactional memory: read, compute, write back if nothing changed
+    /// Measure optimistic read-modify-write transactions
     Stm(stm::Args),
 }
 

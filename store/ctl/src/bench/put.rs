@@ -11,31 +11,31 @@ use crate::{connect, duration, endpoint, load};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Key size of put request
+    /// Size of each key, in bytes
     #[arg(long, default_value_t = 8)]
     key_size: usize,
-    /// Value size of put request
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 8)]
     val_size: usize,
-    /// Maximum puts per second (0 is no limit)
+    /// Send at most this many requests per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     rate: u64,
-    /// Total number of put requests
+    /// Number of writes to send
     #[arg(long, default_value_t = 10_000)]
     total: u64,
-    /// Maximum possible keys
+    /// Number of distinct keys to choose from
     #[arg(long, default_value_t = 1)]
     key_space_size: u64,
-    /// Use sequential keys
+    /// Choose keys in order instead of at random
     #[arg(long)]
     sequential_keys: bool,
-    /// Interval to compact database (do not duplicate this with etcd's 'auto-compaction-retention' flag)
+    /// How often to compact during the run. Do not combine it with automatic compaction on the server
     #[arg(long, default_value = "0", value_parser = duration::parse)]
     compact_interval: Duration,
-    /// Delta between current revision and compact revision
+    /// Number of revisions that each compaction keeps
     #[arg(long, default_value_t = 1_000)]
     compact_index_delta: i64,
-    /// 'true' to check hashkv
+    /// Hash each endpoint's data after the run
     #[arg(long)]
     check_hashkv: bool,
 }

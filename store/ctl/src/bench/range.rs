@@ -13,34 +13,34 @@ use crate::progress::Progress;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The key, and where the range ends
+    /// A key, optionally followed by the exclusive end of a range
     #[arg(value_name = "KEY [END-RANGE]")]
     words: Vec<String>,
-    /// Maximum range requests per second (0 is no limit)
+    /// Send at most this many requests per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     rate: u64,
-    /// Total number of range requests
+    /// Number of reads to send
     #[arg(long, default_value_t = 10_000)]
     total: u64,
-    /// Linearizable(l) or Serializable(s)
+    /// Read consistency: l (linearizable) or s (serializable, which may be stale)
     #[arg(long, default_value = "l")]
     consistency: String,
-    /// Maximum number of results to return from range request (0 is no limit)
+    /// Return at most this many keys; 0 means no limit
     #[arg(long, default_value_t = 0)]
     limit: i64,
-    /// Only returns the count of keys
+    /// Request only the number of keys
     #[arg(long)]
     count_only: bool,
-    /// Only returns the keys
+    /// Request keys without their values
     #[arg(long)]
     keys_only: bool,
-    /// Range over all keys with this prefix
+    /// Read all keys that start with the given key
     #[arg(long)]
     prefix: bool,
-    /// Ask for a stream of chunks (a server of 3.7, or ours)
+    /// Stream the result in chunks (Balsa or etcd 3.7)
     #[arg(long)]
     stream: bool,
-    /// One request is the whole range in pages of --limit
+    /// Read the whole range in pages of --limit keys, and count that as one request
     #[arg(long)]
     paginate: bool,
 }

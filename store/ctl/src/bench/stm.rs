@@ -16,25 +16,25 @@ use crate::progress::Progress;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Read Committed (c), Repeatable Reads (r), Serializable (s), or Snapshot (ss)
+    /// Isolation level: c (read committed), r (repeatable read), s (serializable) or ss (snapshot)
     #[arg(long, default_value = "r")]
     isolation: String,
-    /// Total unique keys accessible by the benchmark
+    /// Number of distinct keys to choose from
     #[arg(long, default_value_t = 1)]
     keys: u64,
-    /// Total number of completed STM transactions
+    /// Number of transactions to run
     #[arg(long, default_value_t = 10_000)]
     total: u64,
-    /// Number of keys to access per transaction
+    /// How many keys each transaction uses
     #[arg(long, default_value_t = 1)]
     keys_per_txn: u64,
-    /// Percentage of keys to overwrite per transaction
+    /// Share of those keys that each transaction writes, in percent
     #[arg(long, default_value_t = 50)]
     txn_wr_percent: u64,
-    /// Value size of each STM put request
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 8)]
     val_size: usize,
-    /// Maximum STM transactions per second (0 is no limit)
+    /// Start at most this many transactions per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     rate: u64,
 }

@@ -10,53 +10,53 @@ use crate::{connect, load};
 
 #[derive(Debug, clap::Args)]
 pub struct PutArgs {
-    /// Key size of txn put
+    /// Size of each key, in bytes
     #[arg(long, default_value_t = 8)]
     key_size: usize,
-    /// Value size of txn put
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 8)]
     val_size: usize,
-    /// Number of puts per txn
+    /// How many writes each transaction contains
     #[arg(long, default_value_t = 1)]
     txn_ops: u64,
-    /// Maximum txns per second (0 is no limit)
+    /// Start at most this many transactions per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     rate: u64,
-    /// Total number of txn requests
+    /// Number of transactions to run
     #[arg(long, default_value_t = 10_000)]
     total: u64,
-    /// Maximum possible keys
+    /// Number of distinct keys to choose from
     #[arg(long, default_value_t = 1)]
     key_space_size: u64,
 }
 
 #[derive(Debug, clap::Args)]
 pub struct MixedArgs {
-    /// The key, and where the range ends; without them, the keys that are put
+    /// The key to read, optionally followed by the exclusive end of a range. Default: the keys that are written
     #[arg(value_name = "KEY [END-RANGE]")]
     words: Vec<String>,
-    /// Key size of mixed txn
+    /// Size of each key, in bytes
     #[arg(long, default_value_t = 8)]
     key_size: usize,
-    /// Value size of mixed txn
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 8)]
     val_size: usize,
-    /// Maximum txns per second (0 is no limit)
+    /// Start at most this many transactions per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     rate: u64,
-    /// Total number of txn requests
+    /// Number of transactions to run
     #[arg(long, default_value_t = 10_000)]
     total: u64,
-    /// Maximum possible keys
+    /// Number of distinct keys to choose from
     #[arg(long, default_value_t = 1)]
     key_space_size: u64,
-    /// Linearizable(l) or Serializable(s)
+    /// Read consistency: l (linearizable) or s (serializable, which may be stale)
     #[arg(long, default_value = "l")]
     consistency: String,
-    /// Limit the number of keys returned (0 is no limit)
+    /// Return at most this many keys; 0 means no limit
     #[arg(long, default_value_t = 1_000)]
     limit: i64,
-    /// Read/write ops ratio
+    /// Number of reads for each write
     #[arg(long, default_value_t = 1.0)]
     rw_ratio: f64,
 }

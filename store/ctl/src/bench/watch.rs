@@ -14,22 +14,22 @@ use crate::{connect, load, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Total watch streams
+    /// Number of watch streams to open
     #[arg(long, default_value_t = 10)]
     streams: usize,
-    /// Total watchers per stream
+    /// Number of watchers on each stream
     #[arg(long, default_value_t = 100)]
     watch_per_stream: usize,
-    /// Total number of keys to be watched
+    /// Number of distinct keys to watch
     #[arg(long, default_value_t = 1)]
     watched_key_total: u64,
-    /// Number of keys to put per second (0 is no limit)
+    /// Send at most this many requests per second; 0 means no limit
     #[arg(long, default_value_t = 0)]
     put_rate: u64,
-    /// Number of put requests
+    /// Number of writes to send
     #[arg(long, default_value_t = 1_000)]
     put_total: u64,
-    /// Key size of watch request
+    /// Size of each key, in bytes
     #[arg(long, default_value_t = 32)]
     key_size: usize,
 }

@@ -19,7 +19,7 @@ pub struct Args {
     /// Number of watchers that catch up
     #[arg(long, default_value_t = 10_000)]
     watchers: usize,
-    /// Number of events per watcher
+    /// How many events each watcher has to catch up on
     #[arg(long, default_value_t = 8)]
     events: u64,
 }

@@ -15,25 +15,25 @@ use crate::{connect, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Total watch streams
+    /// Number of watch streams to open
     #[arg(long, default_value_t = 10)]
     streams: usize,
-    /// Total watchers per stream
+    /// Number of watchers on each stream
     #[arg(long, default_value_t = 10)]
     watchers_per_stream: usize,
-    /// PrevKV enabled on watch requests
+    /// Include the previous value in each event
     #[arg(long)]
     prevkv: bool,
-    /// Total number of put requests
+    /// Number of writes to send
     #[arg(long, default_value_t = 10_000)]
     put_total: u64,
-    /// Number of keys to put per second (0 is no limit)
+    /// Send at most this many requests per second; 0 means no limit
     #[arg(long, default_value_t = 100)]
     put_rate: u64,
-    /// Key size of watch response
+    /// Size of each key, in bytes
     #[arg(long, default_value_t = 256)]
     key_size: usize,
-    /// Value size of watch response
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 32)]
     val_size: usize,
 }

@@ -18,10 +18,10 @@ const CONNECTIONS: usize = 8;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The workload: s(small), m(medium), l(large), xl(xLarge)
+    /// Size of the test: s, m, l or xl
     #[arg(long, default_value = "s")]
     load: String,
-    /// The prefix for writing the datascale check's keys
+    /// Write the test keys under this prefix
     #[arg(long, default_value = "/etcdctl-check-datascale/")]
     prefix: String,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `check perf | datascale`: is this cluster fast enough, and how much memory does data take?
+//! `check` tests a cluster's throughput or memory use.
 
 pub mod datascale;
 pub mod perf;
@@ -7,27 +7,26 @@ use balsa_store::mvcc::prefix_end;
 use balsa_wire::etcd::etcdserverpb as pb;
 use clap::Subcommand;
 
-use super::connect;
-use super::endpoint;
 use super::failure::{BAD_FEATURE, Failure, INVALID_INPUT};
 use super::flags::Flags;
 use super::report::Report;
+use super::{connect, endpoint};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Check the performance of the etcd cluster
+    /// Test whether the cluster sustains a given write load
     Perf(perf::Args),
-    /// Check the memory usage of holding data for different workloads on a given server endpoint
+    /// Measure how much memory a member needs for a given amount of data
     Datascale(datascale::Args),
 }
 
 /// What is done to the store once the figures are there.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct After {
-    /// Compact storage with last revision after test is finished
+    /// Compact all history after the test
     #[arg(long)]
     auto_compact: bool,
-    /// Defragment storage after test is finished
+    /// Defragment the endpoints after the test
     #[arg(long)]
     auto_defrag: bool,
 }

@@ -23,10 +23,10 @@ const CONNECTIONS: usize = 8;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The workload: s(small), m(medium), l(large), xl(xLarge); they differ in clients and expected throughput
+    /// Size of the test: s, m, l or xl. Larger sizes use more clients and expect more throughput
     #[arg(long, default_value = "s")]
     load: String,
-    /// The prefix for writing the performance check's keys
+    /// Write the test keys under this prefix
     #[arg(long, default_value = "/etcdctl-check-perf/")]
     prefix: String,
     #[command(flatten)]

@@ -1,4 +1,5 @@
-//! How an answer looks in each format. What stock etcdctl has no look for is refused in its words.
+//! Prints each response in each output format.
+//! A format that etcdctl lacks for a response is refused with its error message.
 
 pub mod decoded;
 pub(crate) mod endpoint;

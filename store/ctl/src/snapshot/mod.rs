@@ -1,4 +1,4 @@
-//! `snapshot save | status | restore`: a whole store in one file, to keep, to look at, and to start a cluster from.
+//! `snapshot` saves, inspects and restores snapshot files.
 //!
 //! `save` asks a server, ours or a stock one; the other two work on files alone and need no server.
 
@@ -14,11 +14,11 @@ use super::flags::Flags;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Stores an etcd node backend snapshot to a given file
+    /// Download a snapshot from one member into a file
     Save(save::Args),
-    /// Gets backend snapshot status of a given file
+    /// Show the hash, revision, key count and size of a snapshot file
     Status(status::Args),
-    /// Restores an etcd member snapshot to a Balsa store directory
+    /// Create a Balsa data directory from a Balsa or etcd snapshot
     Restore(Box<restore::Args>),
 }
 

@@ -11,34 +11,34 @@ use balsa_store::snapshot_file::restore::{self, Options, Restored};
 #[derive(Debug, clap::Args)]
 pub struct Args {
     filename: Vec<PathBuf>,
-    /// Path to the output data directory
+    /// Data directory to create
     #[arg(long)]
     data_dir: Option<PathBuf>,
-    /// Path to the WAL directory. Refused: the raft log of a Balsa store stays in its data directory
+    /// Not supported: Balsa keeps the Raft log in the data directory
     #[arg(long)]
     wal_dir: Option<PathBuf>,
-    /// Initial cluster configuration for restore bootstrap
+    /// Members of the restored cluster, as `name=url,name=url,…`
     #[arg(long, default_value = "default=http://localhost:2380")]
     initial_cluster: String,
-    /// Initial cluster token for the etcd cluster during restore bootstrap
+    /// Text from which the new cluster and member IDs are derived. Use the same on all members
     #[arg(long, default_value = "etcd-cluster")]
     initial_cluster_token: String,
-    /// List of this member's peer URLs to advertise to the rest of the cluster
+    /// Peer URLs of this member. They must match its entry in --initial-cluster
     #[arg(long, default_value = "http://localhost:2380")]
     initial_advertise_peer_urls: String,
-    /// Human-readable name for this member
+    /// Name of this member, as used in --initial-cluster
     #[arg(long, default_value = "default")]
     name: String,
-    /// Ignore snapshot integrity hash value (required if copied from data directory)
+    /// Do not verify the checksum. A file copied from an etcd data directory has none
     #[arg(long)]
     skip_hash_check: bool,
-    /// How much to increase the latest revision after restore
+    /// Add this number to the revision, so that clients do not see it go backwards
     #[arg(long, default_value_t = 0)]
     bump_revision: u64,
-    /// Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)
+    /// Treat all earlier revisions as compacted, so that watchers list again. Must be given together with --bump-revision
     #[arg(long)]
     mark_compacted: bool,
-    /// Initial memory map size of the database in bytes. Has no effect: a Balsa store does not map its database
+    /// Has no effect, because Balsa does not map its database into memory
     #[arg(long, hide = true)]
     initial_memory_map_size: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! `top`: the members as they are now, again and again: roles, lag, rates, sizes, and where the keys are.
+//! `top` continuously shows the members' roles, lag, rates and largest prefixes.
 //!
 //! Plain ANSI on a terminal, until control-C. `--once` prints one picture for scripts.
 
@@ -22,16 +22,16 @@ const HOME: &str = "\x1b[H\x1b[J";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Print one picture and end
+    /// Print one screen and exit
     #[arg(long)]
     once: bool,
-    /// Between two pictures; rates are over this time
+    /// Refresh interval, over which rates are also averaged
     #[arg(long, default_value = "2s", value_parser = duration::parse)]
     interval: Duration,
-    /// So many parts of a key, split at `/`, make a prefix
+    /// Group keys by this many leading `/`-separated segments
     #[arg(long, default_value_t = 2)]
     depth: usize,
-    /// At most so many prefixes
+    /// Maximum number of prefixes to show
     #[arg(long, default_value_t = 10)]
     prefixes: usize,
 }
