@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use balsa_controller_runtime::object::{key_of, uid_of};
 use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::volume::{reservation, volume_name};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
 /// The volume of a claim, if the two name each other.

@@ -20,6 +20,7 @@ use super::ask::Question;
 use super::memory::Remembered;
 use crate::object::{reference_to, uid_of};
 use crate::target::{Deletion, Target};
+use crate::pod::phase;
 use crate::writable::Writable;
 
 pub enum Action {

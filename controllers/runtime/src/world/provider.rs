@@ -15,7 +15,6 @@ use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, NodeAddress, Service};
 use serde_json::json;
 
-use super::Source::{Node, Service};
 use super::action::Action;
 use super::ask::Outside;
 use super::{Change, World};

@@ -12,7 +12,6 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 
 use super::disk::Disk;
 use super::pod_facts::spec_of;
-use super::term::Term;
 use super::{Footprint, Term};
 use crate::index::Anchors;
 use crate::interner::Interner;

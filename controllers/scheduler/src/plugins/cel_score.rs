@@ -6,13 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use balsa_cel::{Cost, Environment, EvalError, Program, Shape, Type, Value, Variable, Variables};
-use k8s_openapi::api::core::v1::{Node, Pod};
-use k8s_openapi::schemars::JsonSchema;
-use k8s_openapi::schemars::generate::SchemaSettings;
 use serde::Deserialize;
 use serde_json::json;
 use tracing::warn;
 
+use super::cel_types::shape_of;
 use super::{Built, BuiltIn};
 use crate::facts::{NodeInfo, PodFacts};
 use crate::limits::SCORE_COST;
@@ -38,7 +36,7 @@ struct CelScore {
 
 pub fn build(args: serde_json::Value) -> Built {
     let Some(expression) = decode::<Args>(args)?.expression else { return Ok(Arc::new(BuiltIn)) };
-    let (node, pod) = (shape_of::<Node>(), shape_of::<Pod>());
+    let (node, pod) = (shape_of("Node"), shape_of("Pod"));
     let environment = Environment::new()
         .with("node", Variable::Shaped(node.clone()))
         .with("pod", Variable::Shaped(pod.clone()));
@@ -86,9 +84,4 @@ fn number(value: Value<'_>) -> Result<i64, EvalError> {
         Value::Double(double) => Ok(double.round() as i64),
         _ => Err(EvalError::Failed(NO_NUMBER.to_owned())),
     }
-}
-
-fn shape_of<K: JsonSchema + k8s_openapi::Resource>() -> Arc<Shape> {
-    let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
-    Shape::declared(settings.into_generator().into_root_schema_for::<K>().as_value(), K::KIND)
 }

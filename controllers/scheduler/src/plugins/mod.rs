@@ -2,6 +2,7 @@
 
 mod balanced_allocation;
 mod cel_score;
+mod cel_types;
 mod dynamic_resources;
 mod image_locality;
 mod inter_pod_affinity;

@@ -9,6 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::view::View;
+use super::TRACKING;
 use crate::limits::{JOB_BACKOFF_FIRST, JOB_BACKOFF_MAX};
 
 /// The rest of the pause for the whole job. Only failures after the last success count.
