@@ -1,4 +1,4 @@
-//! The command line of `balsa controllers`, with kube-controller-manager's flag names.
+//! Parses the flags of `balsa controllers` and `balsa cloud-controllers`, which have upstream's names.
 //!
 //! A flag acts, or is refused with a reason (`args/refused.rs`). `args/stock-flags.txt` lists all of stock's.
 
@@ -44,90 +44,90 @@ pub struct ControllersArgs {
     _refused: Refused<KubeControllerManager>,
     #[command(flatten)]
     file: ConfigFile,
-    /// File that says how to reach the apiserver, and as whom
+    /// Kubeconfig with the address of the API server and the credentials to use
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// URL of the apiserver, in place of the one in --kubeconfig
+    /// URL of the API server; overrides the one in the kubeconfig
     #[arg(long, default_value = "")]
     pub master: String,
-    /// Names to run: `*` is all that are on by default, `name` that one, `-name` all but it
+    /// Comma-separated controllers to run: `*` enables the default set, `NAME` enables one, `-NAME` disables one
     #[arg(long, value_parser = catalog::check, default_value = "*", allow_hyphen_values = true)]
     pub controllers: Vec<String>,
     #[command(flatten)]
     pub health: health::flags::HealthArgs,
     #[command(flatten)]
     pub election: election::ElectionArgs,
-    /// Name of the lease of the leader
+    /// Name of the Lease used for leader election
     #[arg(long, default_value = "kube-controller-manager")]
     pub leader_elect_resource_name: String,
-    /// Give each node a pod network out of --cluster-cidr
+    /// Assign each node a pod CIDR from --cluster-cidr
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = false,
           default_missing_value = "true")]
     pub allocate_node_cidrs: bool,
-    /// Networks of all pods, at most one of each family
+    /// Pod CIDRs of the cluster, at most one per IP family; used with --allocate-node-cidrs
     #[arg(long, value_delimiter = ',', value_name = "CIDR")]
     pub cluster_cidr: Vec<IpNet>,
-    /// Prefix length of a node's network; of the IPv4 one if --cluster-cidr has both families
+    /// Prefix length of each node's pod CIDR; in a dual-stack cluster it applies to IPv4
     #[arg(long, overrides_with = "node_cidr_mask_size_ipv4")]
     pub node_cidr_mask_size: Option<u8>,
-    /// Prefix length of a node's IPv4 network
+    /// Prefix length of each node's IPv4 pod CIDR
     #[arg(long, default_value_t = 24)]
     pub node_cidr_mask_size_ipv4: u8,
-    /// Prefix length of a node's IPv6 network
+    /// Prefix length of each node's IPv6 pod CIDR
     #[arg(long, default_value_t = 64)]
     pub node_cidr_mask_size_ipv6: u8,
-    /// How long a node may be silent before it counts as gone
+    /// How long a node may miss heartbeats before it is marked unreachable
     #[arg(long, default_value = "40s", value_parser = duration::parse)]
     pub node_monitor_grace_period: Duration,
-    /// Nodes a second whose pods are evicted when nodes of a zone fail
+    /// Failed nodes drained per second in a healthy zone
     #[arg(long, default_value_t = 0.1, value_parser = number::<f32>)]
     pub node_eviction_rate: f32,
-    /// The same for a zone that has mostly failed; none are in a zone of no more than --large-cluster-size-threshold nodes
+    /// Failed nodes drained per second in an unhealthy zone; 0 if it has at most --large-cluster-size-threshold nodes
     #[arg(long, default_value_t = 0.01, value_parser = number::<f32>)]
     pub secondary_node_eviction_rate: f32,
-    /// Nodes above which a zone that has mostly failed goes on evicting, slowly
+    /// Evictions stop in an unhealthy zone with at most this many nodes; larger zones use --secondary-node-eviction-rate
     #[arg(long, default_value_t = 50)]
     pub large_cluster_size_threshold: usize,
-    /// Share of a zone's nodes that must fail, three at least, for it to count as mostly failed
+    /// A zone is unhealthy when this fraction of its nodes, and at least three, are not Ready
     #[arg(long, default_value_t = 0.55, value_parser = number::<f32>)]
     pub unhealthy_zone_threshold: f32,
-    /// Certificates that are published in every namespace as kube-root-ca.crt; those of --kubeconfig if unset
+    /// CA bundle to publish in every namespace as the ConfigMap kube-root-ca.crt; defaults to the CA in --kubeconfig
     #[arg(long, value_name = "FILE", default_value = "")]
     pub root_ca_file: String,
-    /// Finished pods above this number are deleted; 0 keeps all
+    /// Number of Succeeded and Failed pods to keep in the cluster; 0 keeps all
     #[arg(long, default_value_t = 12_500)]
     pub terminated_pod_gc_threshold: usize,
-    /// Endpoints in one slice
+    /// Maximum number of endpoints in one EndpointSlice, from 1 to 1000
     #[arg(long, default_value_t = 100)]
     pub max_endpoints_per_slice: usize,
-    /// How long a new node may take to report for the first time
+    /// How long a new node may take to report its first status before it is marked unreachable
     #[arg(long, default_value = "1m", value_parser = duration::parse)]
     pub node_startup_grace_period: Duration,
-    /// Networks of Services; no node gets a pod network that overlaps them
+    /// Service CIDRs of the cluster; no node is assigned a pod CIDR that overlaps them
     #[arg(long, value_delimiter = ',', value_name = "CIDR")]
     pub service_cluster_ip_range: Vec<IpNet>,
-    /// Name of the cluster in the log and in the metric balsa_cluster_info
+    /// Cluster name shown in the log and in the metric balsa_cluster_info
     #[arg(long, default_value = "kubernetes")]
     pub cluster_name: String,
-    /// Key that signs the tokens in service account token Secrets
+    /// RSA or ECDSA private key (PEM) that signs the tokens in service account token Secrets
     #[arg(long, value_name = "FILE", default_value = "")]
     pub service_account_private_key_file: String,
-    /// A generated token Secret is invalidated after this time without use, and deleted after twice this time
+    /// Invalidate an auto-generated token Secret that is unused for this long, and delete it after the same time again
     #[arg(long, default_value = "8760h", value_parser = period)]
     pub legacy_service_account_token_clean_up_period: Duration,
-    /// Let each controller write as its own service account
+    /// Send each controller's writes as its own service account in kube-system
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
     pub use_service_account_credentials: bool,
-    /// Delete objects whose owners are gone
+    /// Run the garbage collector, which deletes objects whose owners no longer exist
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = true, value_parser = value::boolean)]
     pub enable_garbage_collector: bool,
-    /// Hand claims that no volume fits to the provisioner of their class
+    /// Ask the StorageClass's provisioner for a volume when no existing volume matches a claim
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = true, value_parser = value::boolean)]
     pub enable_dynamic_provisioning: bool,
-    /// Never detach a mounted volume from a failed node, unless the node is tainted out-of-service
+    /// Never detach a mounted volume from a failed node, unless the node has the out-of-service taint
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
     pub disable_force_detach_on_timeout: bool,
@@ -139,7 +139,7 @@ pub struct ControllersArgs {
     pub workers: Workers,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Gates of Kubernetes 1.36; some switch controllers on, the others are taken at the value that they have here
+    /// Feature gates of Kubernetes 1.36, as comma-separated NAME=true|false pairs
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }

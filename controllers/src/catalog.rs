@@ -1,4 +1,4 @@
-//! The controllers that kube-controller-manager 1.36 names, and which of them `--controllers` and `--feature-gates` select.
+//! Lists the controllers, and selects them by `--controllers` and `--feature-gates`.
 
 use balsa_base::flags::kubernetes::{Feature, Features};
 use balsa_controller_runtime::driver::Controller;

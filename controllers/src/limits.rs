@@ -1,4 +1,4 @@
-//! Every bound of the controllers and the scheduler, with its unit and reason.
+//! Defines the bounds of single controllers, each with its unit and reason.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Runs the controllers: feeds, driver, leader election.
+//! Starts the watches, and runs the controllers while this process leads.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The actor: the only writer.
+//! Sends the writes of a plan to the API server.
 //!
 //! Runs the steps of one plan in order (`step.rs`), and then waits until the World shows what was written (`awaited.rs`).
 //! A write that fails does not stop the others of its step, but it ends the plan. Creates start slowly: 1, 2, 4, … at once until

@@ -1,4 +1,4 @@
-//! Questions about devices and their pools that several controllers ask (KEP-4381).
+//! Reads devices, their pools and their taints (KEP-4381).
 
 use k8s_openapi::api::resource::v1::{
     DeviceRequestAllocationResult, DeviceToleration, ResourceClaim, ResourceClaimConsumerReference,

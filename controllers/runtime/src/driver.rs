@@ -1,4 +1,4 @@
-//! The driver: the only loop of every controller.
+//! Runs the work queue and the reconcile loop of every controller.
 //!
 //! ```text
 //! change ──keys()──► queue ──worker──► plan(World, key, now) ──► act ──► wait until the World has it ──► done

@@ -1,11 +1,11 @@
-//! Why the controllers or the scheduler could not start or go on.
+//! Defines the errors that stop the controllers or the scheduler.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("--kubeconfig is required: it says which apiserver to work for, and as whom")]
+    #[error("--kubeconfig is required: it holds the API server's address and the credentials")]
     NoKubeconfig,
     #[error("read the kubeconfig {path}")]
     Kubeconfig {

@@ -1,4 +1,6 @@
-//! What `/metrics` shows, under stock's names. The registry belongs to the process: in `balsa up` both ports show the same.
+//! Collects the series of `/metrics`, under upstream's names.
+//!
+//! The registry belongs to the process: in `balsa up` all ports show the same.
 
 use std::sync::LazyLock;
 

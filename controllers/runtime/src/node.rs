@@ -1,4 +1,4 @@
-//! Questions about nodes that several controllers ask.
+//! Reads the readiness, addresses and taints of a node.
 
 use k8s_openapi::api::core::v1::{Node, NodeAddress, Taint};
 

@@ -1,4 +1,4 @@
-//! Words about object metadata that every controller uses: keys, uids, owners, revisions.
+//! Reads keys, uids, owners and revisions from object metadata.
 //!
 //! Source: `ObjectMeta` of the Kubernetes API conventions; owner rules of the garbage collector (KEP-1790 list).
 

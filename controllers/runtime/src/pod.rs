@@ -1,4 +1,4 @@
-//! Questions about pods that several controllers ask.
+//! Reads the phase, conditions and claims of a pod.
 //!
 //! Source: pod lifecycle of the Kubernetes documentation: phases, Ready, minReadySeconds.
 

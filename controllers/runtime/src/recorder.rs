@@ -1,4 +1,4 @@
-//! The recorder: notes to users as core/v1 events, repeats counted.
+//! Writes Events, and counts repeated ones.
 //!
 //! In: notes, never waited for; above the bound they are dropped, since nothing depends on them. Out: a new event, or a higher
 //! `count` of the same one (same object, reason and message). Source: client-go record, without its spam filter.

@@ -1,4 +1,4 @@
-//! Our words for kinds and deletions in the client's types.
+//! Identifies the object that a request is for.
 
 use std::fmt;
 

@@ -1,4 +1,6 @@
-//! The key of `--service-account-private-key-file`, which signs JWTs: RSA or ECDSA, in PKCS#8, PKCS#1 or SEC1.
+//! Signs service account tokens.
+//!
+//! The key is RSA or ECDSA, in PKCS#8, PKCS#1 or SEC1.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::rand::SystemRandom;

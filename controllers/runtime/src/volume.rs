@@ -1,4 +1,4 @@
-//! Questions about persistent volumes and claims that several controllers ask.
+//! Reads the bindings and sizes of persistent volumes and claims.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The scheduler's writes: bindings, volumes, claims, conditions, the deletion of victims, and the events about them.
+//! Writes bindings, claims, conditions and events, and deletes preempted pods.
 //!
 //! Each is guarded by a uid or a resourceVersion, so none can reach an object that the decision did not see.
 

@@ -1,4 +1,4 @@
-//! The command line of `balsa scheduler`, with kube-scheduler's flag names.
+//! Parses the flags of `balsa scheduler`, which have kube-scheduler's names.
 //!
 //! As in stock, a flag of the election that is given wins over the file of `--config`, and the file's kubeconfig over the flag.
 
@@ -27,28 +27,28 @@ pub struct SchedulerArgs {
     _refused: Refused<KubeScheduler>,
     #[command(flatten)]
     given: Given,
-    /// A KubeSchedulerConfiguration v1: profiles, plugins, extenders
+    /// KubeSchedulerConfiguration (v1) file that sets profiles, plugins and extenders
     #[arg(long, value_name = "FILE", default_value = "")]
     pub config: String,
-    /// File that says how to reach the apiserver, and as whom
+    /// Kubeconfig with the address of the API server and the credentials to use
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// URL of the apiserver, in place of that in the kubeconfig
+    /// URL of the API server; overrides the one in the kubeconfig
     #[arg(long, value_name = "URL", default_value = "")]
     pub master: String,
     #[command(flatten)]
     pub health: HealthArgs,
     #[command(flatten)]
     pub election: ElectionArgs,
-    /// Name of the lease of the leader
+    /// Name of the Lease used for leader election
     #[arg(long, default_value = "kube-scheduler")]
     pub leader_elect_resource_name: String,
-    /// After this time a pod that fits nowhere is tried again, although nothing has changed
+    /// Retry an unschedulable pod after this long, even if the cluster has not changed
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration::parse)]
     pub pod_max_in_unschedulable_pods_duration: Duration,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Gates of stock: NAME=true|false,…
+    /// Feature gates of Kubernetes 1.36, as comma-separated NAME=true|false pairs
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }
@@ -138,12 +138,16 @@ impl Table for KubeScheduler {
             no(
                 "cert-dir",
                 &[""],
-                "a self-signed certificate stays in memory; name your own with --tls-cert-file",
+                "the self-signed certificate is not saved; use --tls-cert-file for your own",
             ),
             no("kube-api-burst", &[], NO_RATE),
             no("kube-api-content-type", &["application/json", ""], ONLY_JSON),
             no("kube-api-qps", &["-1"], NO_RATE),
-            no("write-config-to", &[""], "no file is generated; begin with the example in docs/scheduler.md"),
+            no(
+                "write-config-to",
+                &[""],
+                "the scheduler cannot export its configuration; start from the example in docs/scheduler.md",
+            ),
         ],
         kubernetes::REFUSALS,
         serving::REFUSALS,

@@ -1,4 +1,4 @@
-//! The file of `--config`, a KubeSchedulerConfiguration v1, and the policy that is made from it.
+//! Turns a KubeSchedulerConfiguration into the scheduling policy.
 //!
 //! Each field acts or is refused, and so is a field that does not exist. Errors are texts for the file's author.
 
@@ -22,8 +22,8 @@ use crate::queue::Timing;
 
 const KIND: &str = "KubeSchedulerConfiguration";
 
-pub const NO_RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
-pub const ONLY_JSON: &str = "objects travel as JSON; leave it out";
+pub const NO_RATE: &str = "there is no client-side rate limit; use a FlowSchema on the API server";
+pub const ONLY_JSON: &str = "the client always uses JSON; remove this setting";
 
 /// The rules by which pods are placed. The default is kube-scheduler's.
 #[derive(Clone)]

@@ -1,4 +1,6 @@
-//! One pod's pass through the filters and scores of its profile. It does no I/O and knows no plugin by name.
+//! Runs one pod through the filters and scores of its profile.
+//!
+//! It does no I/O and knows no plugin by name.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
-//! One decision: the nominated node, or the best feasible one, or preemption. It waits only for extenders.
+//! Chooses a pod's nominated node, the best feasible node, or preemption.
+//!
+//! It waits only for extenders.
 
 use std::sync::Arc;
 

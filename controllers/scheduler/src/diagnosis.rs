@@ -1,4 +1,4 @@
-//! The reasons for rejected nodes: for the pod's owner, in the words of kube-scheduler, and for the queue and preemption.
+//! Collects the reasons why nodes were rejected, in kube-scheduler's words.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

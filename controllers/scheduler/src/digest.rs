@@ -1,4 +1,6 @@
-//! Reduces the numerous kinds to the facts that the scheduler reads. It runs in the watches, so their caches hold no more.
+//! Reduces watched objects to the facts that the scheduler reads.
+//!
+//! It runs in the watches, so their caches hold no more.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The watches of the scheduler, merged into one bounded channel of changes to its state.
+//! Merges the scheduler's watches into one bounded channel.
 //!
 //! Promised: the changes of one kind arrive in order, and before that kind is told as synced. Not promised: order between kinds.
 

@@ -1,4 +1,4 @@
-//! One decision for a gang: its members are tried one after another on the snapshot, which is then put back as it was.
+//! Tries the members of a gang on the snapshot, and then restores it.
 //!
 //! No other decision runs in between, and a gang that does not fit keeps nothing, so two gangs cannot each hold room that
 //! the other needs. The trial is greedy: it may miss a packing for members that differ. Source: KEP-4671.

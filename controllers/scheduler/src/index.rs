@@ -1,4 +1,6 @@
-//! Sets of values, found by a key or by a label. An empty set takes no memory.
+//! Finds sets of values by a key or by a label.
+//!
+//! An empty set takes no memory.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! The scheduler: gives each waiting pod a node.
+//! Assigns a node to each pending pod.
 //!
 //! ```text
 //! feed ──► state: queue ──► decide: filters, scores ──► assumed on a node ──► claims ready  ──► act: pods/binding

@@ -1,4 +1,4 @@
-//! Every bound of the scheduler, with its unit and reason.
+//! Defines every bound of the scheduler, with its unit and reason.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
-//! The stable metrics of kube-scheduler, with its names, labels and buckets. They appear when a scheduler first leads.
+//! Records kube-scheduler's stable metrics, with its names, labels and buckets.
+//!
+//! They appear when a scheduler first leads.
 
 use std::sync::LazyLock;
 use std::time::Duration;

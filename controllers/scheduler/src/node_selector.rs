@@ -1,4 +1,4 @@
-//! Node selectors and node selector terms, of pods and of volumes.
+//! Validates node selectors, and derives index keys from them.
 
 use std::collections::BTreeSet;
 

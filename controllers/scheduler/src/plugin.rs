@@ -1,4 +1,6 @@
-//! The interface of plugins. Each one owns its arguments, and the state that it prepares for one decision.
+//! Defines the interface of plugins.
+//!
+//! Each one owns its arguments, and the state that it prepares for one decision.
 //!
 //! The scheduler calls, in this order and without I/O:
 //! 1. [`Plugin::prepare`], then [`Filter::check`] for nodes until enough have passed;

@@ -1,4 +1,4 @@
-//! DefaultPreemption: finds the node on which a pod fits at the least cost to pods of lower priority.
+//! Finds the node on which a pod fits at the least cost to pods of lower priority.
 //!
 //! Disruption budgets are kept where that is possible; they do not forbid a preemption.
 //! Source: the Kubernetes documentation, "Pod Priority and Preemption".

@@ -1,4 +1,4 @@
-//! A profile: the plugins that serve the pods of one `schedulerName`, made from its entry in the configuration file.
+//! Builds the set of plugins for one `schedulerName`.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The queue of pods that have no node yet.
+//! Queues the pods that have no node yet.
 //!
 //! ```text
 //! add ──► active ──pop──► taken ──park──► parked ──an event may help──► backoff ──over──► active

@@ -1,4 +1,4 @@
-//! The amounts that pods request and nodes offer.
+//! Adds up the resources that pods request and nodes offer.
 //!
 //! Source: the Kubernetes documentation: effective requests with init containers, sidecars (KEP-753), overhead, pod-level
 //! resources (KEP-2837) and resizing (KEP-1287).

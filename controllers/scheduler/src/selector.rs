@@ -1,4 +1,4 @@
-//! Label selectors in a form that can be combined, compared and filed in an index.
+//! Converts label selectors to a form that can be combined, compared and indexed.
 
 use balsa_machinery::labels::Labels;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;

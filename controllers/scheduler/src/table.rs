@@ -1,4 +1,4 @@
-//! The objects of one kind, by key and in groups.
+//! Stores the objects of one kind, by key and in groups.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -28,47 +28,47 @@ pub const PORT: u16 = 10258;
 pub struct CloudArgs {
     #[command(flatten)]
     _refused: Refused<CloudControllerManager>,
-    /// File that says how to reach the apiserver, and as whom
+    /// Kubeconfig with the address of the API server and the credentials to use
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// URL of the apiserver, in place of the one in --kubeconfig
+    /// URL of the API server; overrides the one in the kubeconfig
     #[arg(long, default_value = "")]
     pub master: String,
-    /// Unused addresses of the nodes' network for Services of type LoadBalancer: CIDRs or FIRST-LAST
+    /// Addresses to assign to LoadBalancer Services, as CIDRs or FIRST-LAST; they must be unused on the nodes' network
     #[arg(long, value_delimiter = ',', value_name = "RANGES")]
     pub load_balancer_range: Vec<AddressRange>,
-    /// IPv4 network of all pods; routes are managed only if it is given
+    /// IPv4 pod CIDR of the cluster; routes are managed only if it is set
     #[arg(long, value_name = "CIDR", value_parser = network)]
     pub cluster_cidr: Option<Ipv4Net>,
-    /// IPv4 network that the nodes share; a node outside it gets no route
+    /// IPv4 subnet that the nodes share; a node whose address is outside it gets no route
     #[arg(long, value_name = "CIDR", value_parser = network, requires = "cluster_cidr")]
     pub link_cidr: Option<Ipv4Net>,
-    /// Decide which pod ranges are routed, and set the nodes' condition NetworkUnavailable
+    /// Manage the routes to the nodes' pod CIDRs, and set each node's NetworkUnavailable condition
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = true, value_parser = value::boolean)]
     pub configure_cloud_routes: bool,
-    /// Names to run: `*` is all, `name` that one, `-name` all but it
+    /// Comma-separated controllers to run: `*` enables the default set, `NAME` enables one, `-NAME` disables one
     #[arg(long, value_delimiter = ',', value_parser = controller, default_value = "*", allow_hyphen_values = true)]
     pub controllers: Vec<String>,
-    /// Nodes that are worked on side by side
+    /// Number of nodes to reconcile in parallel
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
     pub concurrent_node_syncs: u16,
-    /// Services that are worked on side by side
+    /// Number of Services to reconcile in parallel
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
     pub concurrent_service_syncs: u16,
-    /// How often the provider is asked for a node's addresses
+    /// How often to refresh each node's addresses from the cloud provider
     #[arg(long, default_value = "5m", value_parser = period)]
     pub node_status_update_frequency: Duration,
-    /// How often the provider is asked about a node that is not Ready
+    /// How often to ask the cloud provider whether a NotReady node is shut down or deleted
     #[arg(long, default_value = "5s", value_parser = period)]
     pub node_monitor_period: Duration,
-    /// How often the provider is given the routes while they do not change
+    /// How often to send unchanged routes to the cloud provider again
     #[arg(long, default_value = "10s", value_parser = period)]
     pub route_reconciliation_period: Duration,
-    /// Name of the cluster in the log and in the metric balsa_cluster_info
+    /// Cluster name shown in the log and in the metric balsa_cluster_info
     #[arg(long, default_value = "kubernetes")]
     pub cluster_name: String,
-    /// Let each controller write as its own service account
+    /// Send each controller's writes as its own service account in kube-system
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
     pub use_service_account_credentials: bool,
@@ -76,12 +76,12 @@ pub struct CloudArgs {
     pub health: HealthArgs,
     #[command(flatten)]
     pub election: ElectionArgs,
-    /// Name of the lease of the leader
+    /// Name of the Lease used for leader election
     #[arg(long, default_value = "cloud-controller-manager")]
     pub leader_elect_resource_name: String,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Gates of Kubernetes 1.36: NAME=true|false,…
+    /// Feature gates of Kubernetes 1.36, as comma-separated NAME=true|false pairs
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }

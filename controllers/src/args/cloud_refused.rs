@@ -12,18 +12,22 @@ impl Table for CloudControllerManager {
 const OFF: &[&str] = &["false", ""];
 const ZERO: &[&str] = &["0", "0s"];
 
-const IPAM: &str = "pod ranges are allocated by balsa controllers; give the flag there";
-const MIGRATION: &str = "balsa controllers never runs these controllers; leave the flag out";
-const RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
-const WATCHES: &str = "the controllers share watches that miss nothing; leave the flag out";
-const WEBHOOKS: &str = "the local provider has no webhooks; leave the flag out";
+const IPAM: &str = "`balsa controllers` allocates pod CIDRs; pass the flag to it";
+const MIGRATION: &str = "`balsa controllers` has no cloud controllers to migrate; remove the flag";
+const RATE: &str = "there is no client-side rate limit; use a FlowSchema on the API server";
+const WATCHES: &str = "controllers start together and do not resync their caches; remove the flag";
+const WEBHOOKS: &str = "the local provider has no webhooks; remove the flag";
 
 const REFUSALS: &[Refusal] = &[
     no("allocate-node-cidrs", OFF, IPAM),
-    no("allow-untagged-cloud", OFF, "the local provider has no tags; leave the flag out"),
-    no("cert-dir", &[""], "a self-signed certificate stays in memory; name your own with --tls-cert-file"),
+    no("allow-untagged-cloud", OFF, "the local provider has no tags; remove the flag"),
+    no("cert-dir", &[""], "the self-signed certificate is not saved; use --tls-cert-file for your own"),
     no("cidr-allocator-type", &["RangeAllocator"], IPAM),
-    no("cloud-config", &[""], "the local provider has no file; use --load-balancer-range and --link-cidr"),
+    no(
+        "cloud-config",
+        &[""],
+        "the local provider has no config file; use --load-balancer-range and --link-cidr",
+    ),
     no(
         "cloud-provider",
         &["local", ""],
@@ -32,13 +36,13 @@ const REFUSALS: &[Refusal] = &[
     no(
         "concurrent-node-status-updates",
         ZERO,
-        "the same workers update addresses; use --concurrent-node-syncs",
+        "the node controller's workers also update addresses; use --concurrent-node-syncs",
     ),
     no("controller-start-interval", ZERO, WATCHES),
     no("enable-leader-migration", OFF, MIGRATION),
     no("external-cloud-volume-plugin", &[""], "there are no in-tree volume plugins; use a CSI driver"),
     no("kube-api-burst", &[], RATE),
-    no("kube-api-content-type", &["application/json", ""], "objects travel as JSON; leave the flag out"),
+    no("kube-api-content-type", &["application/json", ""], "the client always uses JSON; remove the flag"),
     no("kube-api-qps", &["-1"], RATE),
     no("leader-migration-config", &[""], MIGRATION),
     no("min-resync-period", &["12h", "12h0m0s"], WATCHES),

@@ -107,8 +107,7 @@ fn words_of(arg: &Arg, line: &ArgMatches) -> Vec<OsString> {
 
 impl Args for ConfigFile {
     fn augment_args(command: Command) -> Command {
-        let help =
-            "A KubeControllerManagerConfiguration in YAML or JSON; flags on the command line win over it";
+        let help = "KubeControllerManagerConfiguration file in YAML or JSON; flags override its fields";
         command.arg(Arg::new(CONFIG_FILE_ID).long("config").value_name("FILE").help(help))
     }
 

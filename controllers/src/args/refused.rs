@@ -12,19 +12,19 @@ impl Table for KubeControllerManager {
 const OFF: &[&str] = &["false", ""];
 const ZERO: &[&str] = &["0", "0s"];
 
-const BATCH: &str =
-    "changes are written at once, and batched only while a write is in flight; leave the flag out";
-const CLOUD: &str = "cloud controllers run apart; use `balsa cloud-controllers`, or your provider's program";
+const BATCH: &str = "endpoint changes are written immediately, without a batching delay; remove the flag";
+const CLOUD: &str = "cloud controllers are a separate component; run `balsa cloud-controllers` or your provider's cloud-controller-manager";
 const CSI: &str = "there are no in-tree volume plugins; use a CSI driver";
-const MIGRATION: &str = "switch controllers off here with --controllers=*,-NAME before they start elsewhere";
-const PERIOD: &str = "nothing polls: watches and deadlines wake the controllers; leave the flag out";
-const RATE: &str = "the client does not limit itself; limit it at the apiserver with a FlowSchema";
-const RECYCLE: &str = "volumes are not recycled; use the reclaim policy Retain, or Delete with a provisioner";
+const MIGRATION: &str = "leader migration is not implemented; disable controllers with --controllers=*,-NAME before they start elsewhere";
+const PERIOD: &str = "controllers react to watch events and do not resync periodically; remove the flag";
+const RATE: &str = "there is no client-side rate limit; use a FlowSchema on the API server";
+const RECYCLE: &str =
+    "the Recycle reclaim policy is not implemented; use Retain, or Delete with a provisioner";
 
 const REFUSALS: &[Refusal] = &[
     no("allow-untagged-cloud", OFF, CLOUD),
     no("attach-detach-reconcile-sync-period", &["1m", "1m0s"], PERIOD),
-    no("cert-dir", &[""], "a self-signed certificate stays in memory; name your own with --tls-cert-file"),
+    no("cert-dir", &[""], "the self-signed certificate is not saved; use --tls-cert-file for your own"),
     no("cidr-allocator-type", &["RangeAllocator"], CLOUD),
     no("cloud-config", &[""], CLOUD),
     no("cloud-provider", &["", "external"], CLOUD),
@@ -33,12 +33,12 @@ const REFUSALS: &[Refusal] = &[
     no(
         "controller-start-interval",
         ZERO,
-        "controllers share their watches and start together; leave the flag out",
+        "controllers share their watches and start together; remove the flag",
     ),
     no(
         "controller-shutdown-timeout",
         &[],
-        "controllers stop at once, and the next leader finishes their work; leave the flag out",
+        "controllers stop immediately, and the next leader finishes their work; remove the flag",
     ),
     no("disable-attach-detach-reconcile-sync", OFF, PERIOD),
     no("enable-hostpath-provisioner", OFF, CSI),
@@ -48,7 +48,7 @@ const REFUSALS: &[Refusal] = &[
     no("external-cloud-volume-plugin", &[""], CSI),
     no("flex-volume-plugin-dir", &[""], CSI),
     no("kube-api-burst", &[], RATE),
-    no("kube-api-content-type", &["application/json", ""], "objects travel as JSON; leave the flag out"),
+    no("kube-api-content-type", &["application/json", ""], "the client always uses JSON; remove the flag"),
     no("kube-api-qps", &["-1"], RATE),
     no("leader-migration-config", &[""], MIGRATION),
     no("min-resync-period", &["12h", "12h0m0s"], PERIOD),
@@ -56,13 +56,13 @@ const REFUSALS: &[Refusal] = &[
     no(
         "mirroring-max-endpoints-per-subset",
         &["1000"],
-        "up to 1000 are mirrored; write EndpointSlices yourself for another number",
+        "the limit is fixed at 1000 addresses; create EndpointSlices directly if you need more",
     ),
     no("namespace-sync-period", &["5m", "5m0s"], PERIOD),
     no(
         "node-monitor-period",
         &["5s"],
-        "a node is judged the moment that --node-monitor-grace-period ends; set that",
+        "nodes are not polled; use --node-monitor-grace-period to detect failures sooner or later",
     ),
     no("node-sync-period", ZERO, CLOUD),
     no("pv-recycler-increment-timeout-nfs", &[], RECYCLE),

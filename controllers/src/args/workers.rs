@@ -26,7 +26,7 @@ impl Args for Workers {
     fn augment_args(command: Command) -> Command {
         command.args(adjustable().map(|Entry { controller, workers_flag, .. }| {
             let help = format!(
-                "Objects that {} works on side by side [default: {}]",
+                "Number of objects that {} reconciles in parallel [default: {}]",
                 controller.name, controller.workers
             );
             Arg::new(workers_flag)

@@ -1,4 +1,4 @@
-//! A cluster in memory: objects as JSON, one revision counter, and the World that watches would make of them.
+//! Stores objects as JSON, and keeps a World in step with them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! RFC 7386, as the apiserver applies a merge patch.
+//! Applies a JSON merge patch (RFC 7386).
 
 use serde_json::Value;
 

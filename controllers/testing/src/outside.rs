@@ -1,4 +1,4 @@
-//! The cluster in memory as the [`Outside`] of questions. What is not an object comes from a script's `answer` commands.
+//! Answers questions from the cluster in memory, or from a script's `answer` commands.
 //!
 //! `answer write RESOURCE KEY` with a Status refuses the writes of questions to that object.
 

@@ -1,4 +1,4 @@
-//! An authority in a temporary folder, and command lines that name its files.
+//! Creates a CA in a temporary folder, and parses command lines that name its files.
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 

@@ -12,14 +12,14 @@ use crate::flags::{config_file, period};
 
 #[derive(Args, Clone, Debug)]
 pub struct ElectionArgs {
-    /// Work only while holding the lease, so that several replicas may run
+    /// Use leader election, so that only one of several replicas is active
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true,
           default_missing_value = "true", value_parser = value::boolean)]
     pub leader_elect: bool,
-    /// Namespace of the lease
+    /// Namespace of the Lease used for leader election
     #[arg(long, default_value = "kube-system")]
     pub leader_elect_resource_namespace: String,
-    /// Kind of the lock
+    /// Resource type used for leader election
     #[arg(long, default_value = "leases", value_parser = ["leases"])]
     pub leader_elect_resource_lock: String,
     #[command(flatten)]
@@ -42,9 +42,17 @@ pub struct Timing(pub LeaseTiming);
 
 /// Flag, default and help.
 const DURATIONS: [(&str, &str, &str); 3] = [
-    ("leader-elect-lease-duration", "15s", "How long other candidates wait after the last renewal"),
-    ("leader-elect-renew-deadline", "10s", "How long the leader goes on while renewals fail"),
-    ("leader-elect-retry-period", "2s", "Pause between attempts to take or renew the lease"),
+    (
+        "leader-elect-lease-duration",
+        "15s",
+        "How long a standby waits after the leader's last renewal before it takes over",
+    ),
+    (
+        "leader-elect-renew-deadline",
+        "10s",
+        "How long the leader stays active while it cannot renew the Lease",
+    ),
+    ("leader-elect-retry-period", "2s", "Interval between attempts to acquire or renew the Lease"),
 ];
 
 impl Args for Timing {

@@ -9,19 +9,19 @@ use super::{number, period};
 
 #[derive(Args, Clone, Debug)]
 pub struct AutoscalerFlags {
-    /// Time between two readings of an autoscaler's metrics
+    /// How often each HorizontalPodAutoscaler reads its metrics
     #[arg(long = "horizontal-pod-autoscaler-sync-period", default_value = "15s", value_parser = period)]
     pub sync_period: Duration,
-    /// A workload does not shrink below any recommendation of this time
+    /// Do not scale a workload below the highest replica count recommended within this window
     #[arg(long = "horizontal-pod-autoscaler-downscale-stabilization", default_value = "5m", value_parser = duration::parse)]
     pub downscale_stabilization: Duration,
-    /// Share by which a metric may miss its target without scaling
+    /// Fraction by which a metric may differ from its target before the workload is scaled
     #[arg(long = "horizontal-pod-autoscaler-tolerance", default_value = "0.1", value_parser = number::<f64>)]
     pub tolerance: f64,
-    /// Time after a pod's start in which its CPU use counts only once it is ready
+    /// For this long after a pod starts, use only the CPU samples taken since it became Ready
     #[arg(long = "horizontal-pod-autoscaler-cpu-initialization-period", default_value = "5m", value_parser = duration::parse)]
     pub cpu_initialization: Duration,
-    /// A pod that is unready since this early after its start counts as never ready
+    /// Ignore the CPU usage of an unready pod whose readiness last changed within this time of its start
     #[arg(long = "horizontal-pod-autoscaler-initial-readiness-delay", default_value = "30s", value_parser = duration::parse)]
     pub readiness_delay: Duration,
 }

@@ -11,10 +11,10 @@ use super::HealthConfig;
 
 #[derive(Args, Clone, Debug)]
 pub struct HealthArgs {
-    /// Address to answer /healthz, /livez, /readyz and /metrics on
+    /// IP address on which to serve /healthz, /livez, /readyz and /metrics
     #[arg(long, default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
-    /// Port to answer them on, over TLS; 0 for none. kube-controller-manager's is 10257, kube-scheduler's 10259
+    /// HTTPS port for health checks and metrics; 0 disables it. Defaults to 10257 for controllers, 10258 for cloud-controllers and 10259 for scheduler
     #[arg(long)]
     pub secure_port: Option<u16>,
     #[command(flatten)]
@@ -23,59 +23,59 @@ pub struct HealthArgs {
 
 #[derive(Args, Clone, Debug)]
 pub struct SecurityFlags {
-    /// Certificate of the port, read again when it changes; a self-signed one if unset
+    /// Serving certificate (PEM), reloaded when the file changes; defaults to a self-signed certificate
     #[arg(long, default_value = "")]
     pub tls_cert_file: String,
-    /// Key of that certificate
+    /// Private key for --tls-cert-file
     #[arg(long, default_value = "")]
     pub tls_private_key_file: String,
     #[command(flatten)]
     pub serving: ServingFlags,
-    /// Authorities whose client certificates identify users
+    /// CA bundle that verifies client certificates
     #[arg(long, default_value = "")]
     pub client_ca_file: String,
-    /// Authorities of proxies that may name the user in headers
+    /// CA bundle that verifies authenticating proxies, which pass the user's identity in request headers
     #[arg(long, default_value = "")]
     pub requestheader_client_ca_file: String,
-    /// Common names of those proxies; any if unset
+    /// Common names accepted in an authenticating proxy's certificate; empty accepts any
     #[arg(long, value_delimiter = ',')]
     pub requestheader_allowed_names: Vec<String>,
-    /// Headers with the user's name
+    /// Headers in which an authenticating proxy passes the user name
     #[arg(long, value_delimiter = ',', default_value = "x-remote-user")]
     pub requestheader_username_headers: Vec<String>,
-    /// Headers with the user's uid
+    /// Headers in which an authenticating proxy passes the user's UID
     #[arg(long, value_delimiter = ',')]
     pub requestheader_uid_headers: Vec<String>,
-    /// Headers with the user's groups
+    /// Headers in which an authenticating proxy passes the user's groups
     #[arg(long, value_delimiter = ',', default_value = "x-remote-group")]
     pub requestheader_group_headers: Vec<String>,
-    /// Prefixes of headers with further attributes of the user
+    /// Prefixes of the headers in which an authenticating proxy passes extra user attributes
     #[arg(long, value_delimiter = ',', default_value = "x-remote-extra-")]
     pub requestheader_extra_headers_prefix: Vec<String>,
-    /// The apiserver that reviews bearer tokens, and publishes the authorities that no flag names
+    /// Kubeconfig used to verify bearer tokens with the API server, and to fetch the client CAs that are not set by flags
     #[arg(long, default_value = "")]
     pub authentication_kubeconfig: String,
-    /// Do not read authorities from the ConfigMap extension-apiserver-authentication
+    /// Do not fetch client CAs from the ConfigMap kube-system/extension-apiserver-authentication
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
     pub authentication_skip_lookup: bool,
-    /// Start even if that ConfigMap cannot be read
+    /// Start even if the ConfigMap kube-system/extension-apiserver-authentication cannot be read
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = true, value_parser = value::boolean)]
     pub authentication_tolerate_lookup_failure: bool,
-    /// How long the review of a token is cached
+    /// How long to cache the API server's TokenReview responses
     #[arg(long, default_value = "10s", value_parser = duration::parse)]
     pub authentication_token_webhook_cache_ttl: Duration,
-    /// The apiserver that authorizes requests; without it only system:masters may read /metrics
+    /// Kubeconfig used to authorize requests with the API server; without it, only system:masters may read /metrics
     #[arg(long, default_value = "")]
     pub authorization_kubeconfig: String,
-    /// Paths that need no authorization; a trailing * matches any rest
+    /// Paths served without authentication or authorization; a trailing * matches any suffix
     #[arg(long, value_delimiter = ',', default_value = "/healthz,/readyz,/livez")]
     pub authorization_always_allow_paths: Vec<String>,
-    /// How long a permission is cached
+    /// How long to cache "allowed" responses from the API server
     #[arg(long, default_value = "10s", value_parser = duration::parse)]
     pub authorization_webhook_cache_authorized_ttl: Duration,
-    /// How long a denial is cached
+    /// How long to cache "denied" responses from the API server
     #[arg(long, default_value = "10s", value_parser = duration::parse)]
     pub authorization_webhook_cache_unauthorized_ttl: Duration,
 }

@@ -1,4 +1,4 @@
-//! The secure port: `/healthz`, `/livez`, `/readyz` and `/metrics`, on 10257 for the controllers and 10259 for the scheduler.
+//! Serves `/healthz`, `/livez`, `/readyz` and `/metrics` over HTTPS.
 //!
 //! The health paths are open. For any other path the client is identified (`trust.rs`), and the apiserver decides (`delegation.rs`).
 

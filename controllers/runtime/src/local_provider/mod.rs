@@ -1,4 +1,4 @@
-//! The provider for machines on one link, without a cloud.
+//! Implements the default cloud provider, for machines on one link.
 //!
 //! It decides, and the node agents carry the decisions out. They answer ARP for the address of a Service whose condition
 //! `LocalLoadBalancer` is true, and they install a route to each node unless its condition says `NoRouteCreated`.

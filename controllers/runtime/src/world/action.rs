@@ -19,8 +19,8 @@ use super::World;
 use super::ask::Question;
 use super::memory::Remembered;
 use crate::object::{reference_to, uid_of};
-use crate::target::{Deletion, Target};
 use crate::pod::phase;
+use crate::target::{Deletion, Target};
 use crate::writable::Writable;
 
 pub enum Action {

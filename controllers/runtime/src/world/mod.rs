@@ -1,4 +1,4 @@
-//! The World: everything the planners may look at.
+//! Holds the cached cluster state that plans read, and defines the actions that they return.
 //!
 //! One table per kind, fed by one reflector each ([`feed`]); the owner graph over all kinds ([`graph`]); and the
 //! findings of live look-ups that a plan asked for ([`findings`]). Planners only read. A change of a table is also

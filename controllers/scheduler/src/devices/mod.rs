@@ -1,4 +1,4 @@
-//! Dynamic resource allocation: the devices that drivers publish, the claims that use them, and the search for free ones.
+//! Allocates devices to resource claims.
 //!
 //! In: DeviceClasses, ResourceSlices, DeviceTaintRules, ResourceClaims. Out: a [`Grant`] for each claim of a pod. There is no
 //! I/O here. Sources: KEP-4381, and KEP-4815 (partitions), 4816 (alternatives), 5004 (extended resources), 5007 (binding

@@ -1,4 +1,4 @@
-//! Extenders: HTTP services that filter and score nodes, review preemptions, or bind.
+//! Calls extenders, the HTTP services that filter, score, review preemptions or bind.
 //!
 //! An extender can only narrow what the plugins allow: nodes that it was not asked about are ignored, and it can name as
 //! victims only pods of lower priority. Source of the messages: `k8s.io/kube-scheduler/extender/v1`.

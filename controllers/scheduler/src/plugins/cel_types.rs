@@ -25,7 +25,10 @@ fn schema(ty: &str) -> Value {
         _ if ty.starts_with('{') => json!({ "type": "object", "additionalProperties": inner() }),
         _ => {
             let line = include_str!("cel_types.txt").lines().find(|line| line.split(' ').next() == Some(ty));
-            let fields = line.expect("the test resolves every type").split(' ').filter_map(|field| field.split_once(':'));
+            let fields = line
+                .expect("the test resolves every type")
+                .split(' ')
+                .filter_map(|field| field.split_once(':'));
             let fields: Map<_, _> = fields.map(|(name, ty)| (name.to_owned(), schema(ty))).collect();
             json!({ "type": "object", "properties": fields })
         }
@@ -41,7 +44,8 @@ mod tests {
     #[test]
     fn the_table_agrees_with_the_api_server() {
         let short = |name: &'static str| name.rsplit('.').next().unwrap();
-        let (mut open, mut table) = (vec!["io.k8s.api.core.v1.Node", "io.k8s.api.core.v1.Pod"], BTreeMap::new());
+        let (mut open, mut table) =
+            (vec!["io.k8s.api.core.v1.Node", "io.k8s.api.core.v1.Pod"], BTreeMap::new());
         while let Some(name) = open.pop() {
             let rest = ALL_TYPES.lines().skip_while(|line| line.split(' ').next() != Some(name)).skip(1);
             let mut line = short(name).to_owned();

@@ -1,4 +1,4 @@
-//! The plugins, one per file, and the table of their names, extension points and default weights.
+//! Lists the plugins with their extension points and default weights.
 
 mod balanced_allocation;
 mod cel_score;

@@ -1,4 +1,4 @@
-//! The snapshot: everything that a decision looks at, kept up to date change by change.
+//! Keeps the cluster state that decisions read up to date.
 //!
 //! In: objects from the watches, and the assumptions of our own decisions. A pod is on at most one node, and the watch replaces an
 //! assumption. Each question of a plugin has an index here, so that no decision walks all pods.

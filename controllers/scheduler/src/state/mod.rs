@@ -1,4 +1,4 @@
-//! The scheduler's state: changes, time and the results of writes go in; writes come out.
+//! Turns changes, time and the results of writes into new writes.
 //!
 //! Invariant: an assumed pod is in the snapshot, is taken in the queue, and has a [`Stage`]. It leaves the last two when the
 //! watch shows it bound, and all three when it is deleted.

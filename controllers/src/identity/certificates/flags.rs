@@ -12,37 +12,37 @@ use super::{APISERVER_CLIENT, KUBELET_CLIENT, KUBELET_SERVING, LEGACY_UNKNOWN};
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct SigningFlags {
-    /// Longest lifetime of a signed certificate
+    /// Maximum lifetime of a certificate issued for a CertificateSigningRequest
     #[arg(long, default_value = "8760h", value_parser = period)]
     cluster_signing_duration: Duration,
-    /// Certificate of the authority of all four signers
+    /// CA certificate (PEM) for all four built-in signers; cannot be combined with the per-signer flags
     #[arg(long, default_value = "")]
     cluster_signing_cert_file: String,
-    /// Its key
+    /// Private key for --cluster-signing-cert-file
     #[arg(long, default_value = "")]
     cluster_signing_key_file: String,
-    /// Certificate of the authority of kubernetes.io/kubelet-serving
+    /// CA certificate (PEM) for the signer kubernetes.io/kubelet-serving
     #[arg(long, default_value = "")]
     cluster_signing_kubelet_serving_cert_file: String,
-    /// Its key
+    /// Private key for --cluster-signing-kubelet-serving-cert-file
     #[arg(long, default_value = "")]
     cluster_signing_kubelet_serving_key_file: String,
-    /// Certificate of the authority of kubernetes.io/kube-apiserver-client-kubelet
+    /// CA certificate (PEM) for the signer kubernetes.io/kube-apiserver-client-kubelet
     #[arg(long, default_value = "")]
     cluster_signing_kubelet_client_cert_file: String,
-    /// Its key
+    /// Private key for --cluster-signing-kubelet-client-cert-file
     #[arg(long, default_value = "")]
     cluster_signing_kubelet_client_key_file: String,
-    /// Certificate of the authority of kubernetes.io/kube-apiserver-client
+    /// CA certificate (PEM) for the signer kubernetes.io/kube-apiserver-client
     #[arg(long, default_value = "")]
     cluster_signing_kube_apiserver_client_cert_file: String,
-    /// Its key
+    /// Private key for --cluster-signing-kube-apiserver-client-cert-file
     #[arg(long, default_value = "")]
     cluster_signing_kube_apiserver_client_key_file: String,
-    /// Certificate of the authority of kubernetes.io/legacy-unknown
+    /// CA certificate (PEM) for the signer kubernetes.io/legacy-unknown
     #[arg(long, default_value = "")]
     cluster_signing_legacy_unknown_cert_file: String,
-    /// Its key
+    /// Private key for --cluster-signing-legacy-unknown-cert-file
     #[arg(long, default_value = "")]
     cluster_signing_legacy_unknown_key_file: String,
 }

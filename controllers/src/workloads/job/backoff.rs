@@ -8,8 +8,8 @@ use balsa_controller_runtime::pod::{condition, phase};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 
-use super::view::View;
 use super::TRACKING;
+use super::view::View;
 use crate::limits::{JOB_BACKOFF_FIRST, JOB_BACKOFF_MAX};
 
 /// The rest of the pause for the whole job. Only failures after the last success count.
