@@ -1,4 +1,4 @@
-//! A one-node cluster as a user meets it: time to Ready, memory, `kubectl apply` to Running.
+//! Measures a one-node cluster: time to Ready, memory, and `kubectl apply` to Running.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! One HTTP/1.1 connection of the load generator, written and read by hand.
+//! Sends the load generator's HTTP/1.1 requests with little overhead.
 //!
 //! The servers and the clients share the processors, so that what a client takes is missing where it is measured. This one writes a
 //! request as text and looks for the end of the answer. *Not* for anything but measuring.
@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use balsa_apiserver::pki::CertKey;
+use balsa_base::{server_cert, tls_client};
 use bytes::{Buf, BytesMut};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -27,19 +27,9 @@ pub struct Access {
 
 impl Access {
     pub fn new(port: u16, ca_pem: &str, client: &CertKey) -> Result<Self> {
-        let mut roots = rustls::RootCertStore::empty();
-        for ca in CertificateDer::pem_slice_iter(ca_pem.as_bytes()) {
-            roots.add(ca.context("read the CA")?).context("trust the CA")?;
-        }
-        let chain = CertificateDer::pem_slice_iter(client.cert_pem.as_bytes());
-        let chain = chain.collect::<Result<Vec<_>, _>>().context("read the certificate")?;
-        let key = PrivateKeyDer::from_pem_slice(client.key_pem.as_bytes()).context("read the key")?;
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let config = rustls::ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .context("choose versions of TLS")?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, key)
+        let roots = server_cert::roots(ca_pem.as_bytes()).context("read the CA")?;
+        let identity = (client.cert_pem.as_bytes(), client.key_pem.as_bytes());
+        let config = tls_client::config(server_cert::verifier(roots), Some(identity))
             .context("use the certificate")?;
         Ok(Self { port, tls: TlsConnector::from(Arc::new(config)) })
     }

@@ -1,4 +1,4 @@
-//! Measurements: each prints rows of a table, medians with their spread.
+//! Measures Balsa beside upstream's components, and prints medians with their spread.
 
 pub mod api;
 pub mod cluster;

@@ -1,4 +1,4 @@
-//! `./dev bench proxy`: a node agent and a stock kube-proxy take turns on one host with many Services.
+//! Compares the service proxy with kube-proxy on a host with many Services.
 //!
 //! A change counts from just before its request to the API server until a new connection arrives at a new endpoint.
 
@@ -34,19 +34,19 @@ const QUIET: Duration = Duration::from_millis(1200);
 
 #[derive(clap::Parser)]
 pub struct Options {
-    /// Each has five endpoints
+    /// Number of Services, each with five endpoints
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=50_000))]
     services: u32,
-    /// A kube-proxy; without it, Go builds one
+    /// The kube-proxy to compare with [default: built with Go]
     #[arg(long)]
     stock: Option<PathBuf>,
-    /// The modes of the node agent
+    /// Proxy modes of the node agent to measure
     #[arg(long, default_value = "nftables", value_delimiter = ',')]
     modes: Vec<String>,
-    /// The modes of kube-proxy; none if the flag has no value
+    /// Modes of kube-proxy to measure; give no value to skip kube-proxy
     #[arg(long, default_value = "nftables,iptables", value_delimiter = ',', num_args = 0..)]
     stock_modes: Vec<String>,
-    /// Seconds that a proxy gets for its first rules
+    /// Seconds to wait for a proxy to install its first rules
     #[arg(long, default_value_t = 70)]
     patience: u64,
 }

@@ -1,4 +1,4 @@
-//! The table, on the terminal while it grows and in a file once it is whole.
+//! Prints a table row by row, and saves it when it is complete.
 
 use std::fmt::Write as _;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What one round of one row came to.
+//! Holds the result of one round.
 
 use std::time::Duration;
 

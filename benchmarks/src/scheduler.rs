@@ -1,8 +1,8 @@
-//! `./dev bench scheduler`: decisions in a second on one thread, without a server.
+//! Measures scheduling decisions per second on one thread, without a server.
 
 use anyhow::{Context, Result};
-use balsa_controllers::scheduler::bench::{Load, decisions_per_second};
 use balsa_lab::usage;
+use balsa_scheduler::bench::{Load, decisions_per_second};
 
 use crate::spread::Spread;
 

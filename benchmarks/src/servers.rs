@@ -1,4 +1,4 @@
-//! An API server on a store of its own: ours, or the stock ones.
+//! Starts an API server and its store, either Balsa's or upstream's.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{Pki, PkiOptions};
-use balsa_lab::{Process, binary, eventually, usage};
-use balsa_suites::conformance::suite::Suite;
+use balsa_lab::{Process, binary, eventually, upstream, usage};
 use tokio::runtime::Runtime;
 
 use crate::connection::{Access, Connection};
@@ -167,9 +166,9 @@ pub fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Res
         return Ok(path.clone());
     }
     eprintln!("building {name} (some minutes the first time)");
-    let ours = binary("balsa")?.canonicalize().context("find the build folder")?;
+    let ours = std::env::current_exe().context("find the build folder")?;
     let builds = ours.ancestors().nth(2).context("find the build folder")?;
-    Suite::build_one(&builds.join("conformance"), package, name).with_context(|| {
+    upstream::build(&builds.join("conformance"), package, name).with_context(|| {
         format!("build {name}: install Go (go.dev/dl); `bench api` also takes programs by --stock and --etcd")
     })
 }

@@ -1,4 +1,4 @@
-//! Repeated figures of one kind.
+//! Summarizes repeated measurements as a median and a range.
 
 use std::fmt;
 

@@ -1,8 +1,7 @@
 //! `./dev chaos sim`: plays runs of the simulator, one seed after the other, and says in its exit code what came of it.
 //!
 //! 0: every property held in every run. 1: one was violated (with `--sabotage`, too: then this is what is wanted). 2: a
-//! run itself failed. An example and no binary, because only examples and tests are built with tokio's paused clock, which
-//! has no business in a program that serves.
+//! run itself failed.
 
 use std::io::{IsTerminal, Write};
 use std::path::PathBuf;
@@ -29,47 +28,50 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const SECONDS_PER_MINUTE: f64 = 60.0;
 
 #[derive(Parser, Clone)]
-#[command(name = "chaos sim", about = "Plays a cluster on a simulated clock, network and disk, from a seed")]
+#[command(
+    name = "chaos sim",
+    about = "Run the store on a simulated clock, network and disk, reproducibly from a seed"
+)]
 struct Arguments {
     #[command(subcommand)]
     mode: Option<Mode>,
-    /// Play this one; without --seeds and --minutes, only this one
+    /// The first seed; without --seeds or --minutes, run only this one [default: from the clock]
     #[arg(long, global = true)]
     seed: Option<u64>,
-    /// How many seeds, counted from --seed or from the clock
+    /// Number of consecutive seeds to run
     #[arg(long, global = true)]
     seeds: Option<u64>,
-    /// Go on for so long
+    /// Run seeds for this many minutes [default: 1, unless --seed or --seeds is given]
     #[arg(long, global = true, conflicts_with = "seeds")]
     minutes: Option<f64>,
-    /// 3 or 5; by turns if not given
+    /// Number of store members [default: depends on the seed]
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(["3", "5"]))]
     members: Option<String>,
-    /// Of the faults of the seed, only these: their numbers in its list, or none
+    /// Inject only these faults of the seed's schedule: comma-separated numbers, or `none`
     #[arg(long, global = true, requires = "seed")]
     faults: Option<String>,
-    /// Leave faults out of a failing run for as long as it still fails
+    /// Minimize a failing run by removing the faults that it does not need
     #[arg(long, global = true)]
     shrink: bool,
-    /// Put a bug into the surroundings that the properties must notice
+    /// Plant a bug to prove that the checks find it
     #[arg(long, value_enum)]
     sabotage: Option<Sabotage>,
     /// Print every event of the run
     #[arg(long, global = true, requires = "seed")]
     trace: bool,
-    /// Runs at a time
+    /// Number of parallel runs [default: the number of CPUs]
     #[arg(long, global = true)]
     jobs: Option<usize>,
-    /// Folder for the folder of this run
+    /// Directory in which the results get a subdirectory
     #[arg(long, global = true, default_value = "chaos-runs")]
     out: PathBuf,
 }
 
 #[derive(Subcommand, Clone, Copy)]
 enum Mode {
-    /// Play the controllers instead of the store's members: stale caches, two leaders, crashes, lost answers
+    /// Simulate the controllers instead of the store, with stale caches, two leaders, crashes and lost responses
     Controllers {
-        /// Plant a bug that the properties must notice
+        /// Plant a bug to prove that the checks find it
         #[arg(long, value_enum)]
         sabotage: Option<controllers::sabotage::Sabotage>,
     },
@@ -100,7 +102,9 @@ fn main() -> ExitCode {
 /// True if nothing was violated.
 fn play(arguments: &Arguments) -> Result<bool> {
     if arguments.mode.is_some() && (arguments.members.is_some() || arguments.sabotage.is_some()) {
-        bail!("--members and this --sabotage are for the store: leave them out, or leave out `controllers`");
+        bail!(
+            "--members, and --sabotage before the subcommand, apply only to the store: remove them, or remove `controllers`"
+        );
     }
     let first = match arguments.seed {
         Some(seed) => seed,

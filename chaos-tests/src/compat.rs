@@ -2,7 +2,6 @@
 
 pub use balsa_chaos_engine::{history, properties, report};
 pub use balsa_lab::{disk, faults, workloads};
-pub use balsa_suites::conformance;
 
 pub mod cluster {
     pub use balsa_lab::cluster::*;
@@ -11,6 +10,16 @@ pub mod cluster {
     pub mod init {
         pub use balsa_lab::cluster::init::*;
         pub use balsa_lab::process::say_ready;
+    }
+}
+
+pub mod conformance {
+    pub use balsa_suites::conformance::*;
+
+    pub mod suite {
+        pub use balsa_lab::process::{output, run};
+        pub use balsa_lab::upstream::module;
+        pub use balsa_suites::conformance::suite::*;
     }
 }
 

@@ -10,6 +10,10 @@ use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
 use balsa_chaos_tests::sim::sabotage::Sabotage;
 use balsa_chaos_tests::sim::schedule::{self, Closed, Fault, Target, Timed};
 use balsa_chaos_tests::sim::{report, sightings};
+
+// The lab does not link the store, so its copy of this limit is checked here.
+const _: () =
+    assert!(balsa_lab::workloads::watch::FAR_PAST == balsa_store::limits::HUB_HISTORY_REVISIONS as i64);
 use clap::ValueEnum;
 
 /// Seeds of every test run; `./dev chaos sim` goes on with others.

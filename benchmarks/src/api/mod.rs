@@ -1,4 +1,4 @@
-//! `./dev bench api`: our API server on our store beside a stock kube-apiserver on a stock etcd, row by row in turns.
+//! Compares the API server and store with kube-apiserver and etcd, in alternating rounds.
 //!
 //! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
 
@@ -17,17 +17,22 @@ use super::report::{Report, Row};
 use super::sample::Sample;
 use super::servers::{Program, Side, given_or_built};
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// Short rounds.
+    /// Run short rounds
+    #[arg(long)]
     pub quick: bool,
-    /// Only rows whose name holds this.
+    /// Run only the rows whose name contains this text
+    #[arg(long, value_name = "TEXT")]
     pub only: Option<String>,
-    /// The kube-apiserver to measure beside; unless it is given, it is built from the module of the conformance suite.
+    /// The kube-apiserver to compare with [default: built with Go]
+    #[arg(long, value_name = "PATH")]
     pub stock: Option<PathBuf>,
-    /// The etcd below it, likewise.
+    /// The etcd for that kube-apiserver [default: built with Go]
+    #[arg(long, value_name = "PATH")]
     pub etcd: Option<PathBuf>,
     /// Where the report goes; it is printed in any case.
+    #[arg(skip)]
     pub write_to: Option<PathBuf>,
 }
 

@@ -1,9 +1,9 @@
-//! `./dev bench`: what README and docs/benchmarks.md quote.
+//! `./dev bench`: what README and docs/reference/benchmarks.md quote.
 //!
 //! The store is measured beside a stock etcd in the same run, in turns, so that a machine whose speed drifts does not
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use balsa_benchmarks::{api, cluster, controllers, node, proxy, scheduler, store};
 use balsa_lab::usage;
 use clap::Parser;
@@ -12,93 +12,68 @@ use clap::Parser;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-const USAGE: &str = "\
-bench                              store --quick, then cluster
-bench store                        three members beside three of stock etcd; rewrites docs/benchmarks.md
-bench store [--quick] [--only PART] [--stock PATH] [--tls] [--profile]
-                                   the same, but short rounds and no large state (under three minutes), only the rows
-                                   whose name holds PART, beside another etcd than the one on the path, or with members
-                                   and clients that talk over TLS, which all write nothing; --profile adds where the members' time goes,
-                                   and needs perf
-bench layouts                      ways to read current values from RocksDB as they age, without a server
-bench node [--quick]               an idle node, the start of pods and 110 probes a second, with the runtime's share
-bench api [--stock PATH] [--etcd PATH] [--quick] [--only PART]
-                                   our API server and store beside a kube-apiserver and its etcd, which Go builds unless
-                                   they are named; rewrites docs/benchmarks-api.md unless it is quick or in part
-bench controllers [--quick] [--only decisions|binding|rest]
-                                   scheduler and controllers on thousands of hollow nodes, beside stock programs that Go
-                                   builds; rewrites docs/benchmarks-controllers.md unless it is quick (a tenth) or in part
-bench proxy [--services N] [--stock PATH]
-                                   one change among 10,000 Services, and memory, beside a kube-proxy; more in --help
-bench scheduler                    decisions per second at 5,000 nodes, without a server
-bench cluster                      a one-node cluster: time to Ready, memory, apply to Running";
+/// Benchmark Balsa. Without a subcommand, run `store --quick` and then `cluster`
+#[derive(Parser)]
+#[command(name = "bench", args_override_self = true)]
+struct Arguments {
+    #[command(subcommand)]
+    benchmark: Option<Benchmark>,
+}
+
+#[derive(clap::Subcommand)]
+enum Benchmark {
+    /// Compare a three-member store with etcd
+    ///
+    /// Rewrites docs/reference/benchmarks.md unless --quick, --only, --stock or --tls is given.
+    Store(store::Options),
+    /// Compare ways to read current values from an aging RocksDB, without a server
+    Layouts,
+    /// Measure an idle node, pod start-up and 110 probes a second, with the container runtime's share
+    Node(node::Options),
+    /// Compare the API server and store with kube-apiserver and etcd
+    ///
+    /// Rewrites docs/reference/benchmarks-api.md unless --quick or --only is given.
+    Api(api::Options),
+    /// Compare the scheduler and controllers with upstream's on thousands of simulated nodes (needs Go)
+    ///
+    /// Rewrites docs/reference/benchmarks-controllers.md unless --quick or --only is given.
+    Controllers(controllers::Options),
+    /// Compare the service proxy with kube-proxy: memory, and the time to apply one change among many Services
+    Proxy(proxy::Options),
+    /// Measure scheduling decisions per second at 5,000 nodes, without a server
+    Scheduler,
+    /// Measure a one-node cluster: time to Ready, memory, and time from `kubectl apply` to Running
+    Cluster,
+}
 
 fn main() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    match words.first().map(String::as_str) {
-        None => {
-            store::run(&store::Options { quick: true, ..store::Options::default() })?;
-            run_cluster()
+    let Some(benchmark) = Arguments::parse().benchmark else {
+        store::run(&store::Options { quick: true, ..store::Options::default() })?;
+        return run_cluster();
+    };
+    match benchmark {
+        Benchmark::Store(mut options) => {
+            if !options.quick && options.only.is_none() && options.stock.is_none() && !options.tls {
+                options.write_to = Some("docs/reference/benchmarks.md".into());
+            }
+            store::run(&options)
         }
-        Some("store") => store::run(&store_options(&words[1..])?),
-        Some("node") => node::run(&node::Options::parse_from(&words)),
-        Some("api") => api::run(&api_options(&words[1..])?),
-        Some("proxy") => proxy::run(&proxy::Options::parse_from(&words)),
-        Some("controllers") => controllers::run(&controllers::Options::parse_from(&words)),
-        Some("layouts") if words.len() == 1 => store::layouts::run(),
-        Some("scheduler") if words.len() == 1 => scheduler::run(),
-        Some("cluster") if words.len() == 1 => run_cluster(),
-        Some(_) => bail!("these arguments are not understood; the usage is\n{USAGE}"),
+        Benchmark::Api(mut options) => {
+            if !options.quick && options.only.is_none() {
+                options.write_to = Some("docs/reference/benchmarks-api.md".into());
+            }
+            api::run(&options)
+        }
+        Benchmark::Layouts => store::layouts::run(),
+        Benchmark::Node(options) => node::run(&options),
+        Benchmark::Controllers(options) => controllers::run(&options),
+        Benchmark::Proxy(options) => proxy::run(&options),
+        Benchmark::Scheduler => scheduler::run(),
+        Benchmark::Cluster => run_cluster(),
     }
 }
 
 fn run_cluster() -> Result<()> {
     println!("machine: {}", usage::describe());
     cluster::run()
-}
-
-fn api_options(words: &[String]) -> Result<api::Options> {
-    let mut options = api::Options::default();
-    let mut words = words.iter();
-    while let Some(word) = words.next() {
-        if word == "--quick" {
-            options.quick = true;
-            continue;
-        }
-        match (word.as_str(), words.next()) {
-            ("--stock", Some(path)) => options.stock = Some(path.into()),
-            ("--etcd", Some(path)) => options.etcd = Some(path.into()),
-            ("--only", Some(part)) => options.only = Some(part.clone()),
-            _ => bail!("{word} is not understood or lacks its value; the usage is\n{USAGE}"),
-        }
-    }
-    if !options.quick && options.only.is_none() {
-        options.write_to = Some("docs/benchmarks-api.md".into());
-    }
-    Ok(options)
-}
-
-fn store_options(words: &[String]) -> Result<store::Options> {
-    let mut options = store::Options::default();
-    let mut words = words.iter();
-    while let Some(word) = words.next() {
-        match (word.as_str(), words.clone().next()) {
-            ("--quick", _) => options.quick = true,
-            ("--profile", _) => options.profile = true,
-            ("--tls", _) => options.tls = true,
-            ("--only", Some(part)) => {
-                options.only = Some(part.clone());
-                words.next();
-            }
-            ("--stock", Some(path)) => {
-                options.stock = Some(path.into());
-                words.next();
-            }
-            _ => bail!("{word} is not understood or lacks its value; the usage is\n{USAGE}"),
-        }
-    }
-    if !options.quick && options.only.is_none() && options.stock.is_none() && !options.tls {
-        options.write_to = Some("docs/benchmarks.md".into());
-    }
-    Ok(options)
 }

@@ -1,4 +1,4 @@
-//! `./dev bench controllers`: the scheduler and the controllers on thousands of hollow nodes.
+//! Measures the scheduler and the controllers on thousands of hollow nodes.
 
 mod binding;
 mod hollow;
@@ -14,15 +14,15 @@ use tokio::runtime::Runtime;
 
 use super::scheduler;
 
-const PAGE: &str = "docs/benchmarks-controllers.md";
+const PAGE: &str = "docs/reference/benchmarks-controllers.md";
 
 #[derive(Debug, Parser)]
 #[command(bin_name = "bench controllers")]
 pub struct Options {
-    /// Use a tenth of the hollow nodes and their pods
+    /// Use a tenth of the simulated nodes and their pods
     #[arg(long)]
     quick: bool,
-    /// Make only this table
+    /// Measure only this table
     #[arg(long)]
     only: Option<Table>,
 }

@@ -1,4 +1,4 @@
-//! `./dev bench node`: what an idle node, the start of pods and probes cost, and the container runtime's share of it.
+//! Measures the cost of an idle node, of pod start-up and of probes.
 
 mod deployment;
 mod readings;

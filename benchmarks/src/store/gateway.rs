@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use balsa_base::http_client;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::Request;
 use http::header::HOST;
 use http_body_util::{BodyExt, Full};
-use hyper_util::rt::TokioIo;
 use serde_json::json;
 
 use super::ordinary;
@@ -26,9 +26,7 @@ pub async fn pages(endpoint: &str, limit: usize, round: Duration) -> Result<Samp
     let request = request.body(Full::new(Bytes::from(range.to_string())))?;
     let mut clients = Vec::new();
     for _ in 0..CLIENTS {
-        let socket = TokioIo::new(Socket::speaking(endpoint, b"http/1.1").await?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
-        tokio::spawn(connection);
+        let mut sender = http_client::handshake(Socket::speaking(endpoint, b"http/1.1").await?).await?;
         let request = request.clone();
         clients.push(async move {
             let (started, mut latencies) = (Instant::now(), Vec::new());

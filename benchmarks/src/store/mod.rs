@@ -1,4 +1,6 @@
-//! `./dev bench store`: three members of ours beside three of stock etcd, row by row in turns, with an ordinary client and with
+//! Compares a three-member store with etcd.
+//!
+//! Rounds alternate between the two, with an ordinary client and with
 //! a load generator of frames.
 //!
 //! All six members and the clients share this machine, fsync is on, and every request goes to the leader. A row is
@@ -38,19 +40,25 @@ use super::sample::Sample;
 const MEMBERS: usize = 3;
 
 /// What to measure, and for how long.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// Short rounds, and nothing that needs a large state: under three minutes.
+    /// Run short rounds and skip the rows that need a large database; takes under three minutes
+    #[arg(long)]
     pub quick: bool,
-    /// Only rows whose name holds this.
+    /// Run only the rows whose name contains this text
+    #[arg(long, value_name = "TEXT")]
     pub only: Option<String>,
     /// Where the report goes; it is printed in any case.
+    #[arg(skip)]
     pub write_to: Option<PathBuf>,
-    /// The etcd to measure beside; the one on the path unless it is given.
+    /// The etcd to compare with [default: the one on PATH]
+    #[arg(long, value_name = "PATH")]
     pub stock: Option<PathBuf>,
-    /// Members and clients talk over TLS, with certificates that the members make.
+    /// Use TLS for peers and clients, with self-signed certificates
+    #[arg(long)]
     pub tls: bool,
-    /// Each row of the small and the aged state gets one more round of ours under `perf`.
+    /// Profile Balsa in one extra round for each row on the small and the aged database (needs perf)
+    #[arg(long)]
     pub profile: bool,
 }
 

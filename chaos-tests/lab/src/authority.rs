@@ -1,16 +1,15 @@
-//! Certificates of a cluster that speaks TLS: one authority of its own, a pair for each member, one for clients.
+//! Issues TLS certificates for a store's members and clients.
 //!
 //! A member's certificate can be replaced while the member runs. Its key stays, so that the change is one rename and there
 //! is no moment at which key and certificate do not fit.
 
 use std::fs;
-use std::io::Write;
 use std::net::Ipv4Addr;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
+use balsa_base::atomic_file;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
@@ -94,16 +93,8 @@ pub(crate) fn validity(params: &mut CertificateParams, valid: Duration) {
     params.not_after = (now + valid).into();
 }
 
-/// Whoever reads the file sees the old text or the new one.
+/// Replaces a private file atomically.
 pub(crate) fn write(path: &Path, text: &str) -> Result<()> {
-    let fresh = path.with_extension("new");
-    let mut file = fs::File::options()
-        .create(true)
-        .write(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&fresh)
-        .with_context(|| format!("create {}", fresh.display()))?;
-    file.write_all(text.as_bytes()).with_context(|| format!("write {}", fresh.display()))?;
-    fs::rename(&fresh, path).with_context(|| format!("replace {}", path.display()))
+    atomic_file::write(path, text.as_bytes(), atomic_file::PRIVATE)
+        .with_context(|| format!("write {}", path.display()))
 }

@@ -1,4 +1,4 @@
-//! A process whose wall clock is not the machine's: what it reads as the time of day is some seconds off.
+//! Shifts the wall clock of a running process.
 //!
 //! Programs ask for the time in the vDSO, a page of code that the kernel maps into each process. Here the first bytes of
 //! its functions are replaced, in the private copy of one process, by a jump to code that makes the system call and adds

@@ -1,23 +1,12 @@
-//! Times in scenario files: `200ms`, `5s`, `2m`.
+//! Parses durations in scenario files, such as `200ms` or `5s`.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer};
 
 pub fn parse(text: &str) -> Result<Duration, String> {
-    let digits = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| refusal(text))?;
-    match unit {
-        "ms" => Ok(Duration::from_millis(number)),
-        "s" => Ok(Duration::from_secs(number)),
-        "m" => Ok(Duration::from_secs(60 * number)),
-        _ => Err(refusal(text)),
-    }
-}
-
-fn refusal(text: &str) -> String {
-    format!("{text:?} is no time: give a whole number and ms, s or m, such as 200ms")
+    balsa_base::flags::duration::parse(text)
+        .map_err(|_| format!("{text:?} is not a duration: give a number and a unit, such as 200ms"))
 }
 
 /// For `deserialize_with`.
@@ -39,7 +28,7 @@ mod tests {
         assert_eq!(parse("200ms"), Ok(Duration::from_millis(200)));
         assert_eq!(parse("5s"), Ok(Duration::from_secs(5)));
         assert_eq!(parse("2m"), Ok(Duration::from_secs(120)));
-        assert!(parse("5").unwrap_err().contains("is no time"));
+        assert!(parse("5").unwrap_err().contains("is not a duration"));
         assert!(parse("s").is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! The lab's own clients: a runtime whose threads stand on the clients' host.
+//! Runs the lab's clients on threads inside the clients' network namespace.
 //!
 //! A thread belongs to the network namespace of the thread that started it; so the runtime is made on the host, and its
 //! tasks are spawned, never polled by a thread from outside.

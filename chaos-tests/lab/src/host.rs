@@ -1,4 +1,4 @@
-//! A host: a network namespace with one address, one cable to the outside world.
+//! Creates a host: a network namespace with one address and one link.
 //!
 //! ```text
 //!  host namespace [10.213.0.2/24 eth0] ══ veth ══ [10.213.0.1/24] outside namespace

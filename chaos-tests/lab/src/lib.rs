@@ -23,6 +23,7 @@ pub mod single_node;
 pub mod store_cluster;
 pub mod sweep;
 pub mod topology;
+pub mod upstream;
 pub mod usage;
 pub mod wait;
 pub mod workloads;

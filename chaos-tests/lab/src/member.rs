@@ -1,4 +1,4 @@
-//! One member of a store: a host, a data folder, and the process that runs there or not.
+//! Runs one store member on a host of its own.
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Members are asked, removed and added, and leadership is handed on, by the store's own RPCs.
+//! Queries and changes a store's membership and leader through its API.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A network: one bridge in a namespace of its own, with hosts on it.
+//! Connects hosts with a bridge in a namespace of its own.
 //!
 //! ```text
 //!  m1 [10.214.0.1] ──┐

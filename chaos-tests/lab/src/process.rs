@@ -1,4 +1,4 @@
-//! A process of a test: logs into a file, is signalled by name of the fault, and dies with its owner.
+//! Runs child processes that log to a file and die with their owner.
 
 use std::fs::File;
 use std::io::Write;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 
@@ -128,4 +128,17 @@ pub fn say_ready() -> Result<()> {
     std::io::stdout().flush().context("say that all is ready")?;
     let nothing = File::options().write(true).open("/dev/null").context("open /dev/null")?;
     dup2_stdout(&nothing).and(dup2_stderr(&nothing)).context("let go of the terminal")
+}
+
+/// Runs a command that must succeed, on this terminal.
+pub fn run(command: &mut Command) -> Result<()> {
+    let status = command.status().with_context(|| format!("run {command:?}"))?;
+    ensure!(status.success(), "{command:?}: {status}");
+    Ok(())
+}
+
+/// What a command that must succeed prints.
+pub fn output(command: &mut Command) -> Result<String> {
+    let output = command.output().with_context(|| format!("run {command:?}"))?;
+    expect_success(&format!("{command:?}"), &output)
 }

@@ -1,7 +1,7 @@
-//! A one-node cluster: `balsa up` on a host of its own, with kubectl beside it.
+//! Runs `balsa up` and kubectl on one host.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};

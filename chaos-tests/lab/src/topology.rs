@@ -1,4 +1,4 @@
-//! Which machines a cluster has and what runs on each: data, from three numbers.
+//! Lists a cluster's machines and the components on each.
 //!
 //! ```text
 //!  stacked    m1 m2 m3 (store, apiserver, controllers, scheduler)             lb   w1 …
@@ -18,11 +18,11 @@ use crate::Network;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Three masters with a store member each, a balancer, workers
+    /// Control-plane nodes that each run a store member, a load balancer, and workers
     Stacked,
-    /// A store on hosts of its own, two apiservers behind a balancer, workers
+    /// Store members on their own machines, two API servers behind a load balancer, and workers
     External,
-    /// A store alone
+    /// Only the store
     Store,
 }
 

@@ -1,4 +1,4 @@
-//! What the figures were measured on, and what a process uses of it.
+//! Describes this machine, and reads the CPU and memory use of processes.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Waiting for a condition of the outside world, which cannot be subscribed to.
+//! Polls a condition until it holds or a timeout passes.
 
 use std::time::{Duration, Instant};
 

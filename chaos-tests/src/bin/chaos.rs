@@ -21,7 +21,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use serde::{Deserialize, Serialize};
 
 #[derive(Parser)]
-#[command(name = "chaos", about = "Breaks a store on purpose, with a verdict")]
+#[command(name = "chaos", about = "Inject faults into a store or a cluster, and check its guarantees")]
 struct Arguments {
     #[command(subcommand)]
     verb: Verb,
@@ -29,43 +29,44 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Run scenarios on hosts of network namespaces (needs root)
+    /// Run scenarios on real processes in network namespaces (needs root)
     Lab(Lab),
-    /// The scenarios of the library
+    /// List the built-in scenarios
     List,
-    /// Judge an old run of the lab or the simulator again, from its folder
+    /// Check the recorded history of an earlier lab or simulator run
     Check {
-        /// Folder of the run
+        /// Output directory of that run
         folder: PathBuf,
     },
 }
 
 #[derive(clap::Args)]
 struct Lab {
-    /// Files, or names from `chaos list`
+    /// Scenario files, or names from `chaos list`
     #[arg(required = true)]
     scenarios: Vec<String>,
+    /// The store to test
     #[arg(long, value_enum, default_value_t = Kind::Balsa)]
     target: Kind,
-    /// The stock etcd of --target etcd
+    /// The etcd binary for --target etcd
     #[arg(long, default_value = "etcd")]
     etcd_binary: PathBuf,
-    /// The program that members are upgraded from, for scenarios that do that
+    /// The older binary for scenarios that upgrade or downgrade members
     #[arg(long)]
     older_binary: Option<PathBuf>,
-    /// Of all random choices; taken from the clock if not given
+    /// Seed for all random choices [default: from the clock]
     #[arg(long)]
     seed: Option<u64>,
-    /// Length of a run instead of the scenario's own, such as 60s
+    /// Override the scenario's duration, such as 60s
     #[arg(long, value_parser = duration::parse)]
     time: Option<Duration>,
     /// Run each scenario this many times, with a new seed each time
     #[arg(long, default_value_t = 1)]
     runs: u64,
-    /// Make a bug on purpose around a cluster, to see it noticed; `chaos sim` has those around a store
+    /// Plant a bug in a Kubernetes scenario to prove that the checks find it; for the store, use `chaos sim --sabotage`
     #[arg(long, value_enum)]
     sabotage: Vec<Sabotage>,
-    /// Folder for the folders of runs
+    /// Directory in which each run gets a subdirectory
     #[arg(long, default_value = "chaos-runs")]
     out: PathBuf,
 }
@@ -128,7 +129,7 @@ impl Any {
         match self {
             Self::Store(scenario) => ensure!(
                 bugs.is_empty(),
-                "--sabotage: {} is for a store, whose bugs are made by ./dev chaos sim --sabotage",
+                "--sabotage: {} is a store scenario; plant bugs in the store with ./dev chaos sim --sabotage",
                 scenario.name
             ),
             Self::Cluster(scenario) => scenario.sabotage.extend(bugs),

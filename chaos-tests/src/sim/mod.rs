@@ -1,4 +1,6 @@
-//! The simulator: the store's own code, three or five members of it and their clients, in one process, on a simulated
+//! Simulates the store or the controllers deterministically.
+//!
+//! Three or five members and their clients run in one process, on a simulated
 //! clock, network and disk. One seed decides everything, and the same seed gives the same trace, byte for byte.
 //!
 //! Real is all that the store does: its services with what stands before them, consensus, the raft log's files, apply, the

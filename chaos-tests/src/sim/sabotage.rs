@@ -19,49 +19,49 @@ use super::grpc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Sabotage {
-    /// The disk says that it has synced, and has not
+    /// The disk acknowledges a sync without performing it
     AckBeforeFsync,
-    /// Linearizable reads are answered from what the member happens to have
+    /// Linearizable reads are served from the member's local state
     StaleRead,
-    /// The applied position reaches the disk in another batch than what was applied
+    /// The applied index and the applied changes reach the disk in separate batches
     SplitBatch,
-    /// Every member grants its vote to whoever asks
+    /// Every member votes for every candidate
     DoubleVote,
     /// A watch loses a response with events
     EventLost,
-    /// A watch is told something twice
+    /// A watch receives events twice
     EventTwice,
-    /// A watch is told in another order
+    /// A watch receives events out of order
     EventOrder,
-    /// A watch is told of keys that it did not ask for
+    /// A watch receives events for keys outside its range
     EventUnfiltered,
-    /// A watch is told one half of a transaction
+    /// A watch receives half of a transaction
     EventSplit,
-    /// A watch is told of progress before the events that it speaks of
+    /// A progress notification arrives before the events that it covers
     ProgressEarly,
-    /// A watch is told of less progress than its events have shown
+    /// A progress notification has a lower revision than events already delivered
     ProgressLate,
-    /// The previous value of an event is another one
+    /// An event has the wrong previous value
     PrevKvWrong,
-    /// A member's clock runs twice as fast, so that leases end early
+    /// A member's clock runs twice as fast, so leases expire early
     LeaseEarly,
-    /// A keep-alive is answered by one who does not lead, and the leader does not hear of it
+    /// A keep-alive is acknowledged but does not renew the lease
     LeaseForgotten,
-    /// A revision goes back
+    /// A revision decreases
     RevisionBack,
-    /// Two clients are given one lock
+    /// Two clients hold the same lock
     LockTwice,
-    /// What a lock guards is written without a look at the token
+    /// A write under a lock skips the check of the fencing token
     FenceOpen,
-    /// A transaction takes place although what it compares has changed
+    /// A transaction succeeds although its comparison no longer holds
     LostUpdate,
-    /// A watch that is resumed goes back in time
+    /// A resumed watch starts before the requested revision
     ResumedEarly,
-    /// A leader says that an entry follows another one than it does
+    /// A leader sends a log entry with the wrong predecessor
     EntryMisplaced,
     /// A write is acknowledged and goes to another key
     WriteLost,
-    /// A member tells another hash than that of what it holds
+    /// A member reports a hash that does not match its data
     HashWrong,
 }
 

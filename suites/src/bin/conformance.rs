@@ -16,19 +16,19 @@ use clap::Parser;
 #[derive(Parser)]
 #[command(name = "conformance", about = "Runs upstream's conformance suite against a cluster of two workers")]
 struct Arguments {
-    /// Only specs whose name matches, such as 'sig-(cli|auth)'
+    /// Run only the specs whose name matches, such as 'sig-(cli|auth)'
     #[arg(long, value_name = "REGEX")]
     focus: Option<String>,
-    /// Choose among upstream's specs with these labels, such as 'Feature:NetworkPolicy' or 'NodeConformance && !Slow'
+    /// Ginkgo label filter, such as 'Feature:NetworkPolicy' or 'NodeConformance && !Slow'
     #[arg(long, value_name = "FILTER", default_value = LABEL)]
     labels: String,
-    /// Only specs that did not pass when they last ran
+    /// Run only the specs that did not pass when they last ran
     #[arg(long)]
     open: bool,
-    /// In place of the suite, run workloads on each mix of stock parts and ours, or on the named ones
+    /// Instead of the suite, run workloads on clusters that mix upstream's components with Balsa's; without a value, on every mix
     #[arg(long, value_name = "MIX", num_args = 0.., value_delimiter = ',', value_parser = mixes::names(), conflicts_with_all = ["focus", "open", "labels"])]
     mixes: Option<Vec<String>>,
-    /// Folder for the suite, its images, logs and outcomes
+    /// Directory for the suite's binaries, images, logs and results
     #[arg(long, default_value = "target/conformance")]
     folder: PathBuf,
 }

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use balsa_nodeagent::runtime::archive::architecture;
+use balsa_lab::process::{output, run};
 use serde_json::{Value, json};
 
-use super::suite::{Suite, output, run};
+use super::suite::Suite;
 use super::{registry, root};
 
 /// An image by its name without registry and tag.
@@ -133,7 +133,7 @@ fn is_of(recipe: &Recipe, name: &str) -> bool {
 fn config(recipe: &Recipe, name: &str, layers: &[(String, Value)]) -> Value {
     let digests: Vec<_> = layers.iter().map(|(_, descriptor)| &descriptor["digest"]).collect();
     json!({
-        "architecture": architecture(),
+        "architecture": if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" },
         "os": "linux",
         "config": {
             "User": recipe.user,

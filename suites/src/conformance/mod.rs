@@ -1,4 +1,4 @@
-//! `./dev conformance`: upstream's own suite against a cluster of two workers on this machine.
+//! Runs upstream's conformance suite against a lab cluster with two workers.
 //!
 //! ```text
 //!  conformance/go.mod ──go build──► programs of the suite ──┐

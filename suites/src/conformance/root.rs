@@ -8,9 +8,10 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use balsa_nodeagent::runtime::carried;
+use balsa_lab::process::{output, run};
+use balsa_lab::upstream::module;
 
-use super::suite::{Suite, module, output, run};
+use super::suite::Suite;
 
 /// What specs run in containers beyond busybox, and files that they read.
 const PACKAGES: [&str; 12] = [
@@ -76,7 +77,7 @@ pub fn make(suite: &Suite, root: &Path, downloads: &Path) -> Result<()> {
         let content = std::fs::read(suite.program(program)).with_context(|| format!("read {program}"))?;
         write(&root.join(place), &content, mode)?;
     }
-    write(&root.join("pause"), carried::PAUSE_PROGRAM, 0o755)?;
+    compile_pause(&root.join("pause"))?;
     for (place, text) in FILES {
         write(&root.join(place), text.as_bytes(), 0o644)?;
     }
@@ -94,6 +95,15 @@ pub fn make(suite: &Suite, root: &Path, downloads: &Path) -> Result<()> {
         link(&root.join(place), target)?;
     }
     link_applets(root)
+}
+
+/// Compiles the node agent's `pause`, which needs no libc.
+fn compile_pause(place: &Path) -> Result<()> {
+    let mut rustc = Command::new("rustc");
+    rustc.args(["--edition=2024", "-Cpanic=abort", "-Copt-level=s", "-Crelocation-model=static"]);
+    rustc.args(["-Ctarget-feature=+crt-static", "-Clink-args=-nostartfiles -nostdlib -static"]);
+    run(rustc.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../nodeagent/pause/pause.rs")).arg("-o").arg(place))?;
+    set_mode(place, 0o755)
 }
 
 /// Downloads the packages with all that they depend on, as if nothing were installed.

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
+use balsa_lab::process::{output, run};
+use balsa_lab::upstream;
 
 use super::spec::{self, Spec};
 
@@ -29,39 +31,15 @@ pub struct Suite {
 impl Suite {
     /// Minutes the first time, seconds when nothing has changed.
     pub fn build(folder: &Path) -> Result<Self> {
-        let suite = Self::at(folder)?;
-        run(suite.compiler("build", "").args(PROGRAMS))?;
-        run(suite.compiler("test", "e2e.test").args(["-c", "-vet=off", SPECS]))?;
+        let suite = Self { folder: folder.to_owned(), version: upstream::kubernetes_version()? };
+        run(upstream::compiler("build", &suite.program(""))?.args(PROGRAMS))?;
+        run(upstream::compiler("test", &suite.program("e2e.test"))?.args(["-c", "-vet=off", SPECS]))?;
         Ok(suite)
     }
 
     /// Builds one program of the module under `name`, and returns its path.
     pub fn build_one(folder: &Path, package: &str, name: &str) -> Result<PathBuf> {
-        let suite = Self::at(folder)?;
-        run(suite.compiler("build", name).arg(package))?;
-        Ok(suite.program(name))
-    }
-
-    fn at(folder: &Path) -> Result<Self> {
-        let suite = Self { folder: folder.to_owned(), version: module("Version", "k8s.io/kubernetes")? };
-        let bin = suite.program("");
-        std::fs::create_dir_all(&bin).with_context(|| format!("create {}", bin.display()))?;
-        Ok(suite)
-    }
-
-    fn compiler(&self, verb: &str, output: &str) -> Command {
-        let mut command = go(verb);
-        command.args(["-trimpath", "-ldflags", &self.linker_flags(), "-o"]).arg(self.program(output));
-        command
-    }
-
-    /// kubectl and the specs compare their own version with the server's.
-    fn linker_flags(&self) -> String {
-        let mut numbers = self.version.trim_start_matches('v').split('.');
-        let (major, minor) = (numbers.next().unwrap_or_default(), numbers.next().unwrap_or_default());
-        let set = |name: &str, value: &str| format!(" -X k8s.io/component-base/version.{name}={value}");
-        ["-s -w", &set("gitVersion", &self.version), &set("gitMajor", major), &set("gitMinor", minor)]
-            .concat()
+        upstream::build(folder, package, name)
     }
 
     pub fn version(&self) -> &str {
@@ -98,35 +76,4 @@ impl Suite {
         output(&mut listing)?;
         spec::read(&report)
     }
-}
-
-/// A field of what `go list` knows of a module.
-pub fn module(field: &str, name: &str) -> Result<String> {
-    let format = format!("{{{{.{field}}}}}");
-    // Also fetches it, without which it has no folder.
-    run(go("mod").args(["download", name]))?;
-    Ok(output(go("list").args(["-m", "-f", &format, name]))?.trim().to_owned())
-}
-
-fn go(verb: &str) -> Command {
-    let mut command = Command::new("go");
-    // Programs without libraries run in any image.
-    command.arg(verb).env("CGO_ENABLED", "0");
-    command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("conformance"));
-    command
-}
-
-pub fn run(command: &mut Command) -> Result<()> {
-    let status = command.status().with_context(|| format!("run {command:?}"))?;
-    ensure!(status.success(), "{command:?}: {status}");
-    Ok(())
-}
-
-/// What a command that must succeed prints.
-pub fn output(command: &mut Command) -> Result<String> {
-    let output = command.output().with_context(|| format!("run {command:?}"))?;
-    let (said, complained) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    ensure!(output.status.success(), "{command:?}: {}\n{said}{complained}", output.status);
-    Ok(said.into_owned())
 }

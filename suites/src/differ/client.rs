@@ -4,11 +4,10 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use balsa_base::http_client::{self, SendRequest};
 use bytes::Bytes;
 use http::Method;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -125,8 +124,6 @@ impl Client {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let tls = tokio_rustls::TlsConnector::from(Arc::new(balsa_base::unverified::client_config(provider)));
         let stream = tls.connect("localhost".try_into()?, stream).await?;
-        let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(driver);
-        Ok(connection)
+        Ok(http_client::handshake(stream).await?)
     }
 }

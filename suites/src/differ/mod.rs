@@ -1,4 +1,6 @@
-//! Differential testing of the API server: the same requests go to Balsa and to kube-apiserver (`docs/differ.md`).
+//! Sends the same requests to Balsa and to kube-apiserver, and compares the responses.
+//!
+//! See `docs/how-to/differ.md`.
 //!
 //! `generate` makes a script from a seed, `session` plays it on each server, and `compare` names the cause of each
 //! difference between the answers. `shrink` cuts a script down to what one cause needs. With upstream's answers

@@ -18,13 +18,13 @@ pub struct Options {
     /// Generate only for resources that match, such as `^apps/v1/` or `/pods$`.
     #[arg(long, value_name = "REGEX")]
     pub(super) only: Option<Regex>,
-    /// Shrink the scripts of this many causes, the most frequent first.
+    /// Minimize the scripts of this many distinct differences, the most frequent first.
     #[arg(long, value_name = "CAUSES", default_value_t = 20)]
     pub(super) shrink: usize,
-    /// Play these scripts on both servers instead of generating any.
+    /// Replay these scripts on both servers instead of generating requests.
     #[arg(long, value_name = "SCRIPT", num_args = 1.., conflicts_with_all = ["seed", "requests", "only", "shrink"])]
     pub(super) replay: Vec<PathBuf>,
-    /// Write kube-apiserver's answers into the replayed scripts.
+    /// Write kube-apiserver's responses into the replayed scripts.
     #[arg(long, requires = "replay")]
     pub(super) record: bool,
     /// The balsa binary.
@@ -33,13 +33,13 @@ pub struct Options {
     /// The kube-apiserver binary. Without this flag, Go builds it from the module of the conformance suite.
     #[arg(long, value_name = "PATH")]
     pub(super) kube_apiserver: Option<PathBuf>,
-    /// Folder into which Go builds kube-apiserver.
+    /// Directory into which Go builds kube-apiserver.
     #[arg(long, value_name = "FOLDER", required_unless_present = "kube_apiserver")]
     pub(super) go_output: Option<PathBuf>,
-    /// Folder for results. Each seed gets a subfolder with one script for each cause.
+    /// Directory for results. Each seed gets a subdirectory with one script for each distinct difference.
     #[arg(long, value_name = "FOLDER")]
     pub(super) output: PathBuf,
-    /// Folder of the samples, the values and the accepted differences.
+    /// Directory of the sample objects, the field values and the accepted differences.
     #[arg(long, value_name = "FOLDER", default_value = super::data::FOLDER)]
     pub(super) data: PathBuf,
 }

@@ -1,4 +1,4 @@
-//! A sequence of requests about one object, and its text form (`docs/differ.md`).
+//! A sequence of requests about one object, and its text form (`docs/how-to/differ.md`).
 
 use std::fmt;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What clients and the lab saw: the only input of every property.
+//! Records the operations, watch events and faults of a run.
 //!
 //! A [`History`] holds operations with the times of their call and return, what watches delivered, and which faults
 //! were active when. It is written line by line while a run goes on ([`Recorder`]) and can be read again from its folder,

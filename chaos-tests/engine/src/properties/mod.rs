@@ -1,4 +1,4 @@
-//! What must hold of every history: one property per file, each with its source.
+//! Checks a history, with one file for each property.
 //!
 //! A property is a function from a [`History`] to a [`Check`]: no clock, no network, so that it can be tested with
 //! histories made by hand and run again on the folder of an old run.

@@ -1,4 +1,4 @@
-//! What a run leaves behind: a folder with the scenario, the history, the members' logs and a verdict.
+//! Writes the verdict and the HTML report of a run.
 //!
 //! ```text
 //!  chaos-runs/<scenario>-seed<seed>-<n>/

@@ -19,9 +19,9 @@ use rand::rngs::StdRng;
 const READY_WITHIN: Duration = Duration::from_secs(120);
 
 #[derive(Parser)]
-#[command(name = "lab", about = "A cluster of several machines on this one, to work on and to break by hand")]
+#[command(name = "lab", about = "Run a multi-node cluster on this machine, and inject faults by hand")]
 struct Arguments {
-    /// The folder of the cluster
+    /// Directory for the cluster's state and logs
     #[arg(long, global = true, default_value = "chaos-runs/lab")]
     folder: PathBuf,
     #[command(subcommand)]
@@ -32,34 +32,35 @@ struct Arguments {
 enum Verb {
     /// Start a cluster and leave it running (needs root)
     Up {
+        /// How the components are spread over machines
         #[arg(long, value_enum, default_value_t = Kind::Stacked)]
         topology: Kind,
-        /// Members of the store: 1, 3 or 5
+        /// Number of store members: 1, 3 or 5
         #[arg(long, default_value_t = 3)]
         members: u8,
-        /// Nodes that run pods [default: 1, or none with a store alone]
+        /// Number of worker nodes [default: 1, or 0 with --topology store]
         #[arg(long)]
         workers: Option<u8>,
-        /// What members of the store keep their data on
+        /// The kind of disk for the store's data
         #[arg(long, value_enum, default_value_t = Disk::Plain)]
         disk: Disk,
     },
-    /// What runs, and what is struck
+    /// Show the machines, their components and the active faults
     Status,
-    /// Do harm to a machine such as m1, to a part such as m1/store, to `leader`, `follower`, `worker`, `apiserver` or `all`
+    /// Inject a fault into machines or components
     #[command(subcommand)]
     Fault(Fault),
     /// Undo all faults
     Heal,
-    /// End everything and remove its files
+    /// Stop the cluster and remove its files
     Down,
-    /// Be the first process of a machine
+    /// Run as the init process of a machine
     #[command(hide = true)]
     Machine { data: PathBuf },
-    /// Mount a disk that forgets, and take orders for it
+    /// Mount a simulated disk and accept fault commands for it
     #[command(hide = true)]
     Disk { place: PathBuf, metadata: Metadata },
-    /// Pass connections on to apiservers
+    /// Forward TCP connections to the API servers that are ready
     #[command(hide = true)]
     Balancer(balancer::Args),
 }
@@ -145,8 +146,6 @@ fn status(cluster: &KubeCluster) {
 }
 
 fn balance(arguments: balancer::Args) -> Result<()> {
-    // The first choice stands, and it is this one.
-    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("start a runtime")?;
     runtime.block_on(balancer::run(arguments))

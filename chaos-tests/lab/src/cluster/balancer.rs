@@ -11,10 +11,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use balsa_base::{server_cert, tls_client};
 use rustls::client::Resumption;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -27,12 +26,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Address and port to listen on
     #[arg(long)]
     listen: SocketAddr,
-    /// An apiserver; give it once for each
+    /// Address and port of an API server; repeat for each
     #[arg(long, required = true)]
     server: Vec<SocketAddr>,
-    /// CA of the apiservers
+    /// CA bundle that verifies the API servers
     #[arg(long)]
     ca_file: PathBuf,
 }
@@ -112,13 +112,9 @@ async fn check(address: SocketAddr, tls: &TlsConnector) -> Result<()> {
 }
 
 fn connector(ca_file: &Path) -> Result<TlsConnector> {
-    let mut roots = RootCertStore::empty();
-    let certificates = CertificateDer::pem_file_iter(ca_file);
-    for certificate in certificates.with_context(|| format!("read {}", ca_file.display()))? {
-        let certificate = certificate.with_context(|| format!("read {}", ca_file.display()))?;
-        roots.add(certificate).context("take the CA")?;
-    }
-    let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let bundle = std::fs::read(ca_file).with_context(|| format!("read {}", ca_file.display()))?;
+    let roots = server_cert::roots(&bundle).with_context(|| format!("parse {}", ca_file.display()))?;
+    let mut config = tls_client::anonymous(server_cert::verifier(roots));
     // A resumed session shows no certificate, and so not that it has expired: a check is to see what a new client sees.
     config.resumption = Resumption::disabled();
     Ok(TlsConnector::from(Arc::new(config)))

@@ -1,10 +1,10 @@
 //! The ways into a cluster that are left in its folder: the administrator's kubeconfig, and variables for balsactl.
 
 use anyhow::{Context, Result};
-use balsa_apiserver::pki::write_private;
 
 use super::flags;
 use super::kube_cluster::Setup;
+use crate::authority;
 use crate::topology::Role;
 
 /// `kubeconfig`, and `balsactl.env` for a shell.
@@ -14,7 +14,7 @@ pub fn write(setup: &Setup) -> Result<()> {
         let text =
             std::fs::read_to_string(&founders).with_context(|| format!("read {}", founders.display()))?;
         let balanced = text.replace("https://127.0.0.1:6443", &setup.topology.api_url());
-        write_private(&setup.folder.join("kubeconfig"), &balanced)?;
+        authority::write(&setup.folder.join("kubeconfig"), &balanced)?;
     }
     let lines = balsactl_variables(setup).map(|(name, value)| format!("export {name}={value:?}\n"));
     let path = setup.folder.join("balsactl.env");

@@ -1,4 +1,4 @@
-//! A Kubernetes cluster of several machines, on one: real processes, each on a machine of namespaces.
+//! Runs a multi-node Kubernetes cluster on machines made of namespaces.
 //!
 //! | file | holds |
 //! |---|---|

@@ -1,12 +1,13 @@
 //! Uses the certificates that `balsa up` made: as the lab's credentials for the store, and to make them expire.
 
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use balsa_apiserver::pki::CertInfo;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair};
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
+use x509_parser::prelude::{GeneralName, parse_x509_pem};
 
 use super::kube_cluster::Setup;
 use crate::authority;
@@ -42,8 +43,8 @@ pub fn reissue(setup: &Setup, machine: &MachinePlan, role: Role, valid: Duration
         .with_context(|| format!("parse {ca}.crt"))?;
     for stem in stems {
         let file = format!("{stem}.crt");
-        let held = CertInfo::read(&read(&own, &file)?).with_context(|| format!("parse {file}"))?;
-        let mut params = CertificateParams::new(Vec::from_iter(held.sans)).context("name the machine")?;
+        let names = alternative_names(&read(&own, &file)?).with_context(|| format!("parse {file}"))?;
+        let mut params = CertificateParams::new(names).context("name the machine")?;
         params.distinguished_name.push(DnType::CommonName, machine.name.as_str());
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -53,6 +54,21 @@ pub fn reissue(setup: &Setup, machine: &MachinePlan, role: Role, valid: Duration
         authority::write(&own.join(file), &certificate.pem())?;
     }
     Ok(())
+}
+
+fn alternative_names(pem: &str) -> Result<Vec<String>> {
+    let (_, pem) = parse_x509_pem(pem.as_bytes())?;
+    let certificate = pem.parse_x509()?;
+    let text = |name: &GeneralName| match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            Some(v4.or(<[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()?.to_string())
+        }
+        _ => None,
+    };
+    let extension = certificate.subject_alternative_name()?;
+    Ok(extension.iter().flat_map(|names| &names.value.general_names).filter_map(text).collect())
 }
 
 fn key(folder: &Path, stem: &str) -> Result<KeyPair> {

@@ -29,23 +29,23 @@ use crate::workloads::{kubernetes, pods};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Sabotage {
-    /// A list is answered with what an earlier one was answered
+    /// A list request gets a stale response
     ListOld,
     /// A watch loses events
     EventLost,
-    /// A Service with the address and the node port of another is in the store
+    /// Two stored Services have the same cluster IP and node port
     AddressTwice,
-    /// A second process runs as a pod with a fixed name
+    /// Two processes run as the same named pod
     PodTwice,
-    /// A member of the store ends by itself
+    /// A store member exits unexpectedly
     PartEnds,
-    /// The store stands still for longer than writes may wait
+    /// The store stalls writes for longer than the scenario allows
     WritesHeld,
     /// An acknowledged object is gone from the store
     ObjectLost,
     /// The endpoints of a Service are gone, and the controllers do not notice
     EndpointsGone,
-    /// Somebody writes on when all others rest
+    /// A client keeps writing after the cluster should have settled
     Restless,
 }
 

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use balsa_base::atomic_file;
 use serde::{Deserialize, Serialize};
 
 use super::cgroups;
@@ -152,10 +153,8 @@ fn save(cluster: &KubeCluster) -> Result<()> {
     };
     let path = state_file(&cluster.setup().folder);
     let text = serde_json::to_string_pretty(&state).context("write down what runs")?;
-    // Renamed into place: a command that is stopped halfway must not lose what runs.
-    let partial = path.with_extension("partial");
-    std::fs::write(&partial, text).with_context(|| format!("write {}", partial.display()))?;
-    std::fs::rename(&partial, &path).with_context(|| format!("write {}", path.display()))
+    atomic_file::write(&path, text.as_bytes(), atomic_file::PUBLIC)
+        .with_context(|| format!("write {}", path.display()))
 }
 
 /// Lays a cable from this machine to the cluster's bridge. It goes away with the bridge's namespace.

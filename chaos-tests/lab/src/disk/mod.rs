@@ -1,4 +1,4 @@
-//! A disk that forgets: a file system in memory that knows what was synced, and loses the rest at a power cut.
+//! Mounts an in-memory file system that loses unsynced data in a power cut.
 //!
 //! ```text
 //!  member ── write, fsync ──► kernel ── /dev/fuse ──► session ──► state

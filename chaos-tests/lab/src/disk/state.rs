@@ -21,10 +21,10 @@ pub const ROOT: u64 = 1;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Metadata {
-    /// As ext4 and XFS: any fsync also makes all earlier changes of names durable, in their order.
+    /// Any fsync also makes all earlier directory changes durable, in order, as on ext4 and XFS.
     #[default]
     Journaled,
-    /// No more than POSIX says: a name is durable after an fsync of its directory.
+    /// A directory entry is durable only after an fsync of its directory, which is all that POSIX promises.
     Strict,
 }
 
@@ -32,9 +32,10 @@ pub enum Metadata {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Survivors {
+    /// All unsynced data is lost.
     #[default]
     Nothing,
-    /// Each unsynced page by the toss of a coin.
+    /// Each unsynced page survives with a probability of one half.
     Some,
 }
 

@@ -1,4 +1,4 @@
-//! Faults as verbs: one file each, with how it is done and how it is undone.
+//! Injects faults and undoes them, with one file for each kind.
 //!
 //! A [`Verb`] is what a scenario or a command line says; [`Verb::aim`] chooses its victims at the time of the fault and gives
 //! a [`Fault`], which is plain data. [`strike`] and [`undo`] do it to an [`Arena`]: a store alone or a whole cluster.

@@ -23,20 +23,20 @@ const TABLE: &str = "balsa_chaos";
 #[serde(rename_all = "snake_case")]
 #[value(rename_all = "snake_case")]
 pub enum Shape {
-    /// The target on one side, all others on the other
+    /// Drop packets in both directions between the target and the other machines
     #[default]
     Full,
-    /// The target is not heard by the others, but hears them
+    /// Drop packets from the target to the other machines
     OneWay,
-    /// The target hears nobody, but is heard
+    /// Drop packets from the other machines to the target
     Deaf,
-    /// Members hear only their two neighbours on a ring: of five, each sees a majority and no two the same one
+    /// Each member reaches only its two neighbours on a ring; with five members, each sees a different majority
     Ring,
-    /// Members in two halves that only the first of the target hears both of
+    /// Split the members into two halves; only the first target reaches both
     Bridge,
-    /// The target's peer port resets connections; those that the target opens work
+    /// Reset connections to the target's peer port; its outgoing connections still work
     PortRefused,
-    /// Packets to the target's peer port are dropped; connections that the target opens work
+    /// Drop packets to the target's peer port; its outgoing connections still work
     PortDropped,
 }
 

@@ -25,115 +25,122 @@ use crate::disk::{Survivors, Trouble};
 use crate::topology::Role;
 use crate::{Release, duration};
 
+const TARGET_HELP: &str = "Machines such as m1,w1; a component such as m1/store; or leader, follower, one (a random store member), \
+    minority, majority, worker, apiserver or all";
+
 /// The first line of each is its help on the command line.
 #[derive(Clone, Debug, Deserialize, Subcommand)]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Verb {
-    /// Cut machines off from the others; clients reach both
+    /// Partition the network between machines; clients still reach both sides
     Partition {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
+        /// Which traffic to block
         #[serde(default)]
         #[arg(long, value_enum, default_value_t = Shape::Full)]
         shape: Shape,
     },
-    /// SIGKILL; containers go on
+    /// Kill components with SIGKILL; containers keep running
     Kill {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// SIGSTOP
+    /// Freeze components with SIGSTOP
     Pause {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// SIGKILL to every part at once
+    /// Kill every component at once with SIGKILL; `heal` starts them again
     RestartAll {},
-    /// Everything on a machine ends, containers too; its data stays
+    /// Kill every process on a machine, including containers, and keep its data
     PowerOff {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// The same, and what members of the store had not synced is gone (needs a forgetful disk)
+    /// Power a machine off and discard the store's unsynced writes (needs --disk forgetful)
     PowerCut {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
-        /// What of the unsynced is there all the same
+        /// How much unsynced data survives
         #[serde(default)]
         #[arg(long, value_enum, default_value_t = Survivors::Nothing)]
         survivors: Survivors,
     },
-    /// Every sync and write of a member takes longer (needs a forgetful disk)
+    /// Delay a store member's syncs and writes (needs --disk forgetful)
     SlowDisk {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
+        /// Delay added to each sync
         #[serde(deserialize_with = "duration::deserialize")]
         #[arg(long, value_parser = duration::parse, default_value = "200ms")]
         sync_delay: Duration,
+        /// Delay added to each write
         #[serde(default, deserialize_with = "duration::deserialize")]
         #[arg(long, value_parser = duration::parse, default_value = "0ms")]
         write_delay: Duration,
     },
-    /// No space is left on a member's disk (needs a forgetful disk)
+    /// Make a store member's disk run out of space (needs --disk forgetful)
     FullDisk {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// A member's syncs fail with an I/O error (needs a forgetful disk)
+    /// Make a store member's syncs fail with an I/O error (needs --disk forgetful)
     FailingSync {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// A file of a member is damaged while it is stopped
+    /// Stop a store member and corrupt one of its files
     Corrupt {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// The wall clock of running parts jumps, back if the seconds are less than 0
+    /// Step the wall clock of running components
     ClockStep {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
+        /// Size of the step; a negative number sets the clock back
         #[arg(long, allow_hyphen_values = true, default_value_t = 3600)]
         seconds: i32,
     },
-    /// A member is removed and wiped; heal adds it as a new one
+    /// Remove a store member and wipe its data; `heal` adds it as a new member
     MemberReplace {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// Leadership of the store is handed to the target, or to its first if it is several
+    /// Transfer the store's leadership to the target, or to the first of several
     MoveLeader {
         #[serde(default = "follower")]
-        #[arg(value_parser = target, default_value = "follower")]
+        #[arg(value_parser = target, help = TARGET_HELP, default_value = "follower")]
         target: Target,
     },
-    /// Certificates of members and apiservers run out in two seconds; heal renews them without a restart
+    /// Make certificates of store members and API servers expire in two seconds; `heal` renews them without a restart
     CertificateExpiry {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// A member is stopped; heal starts it with the program under test (needs an older one to come from)
+    /// Stop a store member; healing starts it with the binary under test (needs `chaos lab --older-binary`)
     Upgrade {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
-    /// A member is stopped; heal starts it with the older program
+    /// Stop a store member; healing starts it with the older binary (needs `chaos lab --older-binary`)
     Downgrade {
         #[serde(default)]
-        #[arg(value_parser = target)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
 }

@@ -1,6 +1,6 @@
-//! A scenario: which cluster, what clients do, which faults strike when, what must hold.
+//! Reads and runs scenarios: a cluster, its workloads, its faults and the properties to check.
 //!
-//! Scenarios are YAML files that an engineer writes without Rust (`docs/chaos.md`); a library of them is in
+//! Scenarios are YAML files that an engineer writes without Rust (`docs/how-to/chaos.md`); a library of them is in
 //! `chaos-tests/scenarios/`. An unknown word in one is an error. [`schedule`] turns it into a list of times, [`strikes`]
 //! strikes at them, [`run`] does the whole.
 
@@ -60,12 +60,12 @@ pub struct Scenario {
 #[serde(rename_all = "snake_case")]
 #[value(rename_all = "snake_case")]
 pub enum Disk {
-    /// A folder of this machine
+    /// An ordinary directory
     #[default]
     Plain,
-    /// A disk of its own, in memory, that the power can be cut of; names are durable as on ext4
+    /// An in-memory disk that loses unsynced data in a power cut; any fsync makes directory entries durable, as on ext4
     Forgetful,
-    /// The same, where a name is durable only after an fsync of its folder
+    /// Like forgetful, but a directory entry is durable only after an fsync of its directory
     ForgetfulStrict,
 }
 

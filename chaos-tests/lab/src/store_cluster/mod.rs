@@ -1,4 +1,4 @@
-//! A store of real processes, one per host, and the lab's way to them.
+//! Runs a store of several members, one on each host.
 //!
 //! Everything that a fault changes belongs to it: rules live in its namespaces, pauses in its processes, disks in its
 //! mounts. So dropping it, also while a panic unwinds, undoes every fault.

@@ -1,4 +1,4 @@
-//! What clients do while faults run: one workload per file, each a set of clients bound to a member each.
+//! Generates client traffic during faults, and records it.
 //!
 //! A workload records all it asks and all it is told, and judges nothing: that is for `balsa_chaos_engine::properties`. Choices come
 //! from the seed; what interleaves with what does not, since real processes run.

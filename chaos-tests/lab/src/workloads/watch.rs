@@ -18,7 +18,7 @@ const PREFIX: &str = "watch/";
 /// A watch from the past starts up to this many revisions back.
 const PAST_MAX: i64 = 100;
 /// One in five starts this much further back, beyond the store's history in memory, so that it catches up from disk.
-const FAR_PAST: i64 = balsa_store::limits::HUB_HISTORY_REVISIONS as i64;
+pub const FAR_PAST: i64 = 1024;
 /// Keys are replaced by fresh ones after this time, so that the search for an order of operations stays quick.
 const RETIRE_US: u64 = 2_000_000;
 /// Shortest and longest life of one watch, in seconds.

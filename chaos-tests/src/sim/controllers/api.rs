@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use balsa_apiserver::error::{ApiError, FieldError, GroupKind, GroupResource};
-use balsa_apiserver::kinds::{self, Kind};
-use balsa_apiserver::pipeline::meta::{format_time, keep_system_fields};
-use balsa_apiserver::schema::{canonicalize, patch};
+use balsa_kinds::kinds::{self, Kind};
+use balsa_kinds::meta::{format_time, keep_system_fields};
 use balsa_machinery::json::{items, text};
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
+use balsa_schema::{canonicalize, patch};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, now};

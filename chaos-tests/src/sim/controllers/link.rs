@@ -1,10 +1,10 @@
 //! The way from one controller to the API: it delays and loses requests and answers.
 
 use async_trait::async_trait;
-use balsa_apiserver::error::ApiError;
-use balsa_apiserver::kinds;
 use balsa_client::Error;
 use balsa_client::transport::{Transport, WatchStream};
+use balsa_kinds::kinds;
+use balsa_schema::error::ApiError;
 use balsa_wire::resources::{
     CreateRequest, DeleteRequest, GetRequest, ListRequest, PatchRequest, ResourceType, Target, UpdateRequest,
     WatchRequest,

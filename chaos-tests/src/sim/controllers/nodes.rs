@@ -1,6 +1,6 @@
 //! A model of the scheduler and the kubelets. Pods are placed, started, finished and stopped at random moments.
 
-use balsa_apiserver::pipeline::meta::{format_time, is_deleting};
+use balsa_kinds::meta::{format_time, is_deleting};
 use balsa_machinery::json::text;
 use rand::RngExt;
 use rand::seq::IndexedRandom;

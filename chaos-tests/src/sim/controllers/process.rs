@@ -6,13 +6,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use balsa_client::Client;
-use balsa_controllers::act::Actor;
-use balsa_controllers::cloud::{Cloud, Local};
-use balsa_controllers::driver::Driver;
-use balsa_controllers::limits::CHANGES_QUEUED;
-use balsa_controllers::settings::Settings;
-use balsa_controllers::world::{Change, Source, World};
-use balsa_controllers::{Recorder, catalog, run};
+use balsa_controller_runtime::act::Actor;
+use balsa_controller_runtime::driver::Driver;
+use balsa_controller_runtime::limits::CHANGES_QUEUED;
+use balsa_controller_runtime::local_provider::Local;
+use balsa_controller_runtime::recorder::Recorder;
+use balsa_controller_runtime::world::provider::Cloud;
+use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::world::{Change, Source, World};
+use balsa_controllers::{catalog, run};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 

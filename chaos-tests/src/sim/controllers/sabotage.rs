@@ -4,16 +4,17 @@
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
-use balsa_controllers::action::{Action, Deletion};
-use balsa_controllers::driver::Controller;
-use balsa_controllers::world::World;
+use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::target::Deletion;
+use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::world::action::Action;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde_json::json;
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub enum Sabotage {
-    /// A node gets its network without a look at the other nodes
+    /// A node gets a pod CIDR without a check that it is free
     NetworkReused,
     /// A pod whose name is taken is created under another name
     PodRenamed,
@@ -21,13 +22,13 @@ pub enum Sabotage {
     JobRenamed,
     /// The status of a Job is acknowledged but not stored
     StatusLost,
-    /// A claim takes a volume without reserving it
+    /// A claim binds a volume without reserving it
     VolumeUnreserved,
-    /// An object is collected when one of its owners is gone
+    /// An object is garbage-collected as soon as one of its owners is gone
     OwnerOverlooked,
-    /// The Job controller does not hear of changes
+    /// The Job controller misses watch events
     ChangesLost,
-    /// A controller writes the time into its objects again and again
+    /// A controller keeps writing timestamps into its objects
     Restless,
 }
 

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use balsa_apiserver::pipeline::meta::is_deleting;
 use balsa_chaos_engine::properties::Check;
+use balsa_kinds::meta::is_deleting;
 use balsa_machinery::json::{items, text};
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! After the healing, every object gets what its spec asks for, and nothing is left over.
 
-use balsa_apiserver::pipeline::meta::is_deleting;
 use balsa_chaos_engine::properties::Check;
+use balsa_kinds::meta::is_deleting;
 use balsa_machinery::json::{int, items, text};
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use balsa_apiserver::pipeline::meta::is_deleting;
 use balsa_chaos_engine::properties::Check;
+use balsa_kinds::meta::is_deleting;
 
 use super::require;
 use crate::sim::controllers::history::{History, owners, uid};

@@ -1,7 +1,7 @@
 //! The garbage collector deletes no object that has a living owner.
 
-use balsa_apiserver::pipeline::meta::is_deleting;
 use balsa_chaos_engine::properties::Check;
+use balsa_kinds::meta::is_deleting;
 
 use super::require;
 use crate::sim::controllers::history::{History, owners};
