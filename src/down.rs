@@ -12,11 +12,11 @@ use balsa_nodeagent::remove_tree::remove_tree;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::layout::Layout;
+use crate::lock;
 use crate::machine::State;
+use crate::part::Part;
 use crate::presence::{exists, read_if_there};
-use crate::up::layout::Layout;
-use crate::up::lock;
-use crate::up::part::Part;
 
 /// A clean stop takes a few seconds; this is when to complain.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -105,7 +105,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.machine_file(),
         layout.report_file(),
         layout.joining_file(),
-        crate::restore::marker(layout),
+        crate::machine::restore_stage::marker(layout),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),
         layout.nodeagent_pid_file(),

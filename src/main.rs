@@ -2,20 +2,31 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod after_restore;
 mod backup;
+mod backup_schedule;
 mod certs;
+mod cluster_lock;
 mod down;
+mod duty;
 mod join;
+mod layout;
+mod lock;
 mod logging;
 mod machine;
 mod manual;
 mod monitoring;
 mod node;
+mod part;
 mod presence;
+mod process;
 mod restore;
 mod retry;
+mod service;
+mod settings;
 mod shutdown;
 mod status;
+mod sync;
 mod systemd;
 mod table;
 mod token;
@@ -30,7 +41,7 @@ use anyhow::Result;
 use balsa_base::flags::complaints;
 use balsa_base::flags::spelling::with_dashes;
 use balsa_nodeagent::image_archive::ImageArchiveArgs;
-use balsa_store::flags::{environment, spelling};
+use balsa_store::flags::environment;
 use clap::{CommandFactory, Parser, Subcommand};
 use tokio_util::sync::CancellationToken;
 
@@ -42,7 +53,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// A Kubernetes control plane and node agent, built on its own Raft-replicated etcd.
 #[derive(Parser)]
-#[command(name = "balsa", version, about, propagate_version = true)]
+#[command(name = "balsa", version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BALSA_BUILD"), ")"), about, propagate_version = true)]
 struct Cli {
     #[command(subcommand)]
     verb: Verb,
@@ -51,7 +62,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Verb {
     /// Start this machine: a new cluster the first time, later in the role that it has.
-    Up(Box<up::Args>),
+    Up(Box<settings::Args>),
     /// Add this machine to a cluster and start it, with the line that `balsa token create` prints.
     Join(Box<join::Args>),
     /// Show members, machines, certificates and backups, with each fault and its remedy. Exits with 1 on an error.
@@ -125,7 +136,7 @@ fn command() -> clap::Command {
 
 /// Exits with a message that has all that is wrong with the command line. An error is one of the configuration file.
 fn parse() -> Result<Cli> {
-    let words = spelling::with_two_dashes(std::env::args_os());
+    let words = balsa_store::args::with_two_dashes(std::env::args_os());
     let words = if takes_underscores(&words) { with_dashes(words.into_iter()) } else { words };
     let without_overruled = |store| environment::without_overruled(store, words.iter().cloned());
     let command = command().mut_subcommand("store", without_overruled);
@@ -196,7 +207,7 @@ async fn run(verb: Verb) -> Result<()> {
                     path = %path.display(),
                     "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided"
                 ),
-                None => environment::warn_about_unrecognized(),
+                None => balsa_store::args::warn_about_unrecognized(),
             }
             shutdown::on_signal(&shutdown)?;
             balsa_store::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)

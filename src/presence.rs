@@ -35,8 +35,8 @@ mod tests {
 
     use anyhow::Result;
 
+    use crate::layout::Layout;
     use crate::machine::{State, set_aside};
-    use crate::up::layout::Layout;
 
     type Case = (fn(&Layout) -> PathBuf, fn(&Layout) -> Result<()>);
 
@@ -47,7 +47,9 @@ mod tests {
             (Layout::store_dir, set_aside::store),
             (Layout::pki_dir, |layout| set_aside::all(layout).map(drop)),
             (Layout::node_name_file, |layout| State::find(layout).map(drop)),
-            (crate::restore::marker, |layout| crate::restore::check_may_start(layout, &State::first("m1"))),
+            (crate::machine::restore_stage::marker, |layout| {
+                crate::machine::restore_stage::check_may_start(layout, &State::first("m1"))
+            }),
         ];
         for (unreadable, decide) in cases {
             let folder = tempfile::tempdir().unwrap();

@@ -2,10 +2,6 @@
 
 use std::time::Duration;
 
-/// A shorter period would leave the store no time between two snapshots.
-pub const SHORTEST_PERIOD: Duration = Duration::from_secs(1);
-/// Ten years. The bound keeps the arithmetic on times from overflowing.
-pub const LONGEST_DURATION: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 /// The pause after a failed backup doubles from the first value to the second.
 pub const FIRST_RETRY: Duration = Duration::from_secs(4);
 pub const LAST_RETRY: Duration = Duration::from_secs(600);

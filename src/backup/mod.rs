@@ -8,36 +8,21 @@ pub mod archive;
 mod backup_test;
 mod destination;
 mod folder;
-mod limits;
-mod name;
+pub mod limits;
+pub mod name;
 mod policy;
 mod retention;
 mod s3;
 #[cfg(test)]
 mod s3_mock;
-pub mod schedule;
 mod spool;
-mod take;
+pub mod take;
 mod verbs;
 
-use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
-
 pub use destination::Destination;
-pub use policy::Policy;
 pub use take::read_keys;
 pub use verbs::{Args, run};
 
 /// The files of the data directory that a backup holds. The store's CA is not among them: a restore makes a new one.
 pub const KEY_FILES: [&str; 5] =
     ["pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key", "pki/sa.key"];
-
-/// The newest backup that a machine has read back.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LastBackup {
-    pub time: Timestamp,
-    /// The argument for `balsa restore`.
-    pub location: String,
-    pub revision: i64,
-    pub bytes: u64,
-}

@@ -1,50 +1,17 @@
-//! When and where a machine takes backups. The machine remembers each flag until it is given again.
+//! Checks the backup flags, and derives the period, retention and destination from them.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use serde::{Deserialize, Serialize};
+use anyhow::{Result, ensure};
 
 use super::destination::Destination;
-use super::limits::{LONGEST_DURATION, SHORTEST_PERIOD};
 use super::retention::Retention;
+use crate::layout::Layout;
 use crate::machine::State;
-use crate::up::layout::Layout;
+use crate::machine::backup_policy::{Location, Policy};
 
 const DEFAULT_COUNT: usize = 28;
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
-#[serde(default)]
-pub struct Policy {
-    /// Take a backup this often, such as 6h or 1d; 0 ends the schedule.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    backup_every: Option<Duration>,
-
-    /// How many backups the schedule keeps; 28 if not given.
-    #[arg(long, value_name = "COUNT")]
-    backup_keep: Option<NonZeroUsize>,
-
-    /// The schedule also deletes backups older than this, such as 30d; 0 sets no limit.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    backup_keep_for: Option<Duration>,
-
-    #[command(flatten)]
-    #[serde(flatten)]
-    pub location: Location,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
-#[serde(default)]
-pub struct Location {
-    /// A folder for backups, or s3://BUCKET/PREFIX with the AWS_* variables; at first backups/ in the data directory.
-    #[arg(long, global = true, value_name = "PLACE", value_parser = place)]
-    backup_dir: Option<String>,
-
-    /// URL of an S3-compatible server; AWS_ENDPOINT_URL or Amazon's if not given.
-    #[arg(long, global = true, value_name = "URL")]
-    pub backup_s3_endpoint: Option<String>,
-}
 
 impl Policy {
     /// Lays these flags over the ones that the machine remembers. Only new flags are checked, so that missing
@@ -75,7 +42,7 @@ impl Policy {
         self.backup_every.filter(|period| !period.is_zero())
     }
 
-    pub(super) fn retention(&self) -> Retention {
+    pub fn retention(&self) -> Retention {
         let count = self.backup_keep.map_or(DEFAULT_COUNT, NonZeroUsize::get);
         Retention { count, age: self.backup_keep_for.filter(|age| !age.is_zero()) }
     }
@@ -89,24 +56,12 @@ impl Location {
         }
     }
 
-    pub(super) fn destination(&self, layout: &Layout) -> Result<Destination> {
+    pub fn destination(&self, layout: &Layout) -> Result<Destination> {
         match &self.backup_dir {
             Some(place) => Destination::new(place, self.backup_s3_endpoint.as_deref()),
             None => Ok(Destination::Folder(layout.data_dir.join("backups"))),
         }
     }
-}
-
-/// A folder becomes absolute, because a later start may have another working directory.
-fn place(text: &str) -> Result<String> {
-    Ok(if text.contains("://") { text.to_owned() } else { std::path::absolute(text)?.display().to_string() })
-}
-
-fn duration(text: &str) -> Result<Duration> {
-    balsa_base::flags::duration::parse(text)
-        .ok()
-        .filter(|time| time.is_zero() || (SHORTEST_PERIOD..=LONGEST_DURATION).contains(time))
-        .context("give 0, or a time from 1s to 3650d, such as 30m, 6h or 7d")
 }
 
 #[cfg(test)]

@@ -9,17 +9,18 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
+use super::KEY_FILES;
 use super::archive::{self, Files, Manifest};
 use super::destination::Destination;
 use super::limits::SNAPSHOT_SILENCE;
 use super::name::Name;
 use super::spool::Spool;
-use super::{KEY_FILES, LastBackup};
+use crate::layout::Layout;
+use crate::lock::FilesLock;
 use crate::machine::State;
+use crate::machine::record::LastBackup;
 use crate::machine::store_client::plain;
 use crate::presence;
-use crate::up::layout::Layout;
-use crate::up::lock::FilesLock;
 
 pub async fn take(layout: &Layout, member: Channel, destination: &Destination) -> Result<(Name, LastBackup)> {
     let State { identity, cluster, .. } = State::load(layout)?;

@@ -10,11 +10,11 @@ use tonic::transport::Channel;
 
 use super::destination::Destination;
 use super::limits::STORE_STATUS;
-use super::policy::Location;
 use super::take::take;
+use crate::layout::Layout;
+use crate::machine::backup_policy::Location;
 use crate::machine::{Admin, State, StoreClient};
 use crate::presence;
-use crate::up::layout::Layout;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

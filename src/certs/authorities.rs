@@ -15,22 +15,18 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
-use balsa_apiserver::error::ApiError;
 use balsa_apiserver::pki::{Authority, CertInfo, CertKey, write_private, write_public};
-use balsa_apiserver::request::User;
 use balsa_base::blocking::in_place;
 use balsa_client::{Client, ClientConfig};
 use serde::{Deserialize, Serialize};
 
-use super::inventory;
-use crate::machine::Role;
+use crate::layout::Layout;
+use crate::lock::FilesLock;
 use crate::machine::certificates::read;
 use crate::machine::identity::random_word;
 use crate::machine::leaves::{APISERVER_NAME, Ca, MACHINE};
-use crate::machine::service::{self, Service, refused, unavailable};
+use crate::machine::{Role, inventory, protocol};
 use crate::presence::read_if_there;
-use crate::up::layout::Layout;
-use crate::up::lock::FilesLock;
 
 /// Certificates and key of each CA, by its stem.
 #[derive(Serialize, Deserialize)]
@@ -43,6 +39,15 @@ struct Pair {
 }
 
 impl Authorities {
+    /// Reads the CAs with their keys, for another control plane.
+    pub fn export(layout: &Layout) -> Result<Self> {
+        let _lock = FilesLock::acquire(layout)?;
+        let pair = |stem: &str| {
+            Ok(Pair { cert_pem: read(&layout.certificate(stem))?, key_pem: read(&layout.key(stem))? })
+        };
+        Self::collect(pair)
+    }
+
     /// The new CAs, if this machine leads a replacement.
     pub fn next(layout: &Layout) -> Result<Option<Self>> {
         let path = next_file(layout);
@@ -104,7 +109,7 @@ impl Authorities {
         let mut config = config.pinned_to(source);
         // An order can be edited, and must not make a worker's port the source of CAs.
         config.tls_server_name = Some(APISERVER_NAME.to_owned());
-        let theirs: Self = service::call(&Client::new(config)?, "authorities", &()).await?;
+        let theirs: Self = protocol::call(&Client::new(config)?, "authorities", &()).await?;
         Self::forget(layout)?;
         theirs.install(layout)
     }
@@ -125,19 +130,6 @@ impl Authorities {
             .map(|stem| Ok((stem, self.0.get(stem).with_context(|| format!("the CA {stem} is missing"))?)))
             .collect()
     }
-}
-
-/// The route `authorities` of the machine service.
-pub async fn answer(service: &Service, user: &User) -> Result<Authorities, ApiError> {
-    if !service.caller(user).await?.identity.role.is_control_plane() {
-        return Err(refused("only a control plane gets the keys of the CAs"));
-    }
-    let layout = &service.settings.layout;
-    let _lock = FilesLock::acquire(layout).map_err(unavailable)?;
-    let pair = |stem: &str| {
-        Ok(Pair { cert_pem: read(&layout.certificate(stem))?, key_pem: read(&layout.key(stem))? })
-    };
-    Authorities::collect(pair).map_err(unavailable)
 }
 
 /// The subject is unique, because some clients find an issuer by its name alone.

@@ -10,11 +10,12 @@ use balsa_apiserver::pki::{signing_request, write_public};
 use jiff::{SignedDuration, Timestamp};
 
 use super::authorities::Authorities;
-use super::inventory::{self, CaEntry, Inventory};
-use super::order::{Order, Task};
-use crate::machine::{DutyContext, Role, State, certificates};
-use crate::up::layout::Layout;
-use crate::up::lock::FilesLock;
+use crate::duty::DutyContext;
+use crate::layout::Layout;
+use crate::lock::FilesLock;
+use crate::machine::cert_order::{Order, Task};
+use crate::machine::inventory::{self, CaEntry, Inventory};
+use crate::machine::{Role, State, certificates};
 
 /// The key of this duty's failures in the report.
 pub const PROBLEM: &str = "certificates";

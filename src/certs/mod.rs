@@ -7,7 +7,6 @@
 
 pub mod authorities;
 pub mod duty;
-mod inventory;
 mod offline;
 mod order;
 mod renew;
@@ -20,10 +19,7 @@ use std::time::Duration;
 use anyhow::Result;
 use balsa_base::flags::duration;
 
-pub use inventory::Inventory;
-pub use order::Order;
-
-use crate::up::layout::Layout;
+use crate::layout::Layout;
 use order::Dispatcher;
 
 #[derive(clap::Args)]

@@ -11,10 +11,10 @@ use balsa_apiserver::pki::CertInfo;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::layout::Layout;
 use crate::machine::certificates::{self, Files};
 use crate::machine::leaves::{self, MACHINE};
 use crate::machine::{Admin, Identity, Place, Role, State};
-use crate::up::layout::Layout;
 
 /// Either message has a few KiB.
 const INPUT_BYTES: u64 = 1 << 20;

@@ -1,42 +1,21 @@
-//! An order to the certificate duty of a machine, and the administrator's wait for its end.
+//! Sends certificate orders to machines, and waits until they are carried out.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::duty::PROBLEM;
+use crate::layout::Layout;
+use crate::machine::cert_order::{Order, Task};
 use crate::machine::{Admin, Record};
-use crate::up::layout::Layout;
 
 /// Machines that get an order at the same time, unless it restarts them.
 pub const AT_ONCE: usize = 16;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// An order outlasts the wait for it by this much, because the clocks of two machines differ.
 const CLOCK_SKEW: Duration = Duration::from_secs(60);
-
-/// A machine carries its order out again after a restart, so every task is idempotent.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Order {
-    /// Identifies the order too. A machine that was off, or a restored record, must not act on an old one.
-    pub expires: Timestamp,
-    pub task: Task,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Task {
-    /// Shows that the machine is up and that its report is current.
-    Report,
-    Renew,
-    /// The machine takes the present CAs, reissues its leaves, and restarts if it has to trust other CAs than before.
-    /// A control plane copies them from the apiserver at `source`.
-    Adopt {
-        source: Option<String>,
-    },
-}
 
 pub struct Dispatcher {
     pub admin: Admin,

@@ -3,7 +3,8 @@
 use anyhow::{Result, ensure};
 use futures::StreamExt;
 
-use super::order::{AT_ONCE, Dispatcher, Task};
+use super::order::{AT_ONCE, Dispatcher};
+use crate::machine::cert_order::Task;
 
 /// A machine that is down does not keep the others from renewing.
 pub async fn run(dispatcher: &Dispatcher, names: &[String]) -> Result<()> {

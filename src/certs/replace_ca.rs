@@ -11,11 +11,11 @@ use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use serde_json::json;
 
 use super::authorities::Authorities;
-use super::inventory;
-use super::order::{AT_ONCE, Dispatcher, Task};
+use super::order::{AT_ONCE, Dispatcher};
+use crate::cluster_lock::ClusterLock;
+use crate::machine::cert_order::Task;
 use crate::machine::leaves::Ca;
-use crate::machine::{Admin, Record, Role, certificates};
-use crate::upgrade::cluster_lock::ClusterLock;
+use crate::machine::{Admin, Record, Role, certificates, inventory};
 
 pub async fn start(dispatcher: &Dispatcher) -> Result<()> {
     ClusterLock::hold(&dispatcher.admin.store, "balsa certs replace-ca start", async |lock| {

@@ -8,10 +8,10 @@ use anyhow::{Context, Result};
 use jiff::Timestamp;
 use serde_json::json;
 
-use super::Inventory;
+use crate::layout::Layout;
+use crate::machine::inventory::Inventory;
 use crate::machine::{Admin, State};
 use crate::table;
-use crate::up::layout::Layout;
 
 /// Long enough to pass over apiservers that are down.
 const API_TIMEOUT: Duration = Duration::from_secs(15);

@@ -23,7 +23,7 @@ use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::machine::leaves::APISERVER_NAME;
-use crate::machine::service::{CLUSTER_INFO, PUBLIC_NAMESPACE};
+use crate::machine::protocol::{CLUSTER_INFO, PUBLIC_NAMESPACE};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// A ConfigMap holds at most 1 MiB.

@@ -13,17 +13,18 @@ use jiff::Timestamp;
 
 use super::Args;
 use super::session::Session;
+use crate::layout::Layout;
+use crate::lock::{self, DataDirLock};
 use crate::machine::certificates::{self, Files};
 use crate::machine::identity::{random_word, uid_of};
-use crate::machine::service::join::{Applicant, ETCD_FILES, Invitation, Lineage, Request, Response};
+use crate::machine::protocol::{self, Lineage};
 use crate::machine::state::SECRET_LETTERS;
-use crate::machine::{Identity, Place, State, View, service, set_aside};
+use crate::machine::{Identity, Place, State, View, set_aside};
 use crate::presence::{exists, read_if_there};
+use crate::service::join::{Applicant, ETCD_FILES, Invitation, Request, Response};
+use crate::settings::{self, Settings, address};
 use crate::token::text::Token;
-use crate::up::layout::Layout;
-use crate::up::lock::{self, DataDirLock};
-use crate::up::settings::{self, Settings};
-use crate::up::{address, preflight};
+use crate::up::preflight;
 
 /// `former` is the state that the directory holds.
 pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<State>) -> Result<()> {
@@ -61,7 +62,7 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
         Ok(response) => finish(layout, settings.state, response),
         Err(error) => {
             // Another machine took the token or the name after the invitation.
-            if is_unused && error.reason() == service::REFUSED {
+            if is_unused && error.reason() == protocol::REFUSED {
                 undo(layout).context("remove the keys of the refused join")?;
             }
             Err(session.explain(&error))

@@ -7,11 +7,12 @@ mod session;
 use anyhow::{Result, ensure};
 use tokio_util::sync::CancellationToken;
 
+use crate::layout::Layout;
 use crate::machine::State;
 use crate::machine::cluster::parse_endpoint;
 use crate::machine::role::RoleFlags;
+use crate::settings;
 use crate::token::text::Token;
-use crate::up::layout::Layout;
 use crate::up::{self, preflight};
 
 #[derive(clap::Args)]
@@ -29,7 +30,7 @@ pub struct Args {
     role: RoleFlags,
 
     #[command(flatten)]
-    pub up: up::Args,
+    pub up: settings::Args,
 }
 
 pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::discovery::{Discovered, discover};
 use crate::machine::leaves::APISERVER_NAME;
-use crate::machine::service;
+use crate::machine::protocol;
 use crate::token::text::Token;
 
 /// Covers an election in the store.
@@ -40,7 +40,7 @@ impl Session {
     pub async fn call<T: DeserializeOwned>(&self, route: &str, request: &impl Serialize) -> Result<T, Error> {
         let began = Instant::now();
         loop {
-            match service::call(&self.client, route, request).await {
+            match protocol::call(&self.client, route, request).await {
                 Err(error) if began.elapsed() < self.patience_with(&error) => tokio::time::sleep(PAUSE).await,
                 outcome => return outcome,
             }
@@ -67,7 +67,7 @@ impl Session {
             Some(401) => {
                 anyhow!("the token was deleted or is mistyped: make a new one with balsa token create")
             }
-            _ if service::is_final(error) => anyhow!("{error}"),
+            _ if protocol::is_final(error) => anyhow!("{error}"),
             _ => anyhow!(
                 "{error}; check balsa status on a control plane and this machine's clock, and run the line again"
             ),

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use balsa_client::{Client, ClientConfig};
 
 use super::{Records, State, StoreClient};
-use crate::up::layout::Layout;
+use crate::layout::Layout;
 
 pub struct Admin {
     pub layout: Layout,

@@ -10,11 +10,10 @@ use balsa_apiserver::pki::{self, Authority, CertInfo, CertKey, Kubeconfig, Pki, 
 use balsa_client::Client;
 
 use super::leaves::{self, ADMIN, Ca, Leaf};
-use super::service::{self, renew};
-use super::{Role, State};
+use super::{Role, State, protocol};
+use crate::layout::Layout;
+use crate::lock::FilesLock;
 use crate::presence;
-use crate::up::layout::Layout;
-use crate::up::lock::FilesLock;
 
 /// PEM texts by their path below `pki/`.
 pub type Files = BTreeMap<String, String>;
@@ -25,8 +24,9 @@ pub async fn renew(layout: &Layout, service: &Client) -> Result<()> {
     if state.identity.role.is_control_plane() {
         sign_own(layout)?;
     } else {
-        let request = renew::Request { place: state.place.clone(), requests: requests(layout, &state)? };
-        let files: Files = service::call(service, "renew", &request).await?;
+        let request =
+            protocol::RenewRequest { place: state.place.clone(), requests: requests(layout, &state)? };
+        let files: Files = protocol::call(service, "renew", &request).await?;
         install(layout, &state, &files)?;
     }
     write_kubeconfigs(layout)

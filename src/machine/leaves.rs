@@ -4,7 +4,7 @@ use anyhow::Result;
 use balsa_apiserver::pki::{Authority, FRONT_PROXY_CLIENT, PkiOptions, Usage};
 
 use super::{ClusterSettings, Identity, Place, Role};
-use crate::up::layout::Layout;
+use crate::layout::Layout;
 
 /// Every apiserver has this name and no other machine gets it, so it proves an apiserver at any address.
 pub const APISERVER_NAME: &str = "kubernetes";

@@ -6,24 +6,27 @@
 //! ```
 
 pub mod admin;
+pub mod backup_policy;
+pub mod cert_order;
 pub mod certificates;
 pub mod cluster;
-pub mod duty;
+pub mod digest;
 pub(crate) mod folder_watch;
 pub mod identity;
-pub mod keeper;
+pub mod inventory;
 pub mod leaves;
+pub mod protocol;
 pub mod record;
 pub mod records;
+pub mod restore_stage;
 pub mod role;
-pub mod service;
 pub mod set_aside;
 pub mod state;
 pub mod store_client;
+pub mod upgrade_order;
 
 pub use admin::Admin;
 pub use cluster::ClusterSettings;
-pub use duty::DutyContext;
 pub use identity::{Identity, Place};
 pub use record::{Record, Report, View};
 pub use records::Records;

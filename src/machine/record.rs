@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -34,25 +35,35 @@ impl Record {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    pub upgrade: crate::upgrade::Progress,
+    pub upgrade: super::upgrade_order::Progress,
     /// Empty until the machine has started once.
     pub version: String,
-    pub last_backup: Option<crate::backup::LastBackup>,
+    pub last_backup: Option<LastBackup>,
     /// `None` on a machine without a backup schedule.
     pub backup_period_seconds: Option<u64>,
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
-    pub certificates: crate::certs::Inventory,
+    pub certificates: super::inventory::Inventory,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
+}
+
+/// The newest backup that a machine has read back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastBackup {
+    pub time: Timestamp,
+    /// The argument for `balsa restore`.
+    pub location: String,
+    pub revision: i64,
+    pub bytes: u64,
 }
 
 /// The administrator's requests to a machine.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Orders {
-    pub upgrade: Option<crate::upgrade::Order>,
-    pub certificates: Option<crate::certs::Order>,
+    pub upgrade: Option<super::upgrade_order::Order>,
+    pub certificates: Option<super::cert_order::Order>,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }

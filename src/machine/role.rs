@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::ClusterSettings;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
@@ -103,5 +105,41 @@ impl RoleFlags {
             (self.witness, Role::Witness),
         ];
         choices.into_iter().find_map(|(is_chosen, role)| is_chosen.then_some(role))
+    }
+}
+
+/// Returns the role that a token for `granted` gives to a machine that asks for `wanted`.
+pub fn choose_role(granted: Role, wanted: Option<Role>, cluster: &ClusterSettings) -> Result<Role, String> {
+    match wanted.unwrap_or(granted) {
+        role if !granted.covers(role) => Err(format!(
+            "the token is for the role {granted}, not {role}: make one with {}",
+            role.token_command()
+        )),
+        Role::ControlPlane if cluster.has_foreign_store() => Ok(Role::ExternalControlPlane),
+        Role::Store | Role::Witness if cluster.has_foreign_store() => {
+            Err("this cluster uses the store of --etcd-servers: add members with that store's own tools"
+                .to_owned())
+        }
+        role => Ok(role),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_never_gives_more_than_its_role() {
+        let roles = |granted, cluster: &ClusterSettings| {
+            let chosen = Role::ALL.map(|wanted| choose_role(granted, Some(wanted), cluster));
+            chosen.into_iter().flatten().collect::<Vec<_>>()
+        };
+        let mut cluster = ClusterSettings::default();
+        assert_eq!(roles(Role::Worker, &cluster), [Role::Worker]);
+        assert_eq!(roles(Role::Witness, &cluster), [Role::Witness]);
+        assert_eq!(roles(Role::Store, &cluster), [Role::Store, Role::Witness]);
+        assert_eq!(roles(Role::ControlPlane, &cluster), Role::ALL);
+        cluster.etcd_servers = vec!["https://etcd.example:2379".into()];
+        assert!(!roles(Role::ControlPlane, &cluster).into_iter().any(Role::has_member));
     }
 }

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
+use crate::layout::Layout;
 use crate::presence::exists;
-use crate::up::layout::Layout;
 
 /// Moves store, certificates and state, and leaves the node with its containers. Returns `None` if there are none.
 pub fn all(layout: &Layout) -> Result<Option<PathBuf>> {

@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use super::identity::{random_word, uid_of};
 use super::leaves::CLOUD_COMPONENT;
 use super::{ClusterSettings, Identity, Place, Role, View};
+use crate::layout::Layout;
+use crate::lock::FilesLock;
 use crate::presence::{exists, read_if_there};
-use crate::up::layout::Layout;
-use crate::up::lock::FilesLock;
 
 /// About 165 bits.
 pub const SECRET_LETTERS: usize = 32;
@@ -40,8 +40,8 @@ pub struct State {
     pub is_removed: bool,
     pub etcd_files: EtcdFiles,
     #[serde(default)]
-    pub backup: crate::backup::Policy,
-    pub restore: Option<crate::restore::Stage>,
+    pub backup: super::backup_policy::Policy,
+    pub restore: Option<super::restore_stage::Stage>,
 }
 
 /// The credentials for a foreign store.

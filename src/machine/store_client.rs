@@ -11,8 +11,8 @@ use tonic::transport::Channel;
 
 use super::State;
 use super::state::EtcdFiles;
+use crate::layout::Layout;
 use crate::presence;
-use crate::up::layout::Layout;
 
 /// A member that is silent for this long counts as down.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use serde_json::{Value, json};
 
 use crate::machine::{ClusterSettings, Record};
-use crate::up::settings::KUBELET_PORT;
+use crate::settings::KUBELET_PORT;
 
 /// kubeadm uses the same port.
 pub const STORE_METRICS_PORT: u16 = 2381;

@@ -15,13 +15,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use tokio::net::TcpStream;
 
 use super::{drain, removable};
+use crate::cluster_lock::ClusterLock;
 use crate::machine::store_client::plain;
 use crate::machine::{Admin, Role, StoreClient};
 use crate::retry::retry;
+use crate::settings::KUBELET_PORT;
 use crate::status::facts::{Facts, Health, Machine};
 use crate::status::survey::{self, PATIENCE, within};
-use crate::up::settings::KUBELET_PORT;
-use crate::upgrade::cluster_lock::ClusterLock;
 
 /// Each step outlasts an election and the move to another apiserver.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,7 +3,6 @@
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
 use std::fs::{self, File};
-use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use balsa_apiserver::pki::{write_private, write_public};
@@ -12,14 +11,10 @@ use balsa_store::snapshot_file::restore::{Options, restore_without};
 
 use super::plan::Plan;
 use crate::backup::KEY_FILES;
+use crate::layout::Layout;
+use crate::machine::restore_stage::marker;
 use crate::machine::set_aside;
-use crate::up::layout::Layout;
-use crate::up::settings::Settings;
-
-/// Exists while the directory is incomplete. Without it, `balsa up` could make an empty cluster and end all containers.
-pub fn marker(layout: &Layout) -> PathBuf {
-    layout.data_dir.join("restoring")
-}
+use crate::settings::Settings;
 
 /// Returns the revision of the new store.
 pub fn write(plan: &Plan) -> Result<i64> {

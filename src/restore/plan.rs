@@ -6,14 +6,13 @@ use balsa_wire::etcd::mvccpb::KeyValue;
 use jiff::Timestamp;
 use prost::Message;
 
-use super::Stage;
 use crate::backup::archive::{Checked, Files};
 use crate::backup::{self, Destination, KEY_FILES};
+use crate::layout::Layout;
 use crate::machine::leaves::Ca;
+use crate::machine::restore_stage::Stage;
 use crate::machine::{ClusterSettings, State};
-use crate::up::layout::Layout;
-use crate::up::settings::{self, Settings};
-use crate::up::{Args, address};
+use crate::settings::{self, Args, Settings, address};
 
 pub struct Plan {
     pub backup: Checked,

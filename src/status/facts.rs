@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::machine::Role;
-use crate::upgrade::Progress;
+use crate::machine::upgrade_order::Progress;
 
 /// A member under load trails by some dozens of entries. Beyond this many it counts as behind.
 const LAG_ENTRIES: u64 = 1000;

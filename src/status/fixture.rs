@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::facts::{Apiserver, Backup, Certificate, Facts, Health, Kind, Machine, Member, Node, Store};
 use crate::machine::Role;
-use crate::upgrade::Progress;
+use crate::machine::upgrade_order::Progress;
 
 pub fn check(script: &str, decide: impl Fn(&Facts, &str) -> String) {
     let path = format!("{}/{script}", env!("CARGO_MANIFEST_DIR"));

@@ -3,8 +3,9 @@
 use anyhow::Result;
 use balsa_apiserver::pki::write_private;
 
-use crate::machine::{DutyContext, Report};
-use crate::up::layout::Layout;
+use crate::duty::DutyContext;
+use crate::layout::Layout;
+use crate::machine::Report;
 
 /// Returns the last report. The process that wrote it may have ended.
 pub fn read(layout: &Layout) -> Report {

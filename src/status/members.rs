@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use balsa_store::membership::witness;
+use balsa_store::cluster::witness;
 use balsa_store::overview::{self, Overview};
 use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;

@@ -19,7 +19,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde::Serialize;
 
-use crate::up::layout::Layout;
+use crate::layout::Layout;
 use diagnosis::{Finding, Severity};
 
 #[derive(Debug, clap::Args)]

@@ -11,11 +11,11 @@ use k8s_openapi::api::core::v1 as core;
 
 use super::facts::{Apiserver, Backup, Certificate, Facts, Machine, Node, Store};
 use super::{local_report, members};
+use crate::layout::Layout;
 use crate::machine::leaves::{ADMIN, Ca, MACHINE};
 use crate::machine::{Record, Records, State, StoreClient, certificates};
 use crate::presence;
-use crate::up::layout::Layout;
-use crate::upgrade::process::Process;
+use crate::process::Process;
 
 /// The patience of verbs that act on the facts: they must not take a slow server for a dead one.
 pub const PATIENCE: Duration = Duration::from_secs(5);

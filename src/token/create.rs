@@ -12,12 +12,11 @@ use super::text::{ID_LETTERS, SECRET_LETTERS, Token};
 use crate::machine::certificates::read;
 use crate::machine::identity::random_word;
 use crate::machine::leaves::Ca;
-use crate::machine::service::join::choose_role;
-use crate::machine::service::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
+use crate::machine::protocol::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
+use crate::machine::role::choose_role;
 use crate::machine::{Admin, Role, State};
-use crate::presence;
 use crate::retry::until_done;
-use crate::up::lock;
+use crate::{lock, presence};
 
 /// kubeadm's default.
 const WORKER_TTL: Duration = Duration::from_hours(24);

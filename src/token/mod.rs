@@ -13,8 +13,8 @@ use jiff::Timestamp;
 
 pub use create::{Wish, create};
 
+use crate::machine::protocol::KUBELET_GROUP;
 use crate::machine::role::RoleFlags;
-use crate::machine::service::KUBELET_GROUP;
 use crate::machine::{Admin, Role};
 use stored::StoredToken;
 

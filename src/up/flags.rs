@@ -10,11 +10,11 @@ use balsa_controllers::run::LeaderElection;
 use balsa_controllers::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
 use clap::{Args, FromArgMatches};
 
-use super::part::Part;
-use super::settings::Settings;
 use crate::machine::leaves::{CLOUD_COMPONENT, INGRESS};
 use crate::machine::{Role, StoreClient};
 use crate::monitoring::STORE_METRICS_PORT;
+use crate::part::Part;
+use crate::settings::Settings;
 
 /// This many machines can join at once, and a join that was given up does not block the next.
 const MAX_LEARNERS: u8 = 8;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use balsa_apiserver::storage::{EtcdConfig, Store, StoreError};
 
-use super::settings::Settings;
 use crate::machine::{State, StoreClient};
+use crate::settings::Settings;
 
 /// Every apiserver writes the CA of its clients here.
 const CLIENT_CA: [&str; 3] = ["configmaps", "kube-system", "extension-apiserver-authentication"];

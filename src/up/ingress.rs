@@ -8,7 +8,7 @@ use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBind
 use serde_json::{Value, json};
 
 use crate::machine::leaves::INGRESS_IDENTITY;
-use crate::machine::service::discovery::{apply, binding};
+use crate::service::discovery::{apply, binding};
 
 const CLASS: &str = "balsa";
 const GATEWAY: &str = "gateway.networking.k8s.io";

@@ -16,14 +16,14 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::flags;
-use super::layout::Layout;
-use super::part::Part;
-use super::settings::Settings;
-use crate::machine::service::{self, sync};
+use crate::layout::Layout;
 use crate::machine::store_client::{plain, serving_urls};
-use crate::machine::{Role, State, StoreClient, keeper, set_aside};
+use crate::machine::{Role, State, StoreClient, protocol, set_aside};
+use crate::part::Part;
 use crate::presence::exists;
 use crate::retry::until_done;
+use crate::settings::Settings;
+use crate::sync;
 
 /// The store can grow without the API, so a silent API only delays it by this much.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(5);
@@ -133,12 +133,16 @@ async fn enter(settings: &Settings) -> Result<()> {
 
 /// The machine may have been removed between its join and its first start.
 async fn refresh_view(Settings { layout, state, .. }: &Settings) -> Result<()> {
-    let client = service::client(layout)?;
-    let request = sync::Request { epoch: state.cluster.epoch, report: None, known: None };
-    match tokio::time::timeout(VIEW_TIMEOUT, service::call::<sync::Response>(&client, "sync", &request)).await
+    let client = protocol::client(layout)?;
+    let request = protocol::SyncRequest { epoch: state.cluster.epoch, report: None, known: None };
+    match tokio::time::timeout(
+        VIEW_TIMEOUT,
+        protocol::call::<protocol::SyncResponse>(&client, "sync", &request),
+    )
+    .await
     {
-        Ok(Ok(response)) => keeper::adopt(layout, &response.view),
-        Ok(Err(error)) if error.reason() == service::REMOVED => Err(state.removal()),
+        Ok(Ok(response)) => sync::adopt(layout, &response.view),
+        Ok(Err(error)) if error.reason() == protocol::REMOVED => Err(state.removal()),
         Ok(Err(_)) | Err(_) => Ok(()),
     }
 }

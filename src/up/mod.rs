@@ -8,23 +8,17 @@
     reason = "runs before the components start, or after they have stopped"
 )]
 
-pub mod address;
-mod args;
 mod cluster_dns;
-mod cluster_flags;
 pub mod config;
 pub mod flags;
 mod foreign_store;
 mod ingress;
-pub mod layout;
+mod keeper;
 mod local_storage;
-pub mod lock;
 mod member;
 pub mod node_process;
-pub mod part;
+mod parts;
 pub mod preflight;
-mod ranges;
-pub mod settings;
 #[cfg(test)]
 mod settings_test;
 mod start;
@@ -37,13 +31,11 @@ use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::write_public;
 use tokio_util::sync::CancellationToken;
 
-pub use args::Args;
-
-use crate::machine::{certificates, service};
+use crate::lock::{DataDirLock, FilesLock};
+use crate::machine::{certificates, protocol};
+use crate::part::Part;
 use crate::presence;
-use lock::{DataDirLock, FilesLock};
-use part::Part;
-use settings::Settings;
+use crate::settings::{Args, Settings};
 
 /// Runs until shutdown, or until a part fails.
 pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
@@ -134,10 +126,10 @@ async fn ensure_certificates(Settings { layout, state, .. }: &Settings) -> Resul
         "the address of this machine is now {}: asking the cluster for certificates",
         state.place.address
     );
-    let client = service::client(layout)?;
+    let client = protocol::client(layout)?;
     let renew = || async {
         match certificates::renew(layout, &client).await {
-            Err(error) if !error.downcast_ref().is_some_and(service::is_final) => Err(error),
+            Err(error) if !error.downcast_ref().is_some_and(protocol::is_final) => Err(error),
             outcome => Ok(outcome),
         }
     };

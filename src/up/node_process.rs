@@ -21,11 +21,12 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 pub use self::child::Supervision;
-use super::layout::Layout;
-use super::part::Part;
-use super::settings::Settings;
-use super::{flags, lock};
+use super::flags;
+use crate::layout::Layout;
+use crate::lock;
+use crate::part::Part;
 use crate::retry::retry;
+use crate::settings::Settings;
 
 /// The child's reports. Any other is the error with which it ends.
 const STARTED: &str = "started";

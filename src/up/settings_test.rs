@@ -5,10 +5,10 @@ use std::path::Path;
 use anyhow::Result;
 use clap::{Args as _, FromArgMatches};
 
-use super::lock::DataDirLock;
-use super::part::Part;
-use super::settings::Settings;
-use super::{Args, flags};
+use super::flags;
+use crate::lock::DataDirLock;
+use crate::part::Part;
+use crate::settings::{Args, Settings};
 
 fn resolve(folder: &Path, line: &str) -> Result<Settings> {
     let line = format!("up --node-ip 10.0.0.1 --data-dir {} {line}", folder.display());

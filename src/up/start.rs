@@ -8,13 +8,14 @@ use balsa_controllers::{run_controllers, run_scheduler};
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::part::{Part, Parts};
-use super::settings::{KUBELET_PORT, Settings};
+use super::keeper::Keeper;
+use super::parts::Parts;
 use super::{cluster_dns, flags, ingress, local_storage, member, node_process};
 use crate::machine::State;
-use crate::machine::keeper::Keeper;
-use crate::machine::service::Service;
+use crate::part::Part;
 use crate::retry::until_done;
+use crate::service::Service;
+use crate::settings::{KUBELET_PORT, Settings};
 
 /// Returns when all parts have stopped, and says whether a duty wants a restart.
 pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: CancellationToken) -> Result<bool> {

@@ -4,11 +4,11 @@
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use super::cluster_lock::ClusterLock;
-use super::order::{self, Action, Offer, Order, Progress, Terms};
 use super::plan::{self, Goal};
 use super::{GRACE, OWN_PROGRAM, Upgrade, VERSION};
+use crate::cluster_lock::ClusterLock;
 use crate::machine::leaves::Ca;
+use crate::machine::upgrade_order::{self, Action, Offer, Order, Progress, Terms};
 use crate::machine::{Admin, certificates};
 use crate::retry::retry;
 use crate::status::facts::Facts;
@@ -115,8 +115,12 @@ impl Rollout<'_> {
             .clone()
             .with_context(|| format!("{name} takes no orders"))?;
         self.lock.confirm().await?;
-        let terms =
-            Terms { machine: name.to_owned(), run, not_after: jiff::Timestamp::now() + order::LIFE, action };
+        let terms = Terms {
+            machine: name.to_owned(),
+            run,
+            not_after: jiff::Timestamp::now() + upgrade_order::LIFE,
+            action,
+        };
         let order = Order::sign(&terms, &certificates::read(&self.admin.layout.key(Ca::Cluster.stem()))?)?;
         self.post(name, Some(&order)).await?;
         let outcome = retry(self.upgrade.timeout, async || self.outcome(&terms, &order).await).await;

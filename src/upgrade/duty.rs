@@ -3,16 +3,17 @@
 use anyhow::{Context, Result, ensure};
 use balsa_store::membership::level_hold;
 
-use super::digest::Digest;
-use super::order::{Action, Answer, Order, Progress};
-use super::process::Process;
 use super::programs::{Programs, Selection};
 use super::steps::{self, Switch};
 use super::{OWN_PROGRAM, transfer};
+use crate::duty::DutyContext;
+use crate::machine::certificates;
+use crate::machine::digest::Digest;
 use crate::machine::folder_watch::FolderWatch;
 use crate::machine::identity::random_word;
 use crate::machine::leaves::Ca;
-use crate::machine::{DutyContext, certificates};
+use crate::machine::upgrade_order::{Action, Answer, Order, Progress};
+use crate::process::Process;
 
 struct Duty {
     context: DutyContext,

@@ -14,16 +14,16 @@ use balsa_client::{Client, ClientConfig};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::digest::Digest;
 use super::plan::{self, Goal};
-use super::process::Process;
 use super::programs::{self, Earlier, Selection};
 use super::steps::{self, Switch};
 use super::{GRACE, OWN_PROGRAM, Upgrade};
+use crate::lock;
+use crate::machine::digest::Digest;
+use crate::process::Process;
 use crate::retry::retry;
 use crate::status::local_report;
 use crate::status::survey::{self, PATIENCE, within};
-use crate::up::lock;
 
 pub async fn is_run_by(process: &Process) -> Result<bool> {
     // The status of a usage error.
@@ -40,7 +40,7 @@ pub async fn leave(upgrade: &Upgrade, process: &Process) -> Result<()> {
     let _files = programs.lock()?;
     let version =
         String::from_utf8(steps::output(&process.file("exe"), &["--version"], process).await?.stdout)?;
-    plan::THIS.check_follows(version.trim().trim_start_matches("balsa "))?;
+    plan::THIS.check_follows(version.split_whitespace().nth(1).unwrap_or_default())?;
     retry(GRACE.min(upgrade.timeout), async || check_node(upgrade).await)
         .await
         .context("nothing was changed")?;

@@ -5,14 +5,14 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::process::Process;
 use super::programs::{Programs, Selection};
 use super::steps;
+use crate::layout::Layout;
 use crate::presence::exists;
-use crate::up::layout::Layout;
+use crate::process::Process;
 
 /// Returns only if this program is the right one.
-pub fn selected_program(args: &crate::up::Args) -> Result<()> {
+pub fn selected_program(args: &crate::settings::Args) -> Result<()> {
     // The preflight refuses other users with a better sentence.
     if !nix::unistd::geteuid().is_root() {
         return Ok(());
@@ -33,7 +33,7 @@ pub fn selected_program(args: &crate::up::Args) -> Result<()> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "runs before the components start")]
-fn execute(programs: &Programs, args: &crate::up::Args) -> Result<()> {
+fn execute(programs: &Programs, args: &crate::settings::Args) -> Result<()> {
     let Selection { current: Some(current), earlier, .. } = programs.selection()? else { return Ok(()) };
     let path = programs.path(&current);
     if Process::own().runs(&path) {

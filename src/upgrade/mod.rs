@@ -7,15 +7,11 @@
 //! [`plan`] decides which machine may restart, and [`cluster_lock`] keeps two commands apart.
 
 mod all;
-pub mod cluster_lock;
-mod digest;
 pub mod duty;
 mod earlier;
 pub mod launch;
 mod one;
-mod order;
 mod plan;
-pub mod process;
 mod programs;
 mod steps;
 pub mod transfer;
@@ -25,13 +21,15 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-pub use order::{Order, Progress};
 pub use programs::Programs;
 
+use crate::layout::Layout;
+use crate::machine::digest::Digest;
+use crate::machine::upgrade_order::Progress;
 use crate::machine::{Admin, State};
+use crate::process::Process;
 use crate::status::facts::Facts;
 use crate::status::{parse_timeout, survey};
-use crate::up::layout::Layout;
 use plan::Goal;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -86,7 +84,7 @@ pub async fn run(args: Args) -> Result<()> {
         goal,
         timeout: args.timeout,
     };
-    let process = process::Process::find(&upgrade.layout)?;
+    let process = Process::find(&upgrade.layout)?;
     match process {
         Some(process) if earlier::is_run_by(&process).await? => earlier::leave(upgrade, &process).await?,
         _ if goal == Goal::Back && upgrade.programs.selection()?.has_earlier_previous() => {
@@ -111,7 +109,7 @@ impl Upgrade {
     }
 
     /// Waits until a machine that was in the state `before` runs `program`, serves, and has caught up.
-    async fn await_restart(&self, name: &str, before: &Progress, program: &digest::Digest) -> Result<()> {
+    async fn await_restart(&self, name: &str, before: &Progress, program: &Digest) -> Result<()> {
         let is_back = |facts: &Facts| plan::check_restarted(facts, name, before, program);
         self.survey_until(self.timeout, is_back).await.with_context(|| {
             format!("the upgrade stops at {name} (read its log; balsa upgrade --back works there even if balsa does not run)")

@@ -2,12 +2,12 @@
 
 use anyhow::{Context, Result, ensure};
 
-use super::cluster_lock::ClusterLock;
 use super::plan::{self, Goal};
-use super::process::Process;
 use super::steps::{self, Switch};
 use super::{OWN_PROGRAM, Upgrade};
+use crate::cluster_lock::ClusterLock;
 use crate::machine::StoreClient;
+use crate::process::Process;
 use crate::status::survey;
 
 pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {

@@ -3,9 +3,9 @@
 use anyhow::{Context, Result, bail, ensure};
 use semver::Version;
 
-use super::digest::Digest;
-use super::order::Progress;
 use crate::machine::Role;
+use crate::machine::digest::Digest;
+use crate::machine::upgrade_order::Progress;
 use crate::status::facts::{Facts, Kind, Machine};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -21,7 +21,7 @@ pub struct Release<'a> {
     pub level: u32,
 }
 
-pub const THIS: Release = Release { version: super::VERSION, level: balsa_store::membership::level::LEVEL };
+pub const THIS: Release = Release { version: super::VERSION, level: balsa_store::cluster::level::LEVEL };
 
 impl Release<'_> {
     pub fn check_fits(&self, facts: &Facts) -> Result<()> {

@@ -14,8 +14,8 @@ use balsa_base::blocking::in_place;
 use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 
-use super::digest::Digest;
-use crate::up::layout::Layout;
+use crate::layout::Layout;
+use crate::machine::digest::Digest;
 
 pub struct Programs {
     dir: PathBuf,

@@ -10,12 +10,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use balsa_store::membership::level_hold;
 
-use super::digest::Digest;
-use super::process::Process;
 use super::programs::{Programs, Selection};
+use crate::layout::Layout;
+use crate::machine::digest::Digest;
 use crate::presence::exists;
+use crate::process::Process;
 use crate::status::survey::within;
-use crate::up::layout::Layout;
 
 /// A program prints its help at once, unless it must first be read from a slow disk.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);

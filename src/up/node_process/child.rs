@@ -14,9 +14,9 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::{READY, STARTED};
+use crate::lock::lock_with_pid;
 use crate::logging::{self, Format};
-use crate::up::lock::lock_with_pid;
-use crate::up::settings::Settings;
+use crate::settings::Settings;
 
 // The hidden flags with which `balsa up` starts its node agent.
 #[derive(Debug, clap::Args)]

@@ -3,18 +3,7 @@
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-/// The names for `--ignore-preflight-errors`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Check {
-    Ports,
-    Programs,
-    Cgroups,
-    Modules,
-    Limits,
-    Clock,
-    Disk,
-    All,
-}
+use crate::settings::Check;
 
 #[derive(Clone, Default)]
 pub struct Findings {

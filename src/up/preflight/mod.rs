@@ -17,13 +17,12 @@ mod remains;
 use anyhow::{Result, ensure};
 use jiff::SignedDuration;
 
-pub use findings::Check;
 pub use limits::raise_open_files;
 pub use ports::own_ports;
 
-use super::part::Part;
-use super::settings::Settings;
-use super::{Args, flags};
+use super::flags;
+use crate::part::Part;
+use crate::settings::{Args, Check, Settings};
 use findings::Findings;
 
 pub fn check_root() -> Result<()> {

@@ -6,7 +6,7 @@ use balsa_controllers::args::{CONTROLLERS_PORT, SCHEDULER_PORT};
 use balsa_controllers::cloud;
 
 use super::{Check, Findings, Part, Settings, flags};
-use crate::up::settings::KUBELET_PORT;
+use crate::settings::KUBELET_PORT;
 
 /// An address, its purpose, and the flag that changes it.
 type Listener = (SocketAddr, &'static str, &'static str);

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::{Check, Findings, Settings};
-use crate::up::part::Part;
+use crate::part::Part;
 
 /// Folders where CNI plugins are installed: Debian's packages, and everyone else.
 const CNI_FOLDERS: [&str; 2] = ["/usr/lib/cni", "/opt/cni/bin"];

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use balsa_nodeagent::dual_stack::PerFamily;
 
 use super::cluster_flags::ClusterFlags;
-use super::part::Part;
-use super::preflight::Check;
+use crate::part::Part;
 
 const REMEMBERED: &str = "This machine (remembered for later starts)";
 const PARTS: &str = "Single parts";
@@ -111,7 +110,7 @@ pub struct Args {
     pub cluster: ClusterFlags,
 
     #[command(flatten, next_help_heading = "Backups of a control plane (remembered for later starts)")]
-    pub backup: crate::backup::Policy,
+    pub backup: crate::machine::backup_policy::Policy,
 }
 
 impl Args {
@@ -133,4 +132,17 @@ impl Args {
     pub fn overrides(&self, part: Part, name: &str) -> bool {
         self.flags_for(part).iter().any(|flag| flag.trim_start_matches('-').split('=').next() == Some(name))
     }
+}
+
+/// The names for `--ignore-preflight-errors`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Check {
+    Ports,
+    Programs,
+    Cgroups,
+    Modules,
+    Limits,
+    Clock,
+    Disk,
+    All,
 }

@@ -9,11 +9,8 @@ use k8s_openapi::api::rbac::v1 as rbac;
 use serde_json::{Value, json};
 
 use crate::machine::Role;
+use crate::machine::protocol::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
 
-pub const PUBLIC_NAMESPACE: &str = "kube-public";
-pub const CLUSTER_INFO: &str = "cluster-info";
-/// A token in this group gets a client certificate for any node's name, as with kubeadm.
-pub const KUBELET_GROUP: &str = "system:bootstrappers:kubeadm:default-node-token";
 const RBAC: &str = "rbac.authorization.k8s.io";
 const SIGNING: &str = "system:certificates.k8s.io:certificatesigningrequests";
 

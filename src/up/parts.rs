@@ -4,12 +4,10 @@
 //! controller, a flood at the ingress or a backup that waits for its disk takes no thread from them.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
-use clap::ValueEnum;
 use futures::FutureExt;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
@@ -17,55 +15,12 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::machine::state::Removed;
+use crate::part::Part;
 
 /// How long a part may take to stop cleanly before it is left behind.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// A part that takes longer to start is probably waiting for other machines.
 const SLOW_START: Duration = Duration::from_secs(15);
-
-/// In the order of stopping: clients before what they use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub enum Part {
-    Keeper,
-    Ingress,
-    #[value(name = "nodeagent")]
-    NodeAgent,
-    Scheduler,
-    #[value(name = "cloud-controllers")]
-    Cloud,
-    Controllers,
-    Apiserver,
-    Store,
-}
-
-impl Part {
-    pub const ALL: [Part; 8] = [
-        Part::Keeper,
-        Part::Ingress,
-        Part::NodeAgent,
-        Part::Scheduler,
-        Part::Cloud,
-        Part::Controllers,
-        Part::Apiserver,
-        Part::Store,
-    ];
-
-    fn needs(self) -> &'static str {
-        match self {
-            Part::Store | Part::Apiserver => "a majority of the store's members",
-            Part::Keeper | Part::Ingress | Part::Scheduler | Part::Cloud | Part::Controllers => {
-                "an apiserver"
-            }
-            Part::NodeAgent => "an apiserver and the container runtime",
-        }
-    }
-}
-
-impl fmt::Display for Part {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.to_possible_value().expect("no part is skipped").get_name())
-    }
-}
 
 pub struct Parts {
     started: Instant,

@@ -1,46 +1,20 @@
 //! The keeper: sends the machine's report, waits for changes of its view, and runs the duties.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
-use super::service::{self, sync};
-use super::{DutyContext, Report, State, View, certificates, duty};
-use crate::up::layout::Layout;
-use crate::up::settings::Settings;
+use crate::duty::DutyContext;
+use crate::layout::Layout;
+use crate::machine::{State, View, certificates, protocol};
 
 /// The pause between two calls. It grows by this much with each failure in a row.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The pause stops growing here, and a warning is logged, after about 20 s.
 const QUIET_FAILURES: u32 = 20;
 
-pub struct Keeper {
-    pub settings: Arc<Settings>,
-    pub is_up: watch::Receiver<bool>,
-    pub restart: CancellationToken,
-}
-
-impl Keeper {
-    pub async fn run(self, shutdown: CancellationToken) -> Result<()> {
-        let Self { settings, is_up, restart } = self;
-        let (publisher, view) = watch::channel(settings.state.view.clone());
-        let report =
-            watch::Sender::new(Report { version: env!("CARGO_PKG_VERSION").to_owned(), ..Report::default() });
-        let service = service::client(&settings.layout)?;
-        let context = DutyContext { settings, view, report, service, is_up, restart };
-        let mut duties = duty::spawn_all(&context, publisher);
-        while let Some(Some(ended)) = shutdown.run_until_cancelled(duties.join_next()).await {
-            ended.context("a duty panicked")??;
-        }
-        duties.shutdown().await;
-        Ok(())
-    }
-}
-
-pub(super) async fn stay_in_sync(context: DutyContext, publisher: watch::Sender<View>) -> Result<()> {
+pub async fn run(context: DutyContext, publisher: watch::Sender<View>) -> Result<()> {
     let layout = &context.settings.layout;
     let mut reports = context.report.subscribe();
     let mut epoch = context.settings.state.cluster.epoch;
@@ -48,13 +22,13 @@ pub(super) async fn stay_in_sync(context: DutyContext, publisher: watch::Sender<
     loop {
         tokio::time::sleep(PAUSE * failures.clamp(1, QUIET_FAILURES)).await;
         let report = Some(reports.borrow_and_update().clone());
-        let request = sync::Request { epoch, report, known: known.clone() };
+        let request = protocol::SyncRequest { epoch, report, known: known.clone() };
         let answer = tokio::select! {
-            answer = service::call::<sync::Response>(&context.service, "sync", &request) => answer,
+            answer = protocol::call::<protocol::SyncResponse>(&context.service, "sync", &request) => answer,
             _ = reports.changed() => continue,
         };
         match answer {
-            Ok(sync::Response { view, digest }) => {
+            Ok(protocol::SyncResponse { view, digest }) => {
                 let problem = adopt(layout, &view).err();
                 context.set_problem(
                     "keeper",
@@ -63,7 +37,7 @@ pub(super) async fn stay_in_sync(context: DutyContext, publisher: watch::Sender<
                 (epoch, known, failures) = (view.epoch, Some(digest), 0);
                 publisher.send_if_modified(|old| std::mem::replace(old, view.clone()) != view);
             }
-            Err(error) if error.reason() == service::REMOVED => {
+            Err(error) if error.reason() == protocol::REMOVED => {
                 return Err(State::change(layout, |state| state.is_removed = true)?.removal());
             }
             Err(error) => {

@@ -6,10 +6,11 @@
 mod claim;
 pub mod discovery;
 pub mod join;
-pub mod renew;
+mod program;
+mod renew;
 mod roster;
 mod run;
-pub mod sync;
+mod sync;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,50 +19,27 @@ use balsa_apiserver::error::ApiError;
 use balsa_apiserver::http::body::{self, Answer};
 use balsa_apiserver::http::extension::{Call, Extension};
 use balsa_apiserver::request::User;
-use balsa_client::{self as client, Client, ClientConfig};
+use balsa_client::{Client, ClientConfig};
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
-pub use discovery::{CLUSTER_INFO, KUBELET_GROUP, PUBLIC_NAMESPACE};
-
-use super::leaves::{ADMIN, MACHINE};
-use super::{Identity, Record, Records};
-use crate::up::layout::Layout;
-use crate::up::settings::Settings;
+use crate::certs::authorities::Authorities;
+use crate::machine::leaves::ADMIN;
+use crate::machine::protocol::{REFUSED, REMOVED};
+use crate::machine::{Identity, Record, Records};
+use crate::settings::Settings;
 use roster::Roster;
 
-/// The reason in the Status that a removed machine gets.
-pub const REMOVED: &str = "MachineRemoved";
-/// The reason in the Status of a call that is useless to repeat.
-pub const REFUSED: &str = "MachineRefused";
 /// Below the 60 s after which a client gives up.
 const CALL_TIMEOUT: Duration = Duration::from_secs(55);
 
 pub struct Service {
-    pub settings: Arc<Settings>,
+    settings: Arc<Settings>,
     /// Goes through this machine's apiserver, with all rights.
     pub records: Records,
     roster: watch::Sender<Roster>,
-}
-
-/// Returns a client with the machine's own certificate.
-pub fn client(layout: &Layout) -> anyhow::Result<Client> {
-    Ok(Client::new(ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?)?)
-}
-
-pub async fn call<T: DeserializeOwned>(
-    client: &Client,
-    route: &str,
-    request: &impl Serialize,
-) -> Result<T, client::Error> {
-    client.post_path(&["balsa", "v1", route], request).await
-}
-
-/// Whether repeating the call cannot help.
-pub fn is_final(error: &client::Error) -> bool {
-    error.is_unauthorized() || [REFUSED, REMOVED].contains(&error.reason())
 }
 
 impl Service {
@@ -74,15 +52,15 @@ impl Service {
     async fn route(&self, call: Call) -> Result<Answer, ApiError> {
         let user = &call.user;
         match call.route.as_str() {
-            "cluster" => reply(&crate::restore::fence::lineage(&self.settings.state)),
+            "cluster" => reply(&crate::after_restore::fence::lineage(&self.settings.state)),
             "metrics" => Ok(crate::monitoring::metrics(&self.machines().await)),
             "targets" => {
                 reply(&crate::monitoring::targets(&self.machines().await, &self.settings.state.cluster))
             }
-            "authorities" => reply(&crate::certs::authorities::answer(self, user).await?),
+            "authorities" => reply(&self.authorities(user).await?),
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
-            "program" => crate::upgrade::transfer::answer(self, user, parse(&call)?).await,
+            "program" => program::answer(self, user, parse(&call)?).await,
             "renew" => reply(&renew::answer(self, user, parse(&call)?).await?),
             "sync" => reply(&sync::answer(self, user, parse(&call)?).await?),
             _ => Err(ApiError::unknown_resource()),
@@ -91,7 +69,7 @@ impl Service {
 
     /// Returns the current record of the calling machine. The identity in it is the certificate's, so an edit of the
     /// record gives no rights.
-    pub async fn caller(&self, user: &User) -> Result<Record, ApiError> {
+    async fn caller(&self, user: &User) -> Result<Record, ApiError> {
         let identity =
             Identity::of_user(user).ok_or_else(|| refused("this call needs a machine's certificate"))?;
         self.until_ready().await;
@@ -104,6 +82,13 @@ impl Service {
                 identity.role.token_command()
             ))),
         }
+    }
+
+    async fn authorities(&self, user: &User) -> Result<Authorities, ApiError> {
+        if !self.caller(user).await?.identity.role.is_control_plane() {
+            return Err(refused("only a control plane gets the keys of the CAs"));
+        }
+        Authorities::export(&self.settings.layout).map_err(unavailable)
     }
 
     async fn machines(&self) -> Vec<Record> {
@@ -135,20 +120,20 @@ impl Extension for Service {
     }
 }
 
-pub fn parse<T: DeserializeOwned>(call: &Call) -> Result<T, ApiError> {
+fn parse<T: DeserializeOwned>(call: &Call) -> Result<T, ApiError> {
     serde_json::from_slice(&call.body)
         .map_err(|error| ApiError::bad_request(format!("{}: {error}", call.route)))
 }
 
-pub fn reply(value: &impl Serialize) -> Result<Answer, ApiError> {
+fn reply(value: &impl Serialize) -> Result<Answer, ApiError> {
     Ok(body::json(http::StatusCode::OK, serde_json::to_vec(value).map_err(ApiError::internal)?))
 }
 
-pub fn refused(sentence: impl Into<String>) -> ApiError {
+fn refused(sentence: impl Into<String>) -> ApiError {
     ApiError::new(403, REFUSED, sentence, None)
 }
 
-pub fn unavailable(error: impl std::fmt::Display) -> ApiError {
+fn unavailable(error: impl std::fmt::Display) -> ApiError {
     ApiError::service_unavailable(format!("{error:#}"))
 }
 

@@ -2,12 +2,13 @@
 
 use anyhow::Result;
 
-use super::Stage;
+use crate::duty::DutyContext;
+use crate::layout::Layout;
 use crate::machine::record::Orders;
-use crate::machine::{Admin, DutyContext, Identity, Record, Records, Role, State};
+use crate::machine::restore_stage::Stage;
+use crate::machine::{Admin, Identity, Record, Records, Role, State};
 use crate::retry::until_done;
 use crate::token::{self, Wish};
-use crate::up::layout::Layout;
 
 /// Deletes the records of the former control planes and store machines, and cancels the workers' old orders. The
 /// service calls it before it gives out a view, so that no view names a former apiserver.

@@ -24,6 +24,7 @@ use crate::status::survey::within;
 const KEY: &str = "/balsa/lock";
 /// The lock of a command that was killed ends after this long.
 pub const LIFE: Duration = Duration::from_secs(90);
+const _: () = assert!(crate::machine::upgrade_order::LIFE.as_secs() < LIFE.as_secs());
 const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// Outlasts an election.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);

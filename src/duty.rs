@@ -5,14 +5,12 @@
 
 use std::sync::Arc;
 
-use anyhow::Result;
 use balsa_client::Client;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::{Report, View, keeper};
-use crate::up::settings::Settings;
+use crate::machine::{Report, View};
+use crate::settings::Settings;
 
 #[derive(Clone)]
 pub struct DutyContext {
@@ -21,7 +19,7 @@ pub struct DutyContext {
     /// Starts as the saved view, whose orders may be out of date.
     pub view: watch::Receiver<View>,
     pub report: watch::Sender<Report>,
-    /// Has the machine's own certificate, for [`super::service::call`].
+    /// Has the machine's own certificate, for [`crate::machine::protocol::call`].
     pub service: Client,
     /// Turns true when all parts of this process serve.
     pub is_up: watch::Receiver<bool>,
@@ -46,16 +44,4 @@ impl DutyContext {
             report.problems.extend(problem.map(|problem| (duty.to_owned(), problem)));
         });
     }
-}
-
-pub(super) fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
-    let mut duties = JoinSet::new();
-    duties.spawn(crate::upgrade::duty::run(context.clone()));
-    duties.spawn(crate::status::local_report::duty(context.clone()));
-    duties.spawn(crate::backup::schedule::run(context.clone()));
-    duties.spawn(crate::restore::fence::run(context.clone()));
-    duties.spawn(crate::restore::others::print_lines(context.clone()));
-    duties.spawn(crate::certs::duty::run(context.clone()));
-    duties.spawn(keeper::stay_in_sync(context.clone(), view));
-    duties
 }

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::up::layout::Layout;
-use crate::up::lock;
+use crate::layout::Layout;
+use crate::lock;
 
 pub struct Process {
     pub pid: i32,

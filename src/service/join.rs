@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::{Service, claim, conflict, refused, renew, unavailable};
 use crate::machine::certificates::{self, Files};
 use crate::machine::identity::uid_of;
+use crate::machine::protocol::Lineage;
+use crate::machine::role::choose_role;
 use crate::machine::{ClusterSettings, Identity, Place, Record, Role, View};
 use crate::token::stored::StoredToken;
 
@@ -29,12 +31,6 @@ pub struct Applicant {
     pub place: Place,
     /// The cluster that the machine has been in.
     pub former_cluster: Option<Lineage>,
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Lineage {
-    pub id: String,
-    pub epoch: u64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -191,41 +187,5 @@ async fn check_no_node(service: &Service, name: &str) -> Result<(), ApiError> {
         ))),
         Err(error) if error.is_not_found() => Ok(()),
         Err(error) => Err(unavailable(error)),
-    }
-}
-
-/// Returns the role that a token for `granted` gives to a machine that asks for `wanted`.
-pub fn choose_role(granted: Role, wanted: Option<Role>, cluster: &ClusterSettings) -> Result<Role, String> {
-    match wanted.unwrap_or(granted) {
-        role if !granted.covers(role) => Err(format!(
-            "the token is for the role {granted}, not {role}: make one with {}",
-            role.token_command()
-        )),
-        Role::ControlPlane if cluster.has_foreign_store() => Ok(Role::ExternalControlPlane),
-        Role::Store | Role::Witness if cluster.has_foreign_store() => {
-            Err("this cluster uses the store of --etcd-servers: add members with that store's own tools"
-                .to_owned())
-        }
-        role => Ok(role),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_token_never_gives_more_than_its_role() {
-        let roles = |granted, cluster: &ClusterSettings| {
-            let chosen = Role::ALL.map(|wanted| choose_role(granted, Some(wanted), cluster));
-            chosen.into_iter().flatten().collect::<Vec<_>>()
-        };
-        let mut cluster = ClusterSettings::default();
-        assert_eq!(roles(Role::Worker, &cluster), [Role::Worker]);
-        assert_eq!(roles(Role::Witness, &cluster), [Role::Witness]);
-        assert_eq!(roles(Role::Store, &cluster), [Role::Store, Role::Witness]);
-        assert_eq!(roles(Role::ControlPlane, &cluster), Role::ALL);
-        cluster.etcd_servers = vec!["https://etcd.example:2379".into()];
-        assert!(!roles(Role::ControlPlane, &cluster).into_iter().any(Role::has_member));
     }
 }

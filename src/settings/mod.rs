@@ -1,12 +1,18 @@
 //! The settings of one start: the machine's state with the flags applied.
 
+pub mod address;
+mod args;
+mod cluster_flags;
+mod ranges;
+
 use std::net::IpAddr;
 
 use anyhow::{Context, Result, ensure};
 
+pub use args::{Args, Check};
+
 use super::layout::Layout;
 use super::part::Part;
-use super::{Args, address};
 use crate::machine::{Place, State};
 use crate::presence::{exists, read_if_there};
 
@@ -35,7 +41,7 @@ impl Settings {
             args.cluster.found(&mut state.cluster);
             state
         });
-        crate::restore::check_may_start(&layout, &state)?;
+        crate::machine::restore_stage::check_may_start(&layout, &state)?;
         if state.is_removed {
             return Err(state.removal());
         }

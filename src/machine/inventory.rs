@@ -8,10 +8,10 @@ use balsa_base::blocking::in_place;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::layout::Layout;
 use crate::machine::leaves::{Ca, INGRESS, Leaf};
 use crate::machine::{Role, State, certificates};
 use crate::presence;
-use crate::up::layout::Layout;
 
 /// Hex digits of a CA's key hash that name it.
 const ID_DIGITS: usize = 12;

@@ -14,14 +14,12 @@ use rustls::pki_types::pem::PemObject;
 use serde::{Deserialize, Serialize};
 use x509_parser::pem::Pem;
 
-use super::cluster_lock;
 use super::digest::Digest;
 
 /// Keeps an order from being valid as anything else that the CA signs, and the reverse.
 const DOMAIN: &str = "balsa upgrade order\n";
 /// An order ends before the lock under which it was given.
 pub const LIFE: Duration = Duration::from_secs(60);
-const _: () = assert!(LIFE.as_secs() < cluster_lock::LIFE.as_secs());
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Order {

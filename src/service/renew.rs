@@ -4,20 +4,13 @@ use std::collections::BTreeMap;
 
 use balsa_apiserver::error::ApiError;
 use balsa_apiserver::request::User;
-use serde::{Deserialize, Serialize};
 
 use super::{Service, claim, conflict, refused, unavailable};
 use crate::machine::certificates::{self, Files};
-use crate::machine::{Place, Record, leaves};
+use crate::machine::protocol::RenewRequest;
+use crate::machine::{Record, leaves};
 
-#[derive(Serialize, Deserialize)]
-pub struct Request {
-    pub place: Place,
-    /// PKCS#10 requests by the stem of their leaf.
-    pub requests: BTreeMap<String, String>,
-}
-
-pub(super) async fn answer(service: &Service, user: &User, request: Request) -> Result<Files, ApiError> {
+pub(super) async fn answer(service: &Service, user: &User, request: RenewRequest) -> Result<Files, ApiError> {
     let old = service.caller(user).await?;
     if old.identity.role.is_control_plane() {
         return Err(refused("a control plane signs its own certificates"));

@@ -4,35 +4,23 @@ use std::time::Duration;
 
 use balsa_apiserver::error::ApiError;
 use balsa_apiserver::request::User;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::roster::Roster;
 use super::{Service, conflict, refused, removed, unavailable};
-use crate::machine::{Identity, Record, Report, View};
+use crate::machine::protocol::{SyncRequest, SyncResponse};
+use crate::machine::{Identity, Record};
 
 /// An unchanged view is returned after this long.
 const HOLD: Duration = Duration::from_secs(30);
 /// A control plane's report has about 4 KiB.
 const REPORT_BYTES: usize = 32 * 1024;
 
-#[derive(Serialize, Deserialize)]
-pub struct Request {
-    pub epoch: u64,
-    /// `None` keeps the stored report.
-    pub report: Option<Report>,
-    /// The digest of the last response. `None` is answered at once.
-    pub known: Option<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub struct Response {
-    pub view: View,
-    /// The server computes it, because an older machine drops the fields that it does not know.
-    pub digest: String,
-}
-
-pub(super) async fn answer(service: &Service, user: &User, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn answer(
+    service: &Service,
+    user: &User,
+    request: SyncRequest,
+) -> Result<SyncResponse, ApiError> {
     let epoch = service.settings.state.cluster.epoch;
     if request.epoch > epoch {
         return Err(refused("this control plane is from before the cluster was restored: join it again"));
@@ -56,7 +44,7 @@ pub(super) async fn answer(service: &Service, user: &User, request: Request) -> 
     respond(&roster.borrow(), &record, epoch)
 }
 
-fn respond(roster: &Roster, record: &Record, epoch: u64) -> Result<Response, ApiError> {
+fn respond(roster: &Roster, record: &Record, epoch: u64) -> Result<SyncResponse, ApiError> {
     let newest = roster.newest(record);
     if newest.is_removed || newest.identity.uid != record.identity.uid {
         return Err(removed(&record.identity.name));
@@ -66,5 +54,5 @@ fn respond(roster: &Roster, record: &Record, epoch: u64) -> Result<Response, Api
     }
     let view = roster.view(record, epoch);
     let digest = format!("{:x}", Sha256::digest(serde_json::to_vec(&view).map_err(ApiError::internal)?));
-    Ok(Response { view, digest })
+    Ok(SyncResponse { view, digest })
 }

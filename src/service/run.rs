@@ -43,7 +43,7 @@ impl Service {
         let (api, state) = (&self.records.api, &self.settings.state);
         until_done("the rights of machines", || discovery::grant_access(api)).await;
         until_done("the restore", || {
-            crate::restore::others::clear_records(&self.settings.layout, &self.records)
+            crate::after_restore::others::clear_records(&self.settings.layout, &self.records)
         })
         .await;
         let revision = until_done("this machine's record", || self.register()).await;

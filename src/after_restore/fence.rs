@@ -6,15 +6,17 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use balsa_client::{Client, ClientConfig};
 
-use super::Stage;
+use crate::duty::DutyContext;
+use crate::layout::Layout;
 use crate::machine::leaves::{APISERVER_NAME, MACHINE};
-use crate::machine::service::join::Lineage;
-use crate::machine::{DutyContext, State, View, keeper, service};
-use crate::up::layout::Layout;
-use crate::up::settings::Settings;
+use crate::machine::protocol::{self, Lineage};
+use crate::machine::restore_stage::{Stage, superseded};
+use crate::machine::{State, View};
+use crate::settings::Settings;
+use crate::sync;
 
 /// A round costs each apiserver one TLS handshake and no read of the store.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -27,17 +29,10 @@ pub async fn run(context: DutyContext) -> Result<()> {
         State::change(layout, |state| state.restore = Some(Stage::Superseded { by: server.url.clone() }))?;
         return Err(superseded(state, &server.url));
     }
-    keeper::adopt(layout, &View { epoch: server.epoch, apiservers: vec![server.url], ..View::default() })?;
+    sync::adopt(layout, &View { epoch: server.epoch, apiservers: vec![server.url], ..View::default() })?;
     tracing::warn!("the cluster was restored from a backup: this machine restarts, and its containers go on");
     context.restart.cancel();
     Ok(())
-}
-
-pub fn superseded(state: &State, by: &str) -> anyhow::Error {
-    anyhow!(
-        "the cluster at {by} was restored from a backup: join again with the line that balsa restore or {} prints there; containers go on running",
-        state.identity.role.token_command()
-    )
 }
 
 /// The answer of the route `cluster`.
@@ -73,5 +68,5 @@ async fn ask(layout: &Layout, url: &str) -> Result<Lineage> {
         ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?.pinned_to(url);
     // The address may have passed to a worker.
     config.tls_server_name = Some(APISERVER_NAME.into());
-    Ok(tokio::time::timeout(ANSWER_TIMEOUT, service::call(&Client::new(config)?, "cluster", &())).await??)
+    Ok(tokio::time::timeout(ANSWER_TIMEOUT, protocol::call(&Client::new(config)?, "cluster", &())).await??)
 }

@@ -8,12 +8,14 @@ use std::time::Duration;
 use anyhow::Result;
 use jiff::Timestamp;
 
-use super::destination::Destination;
-use super::limits::{FIRST_RETRY, LAST_RETRY, LONGEST_PAUSE, SHORTEST_PERIOD};
-use super::name::Name;
-use super::take::{read_back, take};
-use super::{LastBackup, Policy};
-use crate::machine::{DutyContext, State, StoreClient};
+use crate::backup::Destination;
+use crate::backup::limits::{FIRST_RETRY, LAST_RETRY, LONGEST_PAUSE};
+use crate::backup::name::Name;
+use crate::backup::take::{read_back, take};
+use crate::duty::DutyContext;
+use crate::machine::backup_policy::{Policy, SHORTEST_PERIOD};
+use crate::machine::record::LastBackup;
+use crate::machine::{State, StoreClient};
 
 pub async fn run(mut context: DutyContext) -> Result<()> {
     if !context.settings.state.identity.role.is_control_plane() {

@@ -1,0 +1,56 @@
+//! The backup flags. A machine remembers each until it is given again.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use serde::{Deserialize, Serialize};
+
+/// A shorter period would leave the store no time between two snapshots.
+pub const SHORTEST_PERIOD: Duration = Duration::from_secs(1);
+/// Ten years. The bound keeps the arithmetic on times from overflowing.
+pub const LONGEST_DURATION: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(default)]
+pub struct Policy {
+    /// Take a backup this often, such as 6h or 1d; 0 ends the schedule.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub backup_every: Option<Duration>,
+
+    /// How many backups the schedule keeps; 28 if not given.
+    #[arg(long, value_name = "COUNT")]
+    pub backup_keep: Option<NonZeroUsize>,
+
+    /// The schedule also deletes backups older than this, such as 30d; 0 sets no limit.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub backup_keep_for: Option<Duration>,
+
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub location: Location,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(default)]
+pub struct Location {
+    /// A folder for backups, or s3://BUCKET/PREFIX with the AWS_* variables; at first backups/ in the data directory.
+    #[arg(long, global = true, value_name = "PLACE", value_parser = place)]
+    pub backup_dir: Option<String>,
+
+    /// URL of an S3-compatible server; AWS_ENDPOINT_URL or Amazon's if not given.
+    #[arg(long, global = true, value_name = "URL")]
+    pub backup_s3_endpoint: Option<String>,
+}
+
+/// A folder becomes absolute, because a later start may have another working directory.
+fn place(text: &str) -> Result<String> {
+    Ok(if text.contains("://") { text.to_owned() } else { std::path::absolute(text)?.display().to_string() })
+}
+
+fn duration(text: &str) -> Result<Duration> {
+    balsa_base::flags::duration::parse(text)
+        .ok()
+        .filter(|time| time.is_zero() || (SHORTEST_PERIOD..=LONGEST_DURATION).contains(time))
+        .context("give 0, or a time from 1s to 3650d, such as 30m, 6h or 7d")
+}

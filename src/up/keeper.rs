@@ -1,0 +1,47 @@
+//! The keeper: runs the background tasks of a machine.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::duty::DutyContext;
+use crate::machine::{Report, View, protocol};
+use crate::settings::Settings;
+
+pub struct Keeper {
+    pub settings: Arc<Settings>,
+    pub is_up: watch::Receiver<bool>,
+    pub restart: CancellationToken,
+}
+
+impl Keeper {
+    pub async fn run(self, shutdown: CancellationToken) -> Result<()> {
+        let Self { settings, is_up, restart } = self;
+        let (publisher, view) = watch::channel(settings.state.view.clone());
+        let report =
+            watch::Sender::new(Report { version: env!("CARGO_PKG_VERSION").to_owned(), ..Report::default() });
+        let service = protocol::client(&settings.layout)?;
+        let context = DutyContext { settings, view, report, service, is_up, restart };
+        let mut duties = spawn_all(&context, publisher);
+        while let Some(Some(ended)) = shutdown.run_until_cancelled(duties.join_next()).await {
+            ended.context("a duty panicked")??;
+        }
+        duties.shutdown().await;
+        Ok(())
+    }
+}
+
+fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
+    let mut duties = JoinSet::new();
+    duties.spawn(crate::upgrade::duty::run(context.clone()));
+    duties.spawn(crate::status::local_report::duty(context.clone()));
+    duties.spawn(crate::backup_schedule::run(context.clone()));
+    duties.spawn(crate::after_restore::fence::run(context.clone()));
+    duties.spawn(crate::after_restore::others::print_lines(context.clone()));
+    duties.spawn(crate::certs::duty::run(context.clone()));
+    duties.spawn(crate::sync::run(context.clone(), view));
+    duties
+}
