@@ -13,11 +13,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api_link::{self, ApiLink, Offline};
 use crate::config::Config;
-use crate::pod::env::{self, EnvInput};
+use crate::host::mounts;
+use crate::pod::facts;
 use crate::pod::paths::Paths;
-use crate::pod::{facts, static_pods};
 use crate::volume::payload::File;
-use crate::volume::{Volumes, atomic, mounts};
+use crate::volume::{Volumes, atomic};
+use crate::worker::env::{self, EnvInput};
+use crate::worker::static_pods;
 
 /// A link to a server that accepts connections and never answers.
 fn silent_link() -> (Arc<dyn ApiLink>, impl Sized) {

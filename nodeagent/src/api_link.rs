@@ -17,6 +17,7 @@ use balsa_client::{
     Resource, Scope, Store, SubresourceRef,
 };
 use balsa_machinery::field_selector;
+use balsa_network::proxy::Packed;
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
@@ -34,8 +35,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;
+pub use crate::pod::references::References;
 use crate::pod::status::{PASSING_CONDITIONS, TERMINATION_BY_KUBELET, is_own_condition};
-use crate::proxy::Packed;
+
+pub(crate) const USER_AGENT: &str = concat!("kubelet/balsa-", env!("CARGO_PKG_VERSION"));
 
 /// What changed for this node.
 #[derive(Debug, Clone)]
@@ -46,13 +49,6 @@ pub enum Change {
     PodsSynced,
     /// A ConfigMap or Secret that was read.
     Reference(ObjectKey),
-}
-
-/// Where ConfigMaps and Secrets in use are named.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct References {
-    pub config_maps: HashSet<ObjectKey>,
-    pub secrets: HashSet<ObjectKey>,
 }
 
 /// The API server has not answered yet, so it is not known whether the object exists.

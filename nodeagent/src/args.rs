@@ -1,20 +1,20 @@
 //! kubelet's flags. What is accepted acts; clap refuses the rest.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
+use crate::api_link::USER_AGENT;
 use crate::config::{Config, RuntimeChoice};
+use crate::config_file::read;
 use crate::error::Error;
+use crate::host::thresholds::Thresholds;
 use crate::node::cloud::CloudFlags;
 use crate::node::info;
-use crate::node::thresholds::Thresholds;
 use crate::pod::sysctls;
-use crate::{cgroup, kubelet_config, services};
-
-pub(crate) const USER_AGENT: &str = concat!("kubelet/balsa-", env!("CARGO_PKG_VERSION"));
+use crate::{cgroup, kubelet_config};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
@@ -89,7 +89,7 @@ pub struct Args {
     #[arg(long)]
     pub healthz_port: Option<u16>,
     #[command(flatten)]
-    pub pods: crate::pod::settings::PodFlags,
+    pub pods: crate::worker::settings::PodFlags,
     /// Pull one image at a time
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub serialize_image_pulls: Option<bool>,
@@ -103,7 +103,7 @@ pub struct Args {
     #[arg(long, value_name = "PATTERNS", value_delimiter = ',')]
     pub allowed_unsafe_sysctls: Vec<String>,
     #[command(flatten)]
-    pub services: services::Args,
+    pub services: balsa_network::Args,
 }
 
 impl Args {
@@ -125,7 +125,8 @@ impl Args {
         if let Some(path) = &self.kubeconfig {
             config.client = Some(ClientConfig::from_kubeconfig(path, USER_AGENT)?);
         }
-        self.placement.apply(&mut config).map_err(Error::Flag)?;
+        let notes = self.placement.apply(&mut config.placement, &mut config.reserved);
+        config.notes.extend(notes.map_err(Error::Flag)?);
         if config.client.is_none() && config.static_pod_dir.is_none() {
             let sentence =
                 "nothing to run: give --kubeconfig to join a cluster, or --pod-manifest-path for static pods";
@@ -218,11 +219,6 @@ fn parse_taint(text: &str) -> Result<Taint, Error> {
         return Err(bad());
     }
     Ok(Taint { key: key.to_owned(), value, effect: effect.to_owned(), time_added: None })
-}
-
-#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
-pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    std::fs::read(path).map_err(|source| Error::Read { path: path.to_path_buf(), source })
 }
 
 #[cfg(test)]

@@ -4,11 +4,10 @@
 //! the containers' own groups below a pod's; here the pod's group gets the sum of its containers, so that one pod
 //! cannot take from its neighbours. Where cgroups cannot be written, nothing is done and containers go without.
 
-pub(crate) mod allocatable;
 mod driver;
 mod limit;
 pub(crate) mod root;
-mod settings;
+pub(crate) mod settings;
 mod systemd;
 mod tree;
 
@@ -18,14 +17,15 @@ use std::path::{Path, PathBuf};
 use nix::sys::statfs::{CGROUP2_SUPER_MAGIC, statfs};
 
 pub use self::driver::Driver;
-pub(crate) use self::limit::Limit;
+pub(crate) use self::limit::{Limit, fixed_limits};
 pub use self::settings::Settings;
 pub(crate) use self::tree::Tree;
+pub use crate::pod::resources::{CPU_PERIOD_MICROS, PodLimits};
 
 const ROOT: &str = "/sys/fs/cgroup";
 pub(crate) const KUBEPODS: &str = "/kubepods";
-const BURSTABLE: &str = "/kubepods/burstable";
-const BEST_EFFORT: &str = "/kubepods/besteffort";
+pub(crate) const BURSTABLE: &str = "/kubepods/burstable";
+pub(crate) const BEST_EFFORT: &str = "/kubepods/besteffort";
 /// Where pods are, by their class of service; the innermost first.
 const CLASSES: [&str; 3] = [BURSTABLE, BEST_EFFORT, KUBEPODS];
 
@@ -36,17 +36,6 @@ pub enum Hierarchy {
     /// Not mounted, or read-only.
     Absent,
 }
-
-/// What a pod's group is held to. `None`: no limit.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PodLimits {
-    pub cpu_shares: u64,
-    pub cpu_quota_micros: Option<u64>,
-    pub memory_bytes: Option<u64>,
-}
-
-/// CFS period, microseconds (stock).
-pub const CPU_PERIOD_MICROS: u64 = 100_000;
 
 impl Hierarchy {
     #[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]

@@ -9,16 +9,17 @@ use std::time::Duration;
 use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
-use crate::node::capacity::Reserved;
+use crate::host::capacity::Reserved;
+use crate::host::thresholds::Thresholds;
 use crate::node::cloud::CloudFlags;
 use crate::node::info;
-use crate::node::thresholds::Thresholds;
 use crate::pod::paths::Paths;
 use crate::pod::sysctls;
 use crate::rotation::Rotation;
 use crate::runtime::containerd;
 use crate::serve::rotate;
-use crate::{cgroup, limits, services};
+use crate::{cgroup, limits};
+use crate::{devices, eviction, image_gc, shutdown};
 
 /// Which runtime is used.
 #[derive(Debug, Clone)]
@@ -55,7 +56,7 @@ pub struct Config {
     pub serving_files: Option<(PathBuf, PathBuf)>,
     pub max_pods: u32,
     pub reserved: Reserved,
-    pub resources: crate::resources::Settings,
+    pub resources: ResourceSettings,
     /// Below which the node is under pressure.
     pub thresholds: Thresholds,
     pub enforces_cpu_quota: bool,
@@ -63,10 +64,10 @@ pub struct Config {
     pub placement: crate::placement::settings::Settings,
     /// With `allowedUnsafeSysctls`.
     pub sysctls: sysctls::Allowed,
-    pub pods: crate::pod::settings::Settings,
+    pub pods: crate::worker::settings::Settings,
     pub log_rotation: rotate::Policy,
     /// Service proxy, cluster DNS and pod network.
-    pub services: services::Args,
+    pub services: balsa_network::Args,
     /// The proxy's own way to the API server; `None`: that of `client`.
     pub proxy_client: Option<ClientConfig>,
     /// How long a pressure condition outlasts its shortage.
@@ -81,6 +82,23 @@ pub struct Config {
     pub kubeconfig: Option<PathBuf>,
     /// Settings that act differently than they say; each is logged at the start.
     pub notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct ResourceSettings {
+    pub(crate) eviction: eviction::Settings,
+    pub(crate) image_gc: image_gc::Policy,
+    pub(crate) cgroups: cgroup::Settings,
+    pub(crate) shutdown: shutdown::Settings,
+}
+
+impl ResourceSettings {
+    /// Finds the mistakes that involve several settings, once file and flags are applied.
+    pub(crate) fn mistakes(&self) -> impl Iterator<Item = String> {
+        let checks =
+            [self.eviction.check(), self.image_gc.check(), self.cgroups.check(), self.shutdown.check()];
+        checks.into_iter().filter_map(Result::err)
+    }
 }
 
 /// Where stock has the logs of pods, and where collectors look for them.
@@ -120,7 +138,7 @@ impl Config {
             sysctls: sysctls::Allowed::default(),
             pods: Default::default(),
             log_rotation: rotate::Policy { max_bytes: 10 << 20, max_files: 5 },
-            services: services::Args::default(),
+            services: balsa_network::Args::default(),
             proxy_client: None,
             pressure_transition: Duration::from_secs(300),
             cgroup_driver: cgroup::Driver::default(),
@@ -135,6 +153,30 @@ impl Config {
 
     pub(crate) fn paths(&self) -> Paths {
         Paths { root_dir: self.root_dir.clone(), pod_logs_dir: self.pod_logs_dir.clone() }
+    }
+
+    pub(crate) fn devices(&self) -> devices::Config {
+        devices::Config {
+            paths: self.paths(),
+            placement: self.placement.clone(),
+            reserved: self.reserved,
+            thresholds: self.thresholds,
+            node_name: self.client.is_some().then(|| self.node_name.clone()),
+        }
+    }
+
+    pub(crate) fn eviction(&self) -> eviction::Config {
+        eviction::Config {
+            thresholds: self.thresholds,
+            settings: self.resources.eviction.clone(),
+            pressure_transition: self.pressure_transition,
+            reserved_memory_bytes: self.reserved.memory_bytes,
+        }
+    }
+
+    pub(crate) fn image_gc(&self) -> image_gc::Config {
+        let supervises_runtime = matches!(self.runtime, RuntimeChoice::Supervised(_));
+        image_gc::Config { policy: self.resources.image_gc, supervises_runtime }
     }
 
     pub(crate) fn parallel_pulls(&self) -> usize {

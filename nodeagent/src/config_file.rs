@@ -40,6 +40,10 @@ pub fn is_default(value: &Value) -> bool {
     }
 }
 
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    std::fs::read(path).map_err(|source| Error::Read { path: path.to_path_buf(), source })
+}
+
 pub(crate) fn typed<T: DeserializeOwned>(name: &str, value: &Value) -> Result<T, String> {
     serde_json::from_value(value.clone()).map_err(|error| format!("field {name}: {error}"))
 }

@@ -1,5 +1,8 @@
 //! Why a node agent does not start, or stops.
 
+pub(crate) mod runtime;
+pub(crate) mod serve;
+
 use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
@@ -37,15 +40,15 @@ pub enum Error {
     #[error("client of the API server")]
     Client(#[from] balsa_client::Error),
     #[error("containerd")]
-    Containerd(#[from] crate::runtime::containerd::Error),
+    Containerd(#[from] runtime::ContainerdError),
     #[error("no container runtime answers at {}", endpoint.display())]
     Runtime {
         endpoint: PathBuf,
         #[source]
-        source: crate::runtime::Error,
+        source: runtime::CriError,
     },
     #[error("the node agent's own API")]
-    Serve(#[from] crate::serve::Error),
+    Serve(#[from] serve::ServeError),
     #[error("services of the cluster")]
-    Services(#[from] crate::services::Error),
+    Services(#[from] balsa_network::Error),
 }

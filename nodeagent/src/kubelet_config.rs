@@ -9,11 +9,10 @@ use std::path::{Path, PathBuf};
 use balsa_base::flags::duration;
 use serde_json::Value;
 
-use crate::args::read;
 use crate::config::{Config, RuntimeChoice};
-use crate::config_file::{self, Document, is_default, typed, unsupported};
+use crate::config_file::{self, Document, is_default, read, typed, unsupported};
 use crate::error::Error;
-use crate::node::thresholds::Thresholds;
+use crate::host::thresholds::Thresholds;
 use crate::pod::sysctls;
 use crate::proxy_config;
 
@@ -76,7 +75,7 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
             let allowed = sysctls::Allowed::with_unsafe(&patterns.unwrap_or_default());
             config.sysctls = allowed.map_err(|error| format!("field {name}: {error}"))?;
         }
-        _ if crate::pod::settings::Settings::FIELDS.contains(&name) => {
+        _ if crate::worker::settings::Settings::FIELDS.contains(&name) => {
             config.pods.apply_field(name, value)?
         }
         "containerRuntimeEndpoint" => {

@@ -10,9 +10,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
-use crate::node::capacity::Capacity;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
+use crate::host::capacity::Capacity;
+use crate::pod::facts::{self, Pods};
 
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -42,8 +41,6 @@ struct Metrics {
     operations: Labelled<Counter>,
     operation_errors: Labelled<Counter>,
     operation_seconds: Labelled<Histogram>,
-    proxy_seconds: Histogram,
-    proxy_failures: Counter,
     registry: Registry,
 }
 
@@ -55,6 +52,7 @@ impl Metrics {
         }
         let mut registry = Registry::default();
         let to = &mut registry;
+        balsa_network::metrics::register(to);
         Self {
             node_name: add(to, "kubelet_node_name", "The name of this node", Family::default()),
             cores: add(to, "machine_cpu_cores", "Logical processors", Gauge::default()),
@@ -84,18 +82,6 @@ impl Metrics {
                 Labelled::<Histogram>::new_with_constructor(|| {
                     Histogram::new(exponential_buckets(0.005, 2.5, 14))
                 }),
-            ),
-            proxy_seconds: add(
-                to,
-                "kubeproxy_sync_proxy_rules_duration_seconds",
-                "Time to update the service rules",
-                Histogram::new(exponential_buckets(0.001, 2.0, 15)),
-            ),
-            proxy_failures: add(
-                to,
-                "kubeproxy_sync_proxy_rules_nftables_sync_failures",
-                "Failed updates of the service rules",
-                Counter::default(),
             ),
             registry,
         }
@@ -129,11 +115,6 @@ pub fn runtime_called(operation: &'static str, took: Duration, has_failed: bool)
     // The series starts at zero, so that a rate sees the first error.
     METRICS.operation_errors.get_or_create(&labels).inc_by(has_failed.into());
     METRICS.operation_seconds.get_or_create(&labels).observe(took.as_secs_f64());
-}
-
-pub fn proxy_synced(took: Duration, has_failed: bool) {
-    METRICS.proxy_seconds.observe(took.as_secs_f64());
-    METRICS.proxy_failures.inc_by(has_failed.into());
 }
 
 pub fn text(pods: &Pods) -> String {

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use balsa_base::flags::duration;
 use balsa_client::ClientConfig;
+use balsa_network::proxy::{ProxyMode, ipvs_scheduler};
 use serde_json::Value;
 
 use crate::config::Config;
 use crate::config_file::{Document, is_default, typed, unsupported};
-use crate::proxy::{ProxyMode, ipvs_scheduler};
 
 const USER_AGENT: &str = concat!("kube-proxy/balsa-", env!("CARGO_PKG_VERSION"));
 /// kubeadm prints this path, which exists only inside of kube-proxy's pod.

@@ -18,6 +18,8 @@
 use std::sync::Arc;
 
 use balsa_client::Client;
+use balsa_network::pod_network::Mode;
+use balsa_network::policy::Policies;
 use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -27,30 +29,31 @@ use tracing::{info, warn};
 
 use crate::api_link::{self, ApiLink, Change, Offline};
 use crate::cgroup::Hierarchy;
+use crate::cni;
 use crate::config::{Config, RuntimeChoice};
 use crate::devices::Devices;
 use crate::error::Error;
-use crate::event;
-use crate::eviction::{Evictor, Pressure};
-use crate::network::{Mode, cni};
-use crate::node::capacity::Capacity;
+use crate::eviction::Evictor;
+use crate::host::capacity::Capacity;
+use crate::host::pressure::Pressure;
+use crate::image_gc::Collector;
 use crate::node::{self, ready};
 use crate::observe::relist::Relist;
-use crate::pod::dispatch::{Dispatch, Sources};
 use crate::pod::dns::{self, ClusterDns};
 use crate::pod::downward::NodeFacts;
-use crate::pod::image::Images;
-use crate::pod::image_access::Access;
 use crate::pod::resources::NodeResources;
 use crate::pod::status::NodeSide;
-use crate::pod::worker::Shared;
-use crate::pod::{static_pods, status_writer};
-use crate::policy::Policies;
+use crate::runtime::Runtime;
 use crate::runtime::containerd::Containerd;
-use crate::runtime::{Runtime, cri::Cri};
+use crate::runtime::cri::Cri;
 use crate::serve::{self, Context, Server};
 use crate::volume::Volumes;
-use crate::{limits, services};
+use crate::worker::dispatch::{Dispatch, Sources};
+use crate::worker::image::Images;
+use crate::worker::image_access::Access;
+use crate::worker::task::Shared;
+use crate::worker::{static_pods, status_writer};
+use crate::{event, limits};
 
 /// Runs the node agent until `shutdown`. `ready` fires when the node is Ready (or, without a control plane, when pods can
 /// run). Containers are left running.
@@ -74,11 +77,11 @@ async fn run_agent(
         return Err(Error::NotRoot);
     }
     config.notes.iter().for_each(|note| warn!("{note}"));
-    let config = crate::runtime::cgroup_driver::adopt(config).await?;
+    let config = crate::resources::cgroup_driver::adopt(config).await?;
     crate::resources::check_capacity(&config)?;
-    crate::eviction::spare::release_if_full(&config.root_dir).await;
-    crate::cgroup::root::claim(&config)?;
-    let choice = cni::folders::runtime(&config).await.map_err(services::Error::from)?;
+    crate::host::spare::release_if_full(&config.root_dir).await;
+    crate::cgroup::root::claim(&config.paths(), config.cgroup_driver, &config.resources.cgroups.root)?;
+    let choice = cni::runtime(&config).await.map_err(balsa_network::Error::from)?;
     let (containerd, runtime) = start_runtime(&choice).await?;
     let stop_containerd = CancellationToken::new();
     let supervisor = containerd.map(|containerd| tokio::spawn(containerd.run(stop_containerd.clone())));
@@ -123,7 +126,7 @@ async fn run_on(
         .map_err(|source| Error::Runtime { endpoint: config.root_dir.clone(), source })?;
     let tasks = TaskTracker::new();
     let (link, changes, policies) = start_link(&config, &tasks, &shutdown).await?;
-    let devices = Arc::new(Devices::open(&config, link.clone(), runtime.clone()).await?);
+    let devices = Arc::new(Devices::open(config.devices(), link.clone(), runtime.clone()).await?);
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
     tasks.spawn(poster.run(shutdown.clone()));
@@ -147,7 +150,8 @@ async fn run_on(
     };
     let (dispatch, pods) = Dispatch::new(shared.clone(), sources);
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(shared.devices.clone().run(pods.clone())));
-    let evictor = Evictor::new(&config, shared.clone(), dispatch.ledger(), pods.clone());
+    let images = Collector::new(config.image_gc(), shared.clone(), pods.clone());
+    let evictor = Evictor::new(config.eviction(), images, shared.clone(), dispatch.ledger(), pods.clone());
     let (guards, readiness) = crate::resources::start(&config, &shared, dispatch.ledger(), &pods, readiness);
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(guards));
     let pressure = evictor.pressure();
@@ -161,7 +165,7 @@ async fn run_on(
             link: config.client.is_some().then(|| link.clone()),
             pods,
             generation,
-            usage: crate::observe::usage::Usage::new(shared.clone()),
+            usage: crate::usage::Usage::new(shared.clone()),
             paths: shared.paths.clone(),
             node_name: config.node_name.clone(),
         },
@@ -232,8 +236,9 @@ async fn start_link(
         return Ok((Arc::new(Offline), changes, Policies::default()));
     };
     let client = Client::new(client)?;
-    services::start(config, &client, tasks, shutdown).await?;
-    let policies = services::start_policies(config, &client, tasks, shutdown).await;
+    let network = cni::network_config(config);
+    balsa_network::start(&network, &client, tasks, shutdown).await?;
+    let policies = balsa_network::start_policies(&network, &client, tasks, shutdown).await;
     let (link, link_tasks, changes) = api_link::connect(client, &config.node_name);
     tasks.spawn(link_tasks.run(shutdown.clone()));
     Ok((Arc::new(link), changes, policies))
@@ -291,7 +296,7 @@ pub(crate) fn shared(
     let Parts { runtime, link, events, statuses, policies, devices } = parts;
     Shared {
         images: Images::new(runtime.clone(), link.clone(), events.clone())
-            .with_record(crate::image_gc::Record::under(&config.root_dir))
+            .with_record(crate::worker::pulled_images::Record::under(&config.root_dir))
             .with_access(Access::new(&config.root_dir, config.pods.image_access.clone()))
             .with_providers(&config.pods.credential_providers)
             .with_parallel_pulls(config.parallel_pulls()),

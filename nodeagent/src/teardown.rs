@@ -4,17 +4,19 @@
 use futures::future::join_all;
 use tracing::warn;
 
+use crate::cgroup;
+use crate::cni;
 use crate::config::{Config, RuntimeChoice};
 use crate::error::Error;
+use crate::host::mounts;
 use crate::runtime::containerd::Containerd;
 use crate::runtime::cri::Cri;
 use crate::runtime::{Runtime, shims};
-use crate::{cgroup, network, proxy, services, volume};
 
 /// How many sandboxes were removed. The agent itself must have ended before.
 pub async fn run(config: &Config) -> Result<usize, Error> {
-    let config = &network::cni::folders::recalled(config).await;
-    crate::eviction::spare::release_if_full(&config.root_dir).await;
+    let config = &cni::recalled(config).await;
+    crate::host::spare::release_if_full(&config.root_dir).await;
     let removed = match &config.runtime {
         RuntimeChoice::Supervised(containerd)
             if tokio::fs::try_exists(&containerd.folder).await.unwrap_or(true) =>
@@ -36,15 +38,7 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
             remove_pods(&cri, is_ours).await
         }
     };
-    if let Err(error) = network::remove(&services::network_config(config)).await {
-        warn!(error = &error as &dyn std::error::Error, "the pod network was not removed whole");
-    }
-    if let Err(error) = proxy::remove().await {
-        warn!(error = &error as &dyn std::error::Error, "the service rules were not removed");
-    }
-    if let Err(error) = crate::policy::remove().await {
-        warn!(%error, "the rules of network policies were not removed");
-    }
+    balsa_network::remove(&cni::network_config(config)).await;
     if let Err(error) = unmount(config) {
         warn!(%error, "a volume could not be unmounted");
     }
@@ -56,11 +50,11 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
 fn unmount(config: &Config) -> std::io::Result<()> {
     let paths = config.paths();
     for uid in paths.try_pod_uids()? {
-        volume::mounts::unmount_below(&paths.pod(&uid))?;
+        mounts::unmount_below(&paths.pod(&uid))?;
     }
-    volume::mounts::unmount_below(&paths.csi_staging())?;
+    mounts::unmount_below(&paths.csi_staging())?;
     if let RuntimeChoice::Supervised(containerd) = &config.runtime {
-        containerd.mount_dirs().iter().try_for_each(|folder| volume::mounts::unmount_below(folder))?;
+        containerd.mount_dirs().iter().try_for_each(|folder| mounts::unmount_below(folder))?;
     }
     Ok(())
 }

@@ -2,33 +2,18 @@
 
 use std::sync::Arc;
 
-use balsa_client::{Client, ObjectKey, PartialObject, Reflector, Resource, Scope, Store};
+use balsa_client::{ObjectKey, PartialObject, Reflector, Scope};
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use tokio::sync::Notify;
-use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::CONTROLLER;
+use crate::feed::{Feed, Source};
 use crate::gateway_api::{GROUP, Gateway, GatewayClass, HttpRoute, ReferenceGrant};
-use crate::limits::SYNC_WAIT;
 use crate::plan::needs_users;
 use crate::report::type_of;
 use crate::users::UserSecret;
 use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, oldest_first, own_ingresses};
-
-#[derive(Clone)]
-pub struct Source {
-    pub client: Client,
-    /// Is notified of every event.
-    pub changed: Arc<Notify>,
-}
-
-pub struct Feed<K> {
-    source: Source,
-    make: fn(Client) -> Reflector<K>,
-    running: Option<(Store<K>, DropGuard)>,
-}
 
 pub struct Feeds {
     ingress_classes: Feed<IngressClass>,
@@ -43,49 +28,6 @@ pub struct Feeds {
     slices: Feed<Slice>,
     secrets: Feed<TlsSecret>,
     users: Feed<UserSecret>,
-}
-
-impl Source {
-    pub fn feed<K>(&self, make: fn(Client) -> Reflector<K>) -> Feed<K> {
-        Feed { source: self.clone(), make, running: None }
-    }
-
-    fn all<K: Resource>(&self) -> Feed<K> {
-        self.feed(|client| {
-            Reflector::<K>::new(client, Scope::default()).trim(|it| it.metadata_mut().managed_fields = None)
-        })
-    }
-}
-
-impl<K: Send + Sync + 'static> Feed<K> {
-    /// Starts or stops the watch. The store is empty if it is not needed, and `None` while it is incomplete.
-    pub async fn read_if(&mut self, is_needed: bool) -> Option<Store<K>> {
-        if is_needed {
-            return self.read().await;
-        }
-        self.running = None;
-        Some(Store::fixed(Vec::new(), Vec::new()))
-    }
-
-    async fn read(&mut self) -> Option<Store<K>> {
-        if self.running.is_none() {
-            tokio::time::timeout(SYNC_WAIT, self.start().wait_synced()).await.ok()?;
-        }
-        self.running.as_ref().map(|(store, _)| store.clone()).filter(Store::is_synced)
-    }
-
-    fn start(&mut self) -> &Store<K> {
-        let Source { client, changed } = self.source.clone();
-        let mut reflector = (self.make)(client);
-        let (store, mut events, stop) = (reflector.store(), reflector.subscribe(), CancellationToken::new());
-        tokio::spawn(reflector.run(stop.clone()));
-        tokio::spawn(async move {
-            while events.recv().await.is_some() {
-                changed.notify_one();
-            }
-        });
-        &self.running.insert((store, stop.drop_guard())).0
-    }
 }
 
 impl Feeds {
@@ -141,7 +83,7 @@ impl Feeds {
 
     /// Finds an Ingress of any class.
     pub fn ingress(&self, key: &ObjectKey) -> Option<Arc<Ingress>> {
-        self.ingresses.running.as_ref()?.0.get(key)
+        self.ingresses.store()?.get(key)
     }
 
     async fn gateway_objects(&mut self) -> Option<GatewayObjects> {

@@ -11,6 +11,7 @@
 
 mod access;
 mod args;
+mod feed;
 mod feeds;
 #[cfg(test)]
 mod fixture;

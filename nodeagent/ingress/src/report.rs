@@ -12,7 +12,6 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
 use crate::limits::{EVENT_RENEWAL, WRITE_RETRY};
-use crate::plan::Fault;
 
 #[derive(Default)]
 pub struct Report {
@@ -25,6 +24,13 @@ pub struct Status {
     pub of_type: ResourceType,
     pub key: ObjectKey,
     pub patch: Value,
+}
+
+/// The reason and message of a condition or an event.
+#[derive(Clone)]
+pub struct Fault {
+    pub reason: &'static str,
+    pub message: String,
 }
 
 pub fn type_of<K: Resource>() -> ResourceType {

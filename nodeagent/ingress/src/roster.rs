@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::feeds::Source;
+use crate::feed::Source;
 use crate::limits::{HEARTBEAT, LEAVE_TIMEOUT, MEMBER_EXPIRY, PAUSE, STATUS_ADDRESSES, WRITE_RETRY};
 use crate::{LEASE, LEASE_NAMESPACE};
 

@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::Args;
-use crate::feeds::{Feeds, Source};
+use crate::feed::Source;
+use crate::feeds::Feeds;
 use crate::limits::{PAUSE, PORT_PROBE_INTERVAL};
 use crate::plan::{Input, plan};
 use crate::ports::Ports;

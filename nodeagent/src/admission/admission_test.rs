@@ -12,7 +12,7 @@ use super::Ledger;
 use super::demand::Demand;
 use super::verdict::decide;
 use crate::api_link::ApiLink;
-use crate::eviction::Pressure;
+use crate::host::pressure::Pressure;
 
 fn node() -> Node {
     let yaml = "{metadata: {name: here, labels: {rack: '4'}},

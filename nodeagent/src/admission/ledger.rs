@@ -10,12 +10,14 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::demand::Demand;
+use super::predicates;
 use super::verdict::{decide, out_of};
-use super::{Refusal, predicates};
 use crate::api_link::ApiLink;
-use crate::eviction::{Pressure, Terms};
+use crate::host::pressure::Pressure;
 use crate::limits;
 use crate::pod::facts;
+use crate::pod::refusal::Refusal;
+use crate::pod::terms::Terms;
 
 #[derive(Clone, Default)]
 pub struct Ledger(watch::Sender<Book>);

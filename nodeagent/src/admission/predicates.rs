@@ -1,11 +1,14 @@
 //! The checks of admission that no preemption can satisfy, with the reasons and messages that stock reports.
 
-use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
+use balsa_machinery::node_affinity;
+use balsa_machinery::taint::{is_tolerated, tolerates};
+use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 
 use super::demand::Demand;
-use super::{Refusal, node_selector};
-use crate::eviction::{EVICTED, Pressure};
+use crate::host::pressure::Pressure;
 use crate::pod::facts::{self, QosClass};
+use crate::pod::refusal::Refusal;
+use crate::pod::terms::EVICTED;
 
 pub fn operating_system(pod: &Pod) -> Result<(), Refusal> {
     let label = pod.metadata.labels.as_ref().and_then(|labels| labels.get("kubernetes.io/os"));
@@ -37,7 +40,7 @@ pub fn pressure(pod: &Pod, demand: &Demand, pressure: Pressure) -> Result<(), Re
 }
 
 pub fn placement(pod: &Pod, demand: &Demand, others: &[&Demand], node: Option<&Node>) -> Result<(), Refusal> {
-    let (name, why) = if node.is_some_and(|node| !is_selected(pod, node)) {
+    let (name, why) = if node.is_some_and(|node| !node_affinity::admits(facts::spec(pod), node.into())) {
         ("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     } else if others.iter().any(|other| demand.shares_a_port(other)) {
         ("NodePorts", "node(s) didn't have free ports for the requested pod ports")
@@ -49,27 +52,9 @@ pub fn placement(pod: &Pod, demand: &Demand, others: &[&Demand], node: Option<&N
     Err(Refusal::new(name, format!("Predicate {name} failed: {why}")))
 }
 
-fn is_selected(pod: &Pod, node: &Node) -> bool {
-    let spec = facts::spec(pod);
-    let affinity = spec.affinity.as_ref().and_then(|all| all.node_affinity.as_ref());
-    let required = affinity.and_then(|it| it.required_during_scheduling_ignored_during_execution.as_ref());
-    spec.node_selector.iter().flatten().all(|(name, value)| node_selector::label(node, name) == Some(value))
-        && required.is_none_or(|selector| node_selector::selects(selector, node))
-}
-
 /// A static pod was given a toleration of all these taints when it was read.
 fn is_repelled(pod: &Pod, node: &Node) -> bool {
     let tolerations = facts::spec(pod).tolerations.as_deref().unwrap_or_default();
     let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
-    taints.any(|taint| taint.effect == "NoExecute" && !tolerations.iter().any(|it| tolerates(it, taint)))
-}
-
-fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
-    let covers =
-        |own: &Option<String>, theirs: &str| ["", theirs].contains(&own.as_deref().unwrap_or_default());
-    let is_equal =
-        toleration.value.as_deref().unwrap_or_default() == taint.value.as_deref().unwrap_or_default();
-    covers(&toleration.effect, &taint.effect)
-        && covers(&toleration.key, &taint.key)
-        && (is_equal || toleration.operator.as_deref() == Some("Exists"))
+    taints.any(|taint| taint.effect == "NoExecute" && !is_tolerated(taint, tolerations))
 }

@@ -5,8 +5,9 @@ use std::cmp::Reverse;
 use k8s_openapi::api::core::v1::{Node, Pod};
 
 use super::demand::{Demand, Shortage};
-use super::{Refusal, predicates};
+use super::predicates;
 use crate::pod::facts::QosClass;
+use crate::pod::refusal::Refusal;
 
 /// Returns the positions in `others` of the pods that must be preempted. Only a critical pod has such victims.
 pub fn decide(

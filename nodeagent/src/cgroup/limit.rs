@@ -1,7 +1,11 @@
 //! One limit of a group, and the files that hold it in each hierarchy. Pure.
 
-use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, weight_of_shares};
-use crate::node::huge_pages::PageSize;
+use balsa_machinery::quota::{self, Side};
+use k8s_openapi::api::core::v1::Pod;
+
+use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, Settings, weight_of_shares};
+use crate::host::huge_pages::PageSize;
+use crate::pod::resources::with_overhead;
 
 /// `None` lifts a limit that was set before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +65,15 @@ impl Limit {
         };
         (name.to_owned(), value)
     }
+}
+
+/// The limits of the pod's group that no resize changes. A pod gets only the huge pages that it requests.
+pub(crate) fn fixed_limits(pod: &Pod, settings: &Settings, pools: &[(PageSize, i64)]) -> Vec<Limit> {
+    let huge_pages = pools.iter().filter(|(_, bytes)| *bytes > 0).map(|(size, _)| {
+        let requested = quota::amount_of(&with_overhead(pod, Side::Requests), &size.resource());
+        Limit::HugePageBytes(*size, requested.value().cast_unsigned())
+    });
+    huge_pages.chain([Limit::Pids(settings.pod_pids)]).collect()
 }
 
 #[cfg(test)]

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use super::{Driver, Hierarchy, Tree};
-use crate::config::Config;
 use crate::error::Error;
+use crate::pod::paths::Paths;
 
 /// A node that never had a root has no file.
 const FILE: &str = "cgroup-root.json";
@@ -22,12 +22,10 @@ struct Record {
 
 /// Refuses another root or driver while pods run: the runtime could not start a container in their sandboxes.
 #[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
-pub fn claim(config: &Config) -> Result<(), Error> {
-    let paths = config.paths();
+pub fn claim(paths: &Paths, driver: Driver, root: &str) -> Result<(), Error> {
     let uids = paths.try_pod_uids().map_err(|source| Error::Read { path: paths.pods(), source })?;
-    let old = read(&config.root_dir)?.tree();
-    let new =
-        Tree { driver: config.cgroup_driver, root: config.resources.cgroups.root.clone(), ..old.clone() };
+    let old = read(&paths.root_dir)?.tree();
+    let new = Tree { driver, root: root.to_owned(), ..old.clone() };
     for used in old.with_each_driver().iter().filter(|tree| uids.iter().any(|uid| tree.processes(uid) > 0)) {
         if used.driver != new.driver {
             return Err(Error::CgroupDriverChanged);
@@ -44,22 +42,22 @@ pub fn claim(config: &Config) -> Result<(), Error> {
         return Ok(());
     }
     let is_ours = !new.root.is_empty() && !new.folder("memory", "").exists();
-    let (path, record) = (config.root_dir.join(FILE), serde_json::json!(Record { root: new.root, is_ours }));
-    std::fs::create_dir_all(&config.root_dir)
+    let (path, record) = (paths.root_dir.join(FILE), serde_json::json!(Record { root: new.root, is_ours }));
+    std::fs::create_dir_all(&paths.root_dir)
         .and_then(|()| std::fs::write(&path, record.to_string()))
         .map_err(|source| Error::Create { path, source })
 }
 
 /// Removes the groups of a node whose pods have ended.
-pub async fn remove(config: &Config) {
-    let record = match read(&config.root_dir) {
+pub async fn remove(paths: &Paths) {
+    let record = match read(&paths.root_dir) {
         Ok(record) => record,
         Err(error) => {
             return warn!(error = &error as &dyn std::error::Error, "the node's cgroups were not removed");
         }
     };
     let tree = record.tree();
-    join_all(config.paths().pod_uids().iter().map(|uid| tree.remove_pod(uid))).await;
+    join_all(paths.pod_uids().iter().map(|uid| tree.remove_pod(uid))).await;
     tree.remove_classes().await;
     if record.is_ours {
         tree.remove_empty(&[""]);

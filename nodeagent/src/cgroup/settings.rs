@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use balsa_machinery::Quantity;
 
-use crate::node::capacity::Reserved;
+use crate::host::capacity::Reserved;
 
 /// The kernel refuses a higher `pids.max`.
 const MOST_PIDS: u64 = 1 << 22;

@@ -41,7 +41,7 @@ impl Tree {
         self.ensure_path(self.path(group), limits).await
     }
 
-    pub(super) async fn ensure_path(&self, path: String, mut limits: Vec<Limit>) -> io::Result<()> {
+    pub(crate) async fn ensure_path(&self, path: String, mut limits: Vec<Limit>) -> io::Result<()> {
         let hierarchy = self.hierarchy;
         if !hierarchy.is_writable() {
             return Ok(());

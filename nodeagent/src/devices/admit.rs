@@ -6,10 +6,10 @@ use tokio::time::{Instant, timeout_at};
 use super::plugin::{Resources, choice};
 use super::records::Record;
 use super::{Devices, claims};
-use crate::admission::Refusal;
 use crate::limits;
 use crate::placement::{Need, NodeMask, Seat, Taken};
 use crate::pod::facts;
+use crate::pod::refusal::Refusal;
 
 impl Devices {
     /// Before a refusal it waits for the pods that do not stay, because the scheduler has given their devices away already.

@@ -53,19 +53,30 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Notify, watch};
 
 use crate::api_link::ApiLink;
-use crate::config::Config;
 use crate::error::Error;
+use crate::host::capacity::Capacity;
+use crate::host::capacity::Reserved;
+use crate::host::thresholds::Thresholds;
 use crate::limits;
-use crate::node::capacity::Capacity;
+use crate::placement::settings::Settings;
 use crate::placement::{Machine, Placement, Withheld};
 use crate::plugins::registry::Handler;
-use crate::pod::dispatch::Pods;
+use crate::pod::facts::Pods;
 use crate::pod::paths::Paths;
 use crate::runtime::Runtime;
 use crate::volume::locks::Locks;
 pub(crate) use claims::is_claimed;
 use plugin::Inventory;
 use records::Records;
+
+pub(crate) struct Config {
+    pub paths: Paths,
+    pub placement: Settings,
+    pub reserved: Reserved,
+    pub thresholds: Thresholds,
+    /// `None` without a control plane.
+    pub node_name: Option<String>,
+}
 
 pub struct Devices {
     paths: Paths,
@@ -106,17 +117,16 @@ impl Devices {
 
     /// Checks the settings against the machine, and reads the state of the last agent.
     pub(crate) async fn open(
-        config: &Config,
+        config: Config,
         link: Arc<dyn ApiLink>,
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self, Error> {
-        let config = config.clone();
         let open = move || {
             let devices = Self {
                 placement: read_placement(&config).map_err(Error::Flag)?,
                 pool_retry: config.placement.reconcile_period.unwrap_or(limits::CPU_POOL_RETRY),
-                node_name: config.client.is_some().then(|| config.node_name.clone()),
-                ..Self::new(config.paths(), link, runtime)
+                node_name: config.node_name,
+                ..Self::new(config.paths, link, runtime)
             };
             devices.records.load()?;
             devices.inventory.load()?;
@@ -161,7 +171,7 @@ fn read_placement(config: &Config) -> Result<Placement, String> {
     if !config.placement.needs_layout() {
         return Ok(Placement::default());
     }
-    let memory = Capacity::read(&config.root_dir, config.max_pods).memory_bytes.cast_unsigned();
+    let memory = Capacity::read(&config.paths.root_dir, 0).memory_bytes.cast_unsigned();
     let threshold = config.thresholds.memory_available.map_or(0, |threshold| threshold.of(memory));
     let withheld = Withheld {
         cpu_millis: config.reserved.cpu_millis.cast_unsigned(),

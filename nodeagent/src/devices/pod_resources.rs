@@ -18,8 +18,7 @@ use super::wire::v1::{
 use super::wire::v1beta1::{CdiDevice, Empty, NumaNode, Topology};
 use crate::placement::{Amounts, NodeMask};
 use crate::plugins::{socket, stock_path};
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
+use crate::pod::facts::{self, Pods};
 
 struct Lister {
     devices: Arc<Devices>,

@@ -8,11 +8,10 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::Devices;
-use crate::limits;
 use crate::placement::CpuSet;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
-use crate::runtime::{self, label};
+use crate::pod::facts::{self, Pods};
+use crate::pod::label;
+use crate::{limits, runtime};
 
 impl Devices {
     /// The pool may have changed while the container was being created.

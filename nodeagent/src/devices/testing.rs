@@ -21,8 +21,7 @@ use super::wire::v1beta1::Empty;
 use crate::api_link::ApiLink;
 use crate::placement::Placement;
 use crate::plugins::registry::Registry;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
+use crate::pod::facts::{self, Pods};
 use crate::runtime::cri;
 use crate::runtime::fake::Fake;
 use crate::{Config, limits};
@@ -63,7 +62,8 @@ impl Rig {
             |folder| std::os::unix::net::UnixStream::connect(self.path(folder).join("kubelet.sock")).is_ok();
         until(|| !is_served("device-plugins") && !is_served("pod-resources")).await;
         let config = Config::in_data_dir(self.folder.path());
-        let opened = Devices::open(&config, self.api.clone(), Arc::new(self.runtime.clone())).await.unwrap();
+        let opened =
+            Devices::open(config.devices(), self.api.clone(), Arc::new(self.runtime.clone())).await.unwrap();
         let devices = Arc::new(Devices { placement, node_name: Some("here".into()), ..opened });
         let (running, pods) = (devices.clone(), self.pods.subscribe());
         let agent = tokio::spawn(async move {

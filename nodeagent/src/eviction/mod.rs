@@ -4,23 +4,17 @@
 //! Promised: static and critical pods are never evicted, and garbage is deleted before a pod is evicted for disk.
 //! Not promised: a fast leak can reach the kernel's OOM killer between two rounds. Source: stock kubelet, `eviction`.
 
+mod end;
 mod monitor;
-mod pressure;
 mod rank;
 mod reclaim;
 mod run;
 mod settings;
-pub(crate) mod signals;
-pub(crate) mod spare;
 pub(crate) mod storage_limits;
-mod terms;
-pub(crate) mod usage;
+mod usage;
 
-pub use pressure::Pressure;
-pub(crate) use run::Evictor;
+pub(crate) use end::end;
+pub(crate) use run::{Config, Evictor};
 pub(crate) use settings::Settings;
-pub use terms::Terms;
-pub(crate) use terms::end;
 
-/// The reason in the status of an evicted pod, and of one that was refused under pressure.
-pub const EVICTED: &str = "Evicted";
+pub use crate::compat::eviction::*;

@@ -12,10 +12,12 @@ use std::time::Duration;
 use balsa_machinery::Quantity;
 use tokio::time::Instant;
 
-use super::signals::{Reading, Signal};
-use super::{Pressure, Settings, Terms};
+use super::Settings;
+use crate::host::pressure::Pressure;
+use crate::host::signals::{Reading, Signal};
+use crate::host::thresholds::Thresholds;
 use crate::limits;
-use crate::node::thresholds::Thresholds;
+use crate::pod::terms::Terms;
 
 pub struct Monitor {
     hard: Thresholds,

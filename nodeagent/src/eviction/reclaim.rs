@@ -3,8 +3,8 @@
 use balsa_wire::cri::ContainerState;
 use tracing::warn;
 
-use crate::pod::worker::Shared;
 use crate::runtime::{Result, Runtime};
+use crate::worker::task::Shared;
 
 /// The logs go first, because the runtime needs free space to remove a container.
 pub async fn ended_pod(shared: &Shared, uid: &str) {

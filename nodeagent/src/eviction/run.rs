@@ -11,21 +11,32 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
+use super::Settings;
 use super::monitor::{Monitor, Shortage};
 use super::rank::{self, Candidate};
-use super::signals::{self, Signal};
-use super::spare::Spare;
 use super::usage::Meter;
-use super::{Pressure, end, reclaim};
+use super::{end, reclaim};
 use crate::admission::Ledger;
-use crate::config::Config;
+use crate::cgroup::{KUBEPODS, Tree};
 use crate::event::Level;
+use crate::host::pressure::Pressure;
+use crate::host::signals::Reading;
+use crate::host::signals::{self, Signal};
+use crate::host::spare::Spare;
+use crate::host::thresholds::Thresholds;
 use crate::image_gc::Collector;
 use crate::limits;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
-use crate::pod::worker::Shared;
+use crate::pod::facts::{self, Pods};
 use crate::runtime::Result;
+use crate::worker::task::Shared;
+
+pub struct Config {
+    /// The hard thresholds.
+    pub thresholds: Thresholds,
+    pub settings: Settings,
+    pub pressure_transition: Duration,
+    pub reserved_memory_bytes: i64,
+}
 
 pub struct Evictor {
     shared: Arc<Shared>,
@@ -41,17 +52,19 @@ pub struct Evictor {
 }
 
 impl Evictor {
-    pub fn new(config: &Config, shared: Arc<Shared>, ledger: Ledger, pods: watch::Receiver<Pods>) -> Self {
-        let reserved = config.reserved.memory_bytes;
-        let is_limited = config.resources.cgroups.limits_pods && reserved > 0;
+    pub fn new(
+        config: Config,
+        images: Collector,
+        shared: Arc<Shared>,
+        ledger: Ledger,
+        pods: watch::Receiver<Pods>,
+    ) -> Self {
+        let reserved = config.reserved_memory_bytes;
+        let is_limited = shared.cgroup_settings.limits_pods && reserved > 0;
         Self {
-            monitor: Monitor::new(
-                config.thresholds,
-                config.resources.eviction.clone(),
-                config.pressure_transition,
-            ),
-            images: Collector::new(config, shared.clone(), pods.clone()),
-            spare: Spare::new(&config.root_dir),
+            monitor: Monitor::new(config.thresholds, config.settings, config.pressure_transition),
+            images,
+            spare: Spare::new(&shared.paths.root_dir),
             pods_memory_bytes: is_limited.then(|| (shared.resources.memory_bytes - reserved).cast_unsigned()),
             shared,
             ledger,
@@ -102,8 +115,7 @@ impl Evictor {
         let (shared, image_fs, limit) = (self.shared.clone(), self.image_fs.clone(), self.pods_memory_bytes);
         let reading = spawn_blocking(move || {
             let mut readings = signals::read(&shared.paths.root_dir, image_fs.as_deref());
-            readings
-                .extend(limit.and_then(|limit| signals::allocatable_memory(&shared.cgroup_tree(), limit)));
+            readings.extend(limit.and_then(|limit| allocatable_memory(&shared.cgroup_tree(), limit)));
             readings
         });
         let shortage = self.monitor.step(&reading.await.ok()?, Instant::now());
@@ -170,4 +182,12 @@ impl Evictor {
         // The task is cancelled only at shutdown.
         Ok(measuring.await.unwrap_or_default())
     }
+}
+
+fn allocatable_memory(tree: &Tree, total: u64) -> Option<Reading> {
+    Some(Reading {
+        signal: Signal::AllocatableMemory,
+        available: total.saturating_sub(tree.working_set(KUBEPODS)?),
+        total,
+    })
 }

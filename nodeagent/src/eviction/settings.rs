@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use balsa_base::flags::duration;
 
-use super::signals::{NAMED, Signal};
-use crate::node::thresholds::Thresholds;
+use crate::host::signals::{NAMED, Signal};
+use crate::host::thresholds::Thresholds;
 
 #[derive(Debug, Clone)]
 pub struct Settings {

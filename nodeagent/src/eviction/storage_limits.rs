@@ -13,13 +13,14 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use super::usage::{Meter, Storage};
-use super::{Terms, end, reclaim};
+use super::{end, reclaim};
 use crate::admission::Ledger;
 use crate::limits;
-use crate::pod::dispatch::Pods;
-use crate::pod::worker::Shared;
-use crate::pod::{facts, resources};
+use crate::pod::facts::{self, Pods};
+use crate::pod::resources;
+use crate::pod::terms::Terms;
 use crate::runtime::Result;
+use crate::worker::task::Shared;
 
 const RESOURCE: &str = "ephemeral-storage";
 

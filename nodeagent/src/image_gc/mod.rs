@@ -4,9 +4,7 @@
 //! or that a live pod names for a container or a volume. A node that has pulled nothing asks its runtime nothing.
 
 mod plan;
-mod record;
 mod run;
 
 pub use plan::Policy;
-pub use record::Record;
-pub use run::Collector;
+pub use run::{Collector, Config};

@@ -8,17 +8,21 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::Policy;
 use super::plan::Needed;
-use super::{Policy, Record};
 use crate::admission::Ledger;
-use crate::config::{Config, RuntimeChoice};
 use crate::event::Level;
-use crate::eviction::signals;
+use crate::host::signals;
 use crate::limits;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
-use crate::pod::worker::Shared;
+use crate::pod::facts::{self, Pods};
 use crate::runtime::{Error, Result};
+use crate::worker::pulled_images::Record;
+use crate::worker::task::Shared;
+
+pub struct Config {
+    pub policy: Policy,
+    pub supervises_runtime: bool,
+}
 
 pub struct Collector {
     shared: Arc<Shared>,
@@ -32,12 +36,12 @@ pub struct Collector {
 impl Collector {
     /// Must be called before the first pod starts.
     #[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
-    pub fn new(config: &Config, shared: Arc<Shared>, pods: watch::Receiver<Pods>) -> Self {
-        let record = Record::under(&config.root_dir);
-        let is_own = matches!(config.runtime, RuntimeChoice::Supervised(_));
-        let is_upgraded =
-            is_own && shared.paths.pods().exists() && matches!(record.folder.try_exists(), Ok(false));
-        Self { shared, pods, policy: config.resources.image_gc, record, is_upgraded }
+    pub fn new(config: Config, shared: Arc<Shared>, pods: watch::Receiver<Pods>) -> Self {
+        let record = Record::under(&shared.paths.root_dir);
+        let is_upgraded = config.supervises_runtime
+            && shared.paths.pods().exists()
+            && matches!(record.folder.try_exists(), Ok(false));
+        Self { shared, pods, policy: config.policy, record, is_upgraded }
     }
 
     /// Runs until it is dropped.
@@ -170,7 +174,9 @@ mod tests {
             (Duration::ZERO, "imported:1 web:1 volume:1"),
         ] {
             node.config.resources.image_gc.minimum_age = minimum_age;
-            Collector::new(&node.config, node.shared.clone(), node.pods.clone()).free(u64::MAX).await;
+            Collector::new(node.config.image_gc(), node.shared.clone(), node.pods.clone())
+                .free(u64::MAX)
+                .await;
             let ids: Vec<_> =
                 runtime.list_images().await.unwrap().into_iter().map(|image| image.id).collect();
             assert_eq!(ids.join(" "), left);

@@ -7,8 +7,9 @@ use k8s_openapi::api::core::v1::NodeCondition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::ready::Readiness;
-use super::thresholds::Thresholds;
-use crate::eviction::{Pressure, signals};
+use crate::host::pressure::Pressure;
+use crate::host::signals;
+use crate::host::thresholds::Thresholds;
 
 /// Measures the pressure now. `previous` keeps the times of what did not change.
 pub fn compute(

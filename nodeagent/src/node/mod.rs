@@ -1,12 +1,11 @@
 //! The node's own object: registered once, kept alive by a Lease, its status written when it changes.
 
-pub mod capacity;
 pub mod cloud;
 pub mod conditions;
 mod features;
 pub mod heartbeat;
-pub(crate) mod huge_pages;
 pub mod info;
 pub mod ready;
 pub mod register;
-pub mod thresholds;
+
+pub use crate::compat::node::*;

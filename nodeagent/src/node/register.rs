@@ -17,14 +17,14 @@ use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use super::capacity::{Capacity, Reserved};
 use super::cloud::CloudFlags;
 use super::ready::Readiness;
-use super::thresholds::Thresholds;
 use super::{conditions, info as facts};
 use crate::api_link::ApiLink;
 use crate::event::{Level, Recorder};
-use crate::eviction::Pressure;
+use crate::host::capacity::{Capacity, Reserved};
+use crate::host::pressure::Pressure;
+use crate::host::thresholds::Thresholds;
 use crate::limits;
 use crate::pod::paths::Paths;
 use crate::runtime::Runtime;

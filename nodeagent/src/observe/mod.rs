@@ -2,13 +2,11 @@
 
 pub mod grpc;
 pub mod http;
-mod page;
+pub(crate) mod page;
 pub mod probe;
 pub(crate) mod probe_metrics;
 pub mod relist;
-pub mod resource_metrics;
-pub mod stats;
-pub mod usage;
+pub(crate) mod signal;
 
 #[cfg(test)]
 mod grpc_test;
@@ -18,3 +16,5 @@ mod http_test;
 mod probe_test;
 #[cfg(test)]
 mod relist_test;
+
+pub use crate::compat::observe::*;

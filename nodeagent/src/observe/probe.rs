@@ -10,9 +10,9 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
+use super::signal::Signal;
 use super::{grpc, http};
 use crate::event::{Level, Recorder};
-use crate::pod::worker::Signal;
 use crate::runtime::Runtime;
 use crate::{limits, metrics};
 
@@ -149,7 +149,7 @@ impl Prober {
     async fn attempt(&self) -> Outcome {
         let timeout = seconds(self.probe.timeout_seconds, 1);
         if let Some(action) = &self.probe.exec {
-            return match crate::pod::env::probe_command(action, &self.container) {
+            return match crate::pod::expand::probe_command(action, &self.container) {
                 Ok(command) => self.exec(&command, timeout).await,
                 Err(error) => Outcome::Broken(error.to_string()),
             };

@@ -8,8 +8,7 @@ use parking_lot::Mutex;
 
 use super::page::{Page, labels};
 use crate::metrics::DEFAULT_BUCKETS;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
+use crate::pod::facts::{self, Pods};
 
 /// By container name and probe type.
 type OfPod = BTreeMap<(String, &'static str), Tally>;

@@ -9,9 +9,9 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::probe::{Kind, Prober};
+use super::signal::Signal;
 use crate::api_link::Offline;
 use crate::event;
-use crate::pod::worker::Signal;
 use crate::runtime::fake::Fake;
 
 struct Watched {

@@ -14,7 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use crate::runtime::{Result, Runtime, label};
+use crate::pod::label;
+use crate::runtime::{Result, Runtime};
 use crate::{limits, metrics};
 
 /// One look.

@@ -9,8 +9,9 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::relist::Relist;
+use crate::pod::label;
+use crate::runtime::Runtime;
 use crate::runtime::fake::Fake;
-use crate::runtime::{Runtime, label};
 
 const SECOND: Duration = Duration::from_secs(1);
 

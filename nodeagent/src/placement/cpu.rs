@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::machine::Cpu;
 use super::settings::{CpuOptions, Settings};
 use super::{CpuSet, Hints, Machine, NodeMask, Seat, Taken};
-use crate::admission::Refusal;
+use crate::pod::refusal::Refusal;
 
 pub struct CpuPool {
     all: Vec<Cpu>,

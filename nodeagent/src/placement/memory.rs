@@ -9,7 +9,7 @@ use balsa_machinery::Quantity;
 
 use super::need::{amount, peak};
 use super::{Amounts, Hints, Machine, NodeMask, Seat, Taken};
-use crate::admission::Refusal;
+use crate::pod::refusal::Refusal;
 
 pub struct MemoryPool {
     /// By NUMA node.

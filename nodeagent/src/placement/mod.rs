@@ -17,8 +17,8 @@ pub(crate) mod placement_test;
 
 use k8s_openapi::api::core::v1::{Container, Pod};
 
-use crate::admission::Refusal;
 use crate::pod::facts::{self, QosClass};
+use crate::pod::refusal::Refusal;
 use cpu::CpuPool;
 pub(crate) use cpu_set::CpuSet;
 pub(crate) use hints::{Hints, NodeMask};

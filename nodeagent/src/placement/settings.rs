@@ -11,8 +11,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Amounts, CpuSet, Machine, memory};
-use crate::config::Config;
 use crate::config_file::{is_default, typed};
+use crate::host::capacity::Reserved;
 use crate::limits;
 
 #[derive(Debug, Clone, Default)]
@@ -115,9 +115,12 @@ struct Reservation {
 }
 
 impl PlacementFlags {
-    /// Must run after all else that sets `config.reserved`.
-    pub(crate) fn apply(&self, config: &mut Config) -> Result<(), String> {
-        let settings = &mut config.placement;
+    /// Must run after all else that sets `reserved`. Returns warnings about settings that have no effect.
+    pub(crate) fn apply(
+        &self,
+        settings: &mut Settings,
+        reserved: &mut Reserved,
+    ) -> Result<Vec<String>, String> {
         settings.cpu_policy = self.cpu_manager_policy.unwrap_or(settings.cpu_policy);
         settings.cpu_options = self.cpu_manager_policy_options.unwrap_or(settings.cpu_options);
         settings.reconcile_period = self.cpu_manager_reconcile_period.or(settings.reconcile_period);
@@ -133,10 +136,9 @@ impl PlacementFlags {
             settings.reserved_cpus = cpus.clone();
         }
         if !settings.reserved_cpus.0.is_empty() {
-            config.reserved.cpu_millis = settings.reserved_cpus.0.len() as i64 * 1000;
+            reserved.cpu_millis = settings.reserved_cpus.0.len() as i64 * 1000;
         }
-        config.notes.extend(settings.without_effect());
-        Ok(())
+        Ok(settings.without_effect().collect())
     }
 }
 

@@ -6,12 +6,10 @@ use std::path::PathBuf;
 use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::{Container, Pod, SeccompProfile, SecurityContext};
 
-use super::confinement::app_armor;
 use super::expand::expand;
 use super::paths::Paths;
 use super::resources::{self, NodeResources};
-use super::{facts, sandbox_config};
-use crate::runtime::label;
+use super::{app_armor, facts, label, sandbox_config};
 
 /// A volume as one container sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -225,7 +223,7 @@ fn namespaces(input: &ContainerInput<'_>) -> api::NamespaceOption {
     }
 }
 
-pub(super) fn seccomp_profile<'a>(pod: &'a Pod, container: &'a Container) -> Option<&'a SeccompProfile> {
+pub(crate) fn seccomp_profile<'a>(pod: &'a Pod, container: &'a Container) -> Option<&'a SeccompProfile> {
     let own = container.security_context.as_ref().and_then(|own| own.seccomp_profile.as_ref());
     own.or_else(|| facts::spec(pod).security_context.as_ref()?.seccomp_profile.as_ref())
 }

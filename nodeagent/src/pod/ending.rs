@@ -29,7 +29,7 @@ fn failed_init(world: &World<'_>) -> bool {
 }
 
 /// Kills the containers, then the sandbox. [`super::stop_order`] holds back the signals of sidecars.
-pub(super) fn end(world: &World<'_>, plan: &mut Plan, finish: bool) {
+pub(crate) fn end(world: &World<'_>, plan: &mut Plan, finish: bool) {
     if world.observed.alive().next().is_some() {
         for victim in world.observed.alive() {
             kill(world, plan, victim, KillReason::PodEnds);
@@ -50,13 +50,13 @@ pub(super) fn end(world: &World<'_>, plan: &mut Plan, finish: bool) {
 }
 
 /// A sandbox that died by itself, as all do when the machine starts anew, still has its address until it is stopped.
-pub(super) fn release(world: &World<'_>, plan: &mut Plan) {
+pub(crate) fn release(world: &World<'_>, plan: &mut Plan) {
     let is_released = |id: &String| world.memory.released.contains(id);
     let dead = world.observed.sandboxes.iter().filter(|s| !s.is_ready && !is_released(&s.id));
     plan.ops.extend(dead.map(|sandbox| RuntimeOp::StopSandbox { id: sandbox.id.clone() }));
 }
 
-pub(super) fn kill(world: &World<'_>, plan: &mut Plan, container: &Container, reason: KillReason) {
+pub(crate) fn kill(world: &World<'_>, plan: &mut Plan, container: &Container, reason: KillReason) {
     let most =
         if world.memory.eviction.is_some() { world.memory.eviction_terms.grace_seconds } else { i64::MAX };
     let grace_seconds = grace_seconds(world.pod, &container.name, &reason).min(most);

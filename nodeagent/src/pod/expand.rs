@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::{Container, ExecAction};
+
 use crate::limits;
 
 /// The kernel stores a pointer and a terminating zero with each argument and variable.
@@ -77,6 +79,18 @@ fn pieces<'a>(text: &'a str, variables: &'a BTreeMap<String, String>) -> impl It
         rest = &rest[length..];
         Some(piece)
     })
+}
+
+/// Expands `$(NAME)` in the command of a probe. As in stock, only the values that stand in the spec count.
+pub(crate) fn probe_command(action: &ExecAction, container: &Container) -> Result<Vec<String>, TooLarge> {
+    let known = container
+        .env
+        .iter()
+        .flatten()
+        .map(|it| (it.name.clone(), it.value.clone().unwrap_or_default()))
+        .collect();
+    let mut budget = Budget::new();
+    action.command.iter().flatten().map(|word| budget.expand(word, &known)).collect()
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_machinery::Quantity;
@@ -19,6 +20,9 @@ pub(crate) const API_SOURCE: &str = "api";
 pub const CONFIG_HASH: &str = "kubernetes.io/config.hash";
 /// Marks a mirror pod.
 pub const CONFIG_MIRROR: &str = "kubernetes.io/config.mirror";
+
+/// Pods of this node by namespace and name.
+pub type Pods = Arc<BTreeMap<ObjectKey, Arc<Pod>>>;
 
 /// When a container that ended is started again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

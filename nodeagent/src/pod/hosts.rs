@@ -14,7 +14,7 @@ pub fn content(pod: &Pod, pod_ips: &[String], domain: &str) -> String {
 }
 
 /// Fails if the host's entries cannot be read, so that running containers do not lose them. Blocks.
-pub(super) fn try_content(pod: &Pod, pod_ips: &[String], domain: &str) -> io::Result<String> {
+pub(crate) fn try_content(pod: &Pod, pod_ips: &[String], domain: &str) -> io::Result<String> {
     Ok(compose(pod, pod_ips, domain, &of_host(pod)?))
 }
 

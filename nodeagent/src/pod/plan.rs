@@ -16,10 +16,10 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod};
 use super::backoff::BackoffTable;
 use super::ending::{end, is_over, kill, release};
 use super::observed::{Container, Observed, State};
+use super::refusal::REJECTED;
 use super::resize::Resize;
+use super::terms::Terms;
 use super::{facts, restart};
-use crate::admission::REJECTED;
-use crate::eviction::Terms;
 use crate::limits;
 
 /// Everything a plan looks at.
@@ -216,7 +216,7 @@ fn deadline(world: &World<'_>) -> Option<Timestamp> {
 }
 
 /// The reason and message of a pod that is preempted or evicted.
-pub(super) fn displacement(memory: &Memory) -> (&'static str, &str) {
+pub(crate) fn displacement(memory: &Memory) -> (&'static str, &str) {
     memory
         .eviction
         .as_deref()
@@ -276,7 +276,7 @@ fn run(world: &World<'_>, plan: &mut Plan) {
 }
 
 /// Whether a failed step must wait; then the plan wakes when it may go on.
-pub(super) fn holds(world: &World<'_>, plan: &mut Plan, step: &str) -> bool {
+pub(crate) fn holds(world: &World<'_>, plan: &mut Plan, step: &str) -> bool {
     match world.memory.holds.get(step).filter(|hold| hold.until > world.now) {
         Some(hold) => {
             plan.wake(hold.until);

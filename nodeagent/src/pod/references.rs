@@ -1,10 +1,18 @@
 //! Which ConfigMaps and Secrets a pod names, in its environment, its volumes and its pull secrets.
 
+use std::collections::HashSet;
+
 use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::{Pod, Volume};
 
 use super::facts;
-use crate::api_link::References;
+
+/// Where ConfigMaps and Secrets in use are named.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct References {
+    pub config_maps: HashSet<ObjectKey>,
+    pub secrets: HashSet<ObjectKey>,
+}
 
 /// Adds what `pod` names.
 pub fn collect(pod: &Pod, references: &mut References) {

@@ -24,7 +24,7 @@ pub fn matching<'a>(secrets: impl Iterator<Item = &'a Secret>, image: &str) -> V
 }
 
 /// The same for the entries of any source, by their keys.
-pub(super) fn among(entries: impl IntoIterator<Item = (String, Value)>, image: &str) -> Vec<AuthConfig> {
+pub(crate) fn among(entries: impl IntoIterator<Item = (String, Value)>, image: &str) -> Vec<AuthConfig> {
     let mut by_registry: BTreeMap<String, Vec<AuthConfig>> = BTreeMap::new();
     for (key, entry) in entries {
         if let Some(auth) = auth(&entry) {
@@ -83,7 +83,7 @@ fn registry(key: &str) -> String {
 }
 
 /// The image's full name without tag and digest: `busybox:1` is `docker.io/library/busybox`.
-pub(super) fn repository(image: &str) -> String {
+pub(crate) fn repository(image: &str) -> String {
     let image = image.split('@').next().unwrap_or(image);
     let (folder, name) = image.rsplit_once('/').unwrap_or(("", image));
     let name = name.split(':').next().unwrap_or(name);
@@ -102,7 +102,7 @@ fn split(name: &str) -> (&str, &str) {
     name.split_at(name.find('/').unwrap_or(name.len()))
 }
 
-pub(super) fn matches(key: &str, image: &str) -> bool {
+pub(crate) fn matches(key: &str, image: &str) -> bool {
     let ((key_host, key_path), (host, path)) = (split(key), split(image));
     let (key_host, key_port) = split_port(key_host);
     let (host, port) = split_port(host);

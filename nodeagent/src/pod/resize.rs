@@ -14,8 +14,8 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod, ResourceRequirements};
 use super::facts;
 use super::observed::Observed;
 use super::plan::World;
+use super::refusal::Refusal;
 use super::resources::effective;
-use crate::admission::Refusal;
 
 pub const PENDING: &str = "PodResizePending";
 pub const IN_PROGRESS: &str = "PodResizeInProgress";
@@ -56,19 +56,19 @@ impl Resize {
         }
     }
 
-    pub(super) fn begin(&mut self, allocated: &Pod) {
+    pub(crate) fn begin(&mut self, allocated: &Pod) {
         let old = std::mem::replace(&mut self.pod_level, pod_level(allocated));
         self.old_pod_level.get_or_insert(old);
         self.is_due = true;
     }
 
-    pub(super) fn updated(&mut self, spec: &Spec, id: &str) {
+    pub(crate) fn updated(&mut self, spec: &Spec, id: &str) {
         self.in_force.insert(id.to_owned(), spec.resources.clone().unwrap_or_default());
         self.inherited.insert(id.to_owned(), self.pod_level.clone());
     }
 
     /// Ends a round of updates. Returns whether that has completed a resize; a container may still have to stop for it.
-    pub(super) fn settle(&mut self, allocated: &Pod, observed: &Observed) -> bool {
+    pub(crate) fn settle(&mut self, allocated: &Pod, observed: &Observed) -> bool {
         self.is_due = false;
         self.lagging(allocated, observed).is_empty() && self.old_pod_level.take().is_some()
     }
@@ -148,7 +148,7 @@ fn with_pod_level(mut pod: Arc<Pod>, resources: ResourceRequirements) -> Arc<Pod
 }
 
 /// The asked pod with the resources of the allocated one.
-pub(super) fn sized_like(asked: &Arc<Pod>, allocated: &Pod) -> Arc<Pod> {
+pub(crate) fn sized_like(asked: &Arc<Pod>, allocated: &Pod) -> Arc<Pod> {
     with_pod_level(
         with_resources(asked, |spec| Some(resources_of(allocated, &spec.name))),
         pod_level(allocated),

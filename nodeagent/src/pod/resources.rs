@@ -10,15 +10,25 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as RawQuantity;
 use serde_json::{Value, json};
 
 use super::facts::{self, QosClass};
-use crate::cgroup::{self, CPU_PERIOD_MICROS, Limit, PodLimits};
-use crate::node::capacity::ResourceList;
-use crate::node::huge_pages::PageSize;
+use crate::host::capacity::ResourceList;
+use crate::host::huge_pages::PageSize;
 
 const SHARES_PER_CPU: i64 = 1024;
 const LEAST_SHARES: i64 = 2;
 const MOST_SHARES: i64 = 262_144;
 /// The kernel refuses less than a millisecond.
 const LEAST_QUOTA_MICROS: i64 = 1000;
+
+/// CFS period, microseconds (stock).
+pub const CPU_PERIOD_MICROS: u64 = 100_000;
+
+/// What a pod's group is held to. `None`: no limit.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PodLimits {
+    pub cpu_shares: u64,
+    pub cpu_quota_micros: Option<u64>,
+    pub memory_bytes: Option<u64>,
+}
 
 /// The node's side of the arithmetic.
 #[derive(Debug, Clone, Copy)]
@@ -155,7 +165,7 @@ fn overhead_of(pod: &Pod) -> Amounts {
     quota::amounts(&json!(facts::spec(pod).overhead), "")
 }
 
-fn with_overhead(pod: &Pod, side: Side) -> Amounts {
+pub(crate) fn with_overhead(pod: &Pod, side: Side) -> Amounts {
     let mut amounts = total(pod, side);
     quota::add(&mut amounts, &overhead_of(pod));
     amounts
@@ -186,17 +196,8 @@ pub fn pod_limits(pod: &Pod, node: NodeResources) -> PodLimits {
     }
 }
 
-/// The limits of the pod's group that no resize changes. A pod gets only the huge pages that it requests.
-pub(super) fn fixed_limits(pod: &Pod, settings: &cgroup::Settings, pools: &[(PageSize, i64)]) -> Vec<Limit> {
-    let huge_pages = pools.iter().filter(|(_, bytes)| *bytes > 0).map(|(size, _)| {
-        let requested = quota::amount_of(&with_overhead(pod, Side::Requests), &size.resource());
-        Limit::HugePageBytes(*size, requested.value().cast_unsigned())
-    });
-    huge_pages.chain([Limit::Pids(settings.pod_pids)]).collect()
-}
-
 /// `status.allocatedResources` of a pod with pod-level resources.
-pub(super) fn allocated(pod: &Pod) -> Option<ResourceList> {
+pub(crate) fn allocated(pod: &Pod) -> Option<ResourceList> {
     facts::spec(pod).resources.as_ref()?;
     Some(
         with_overhead(pod, Side::Requests)
@@ -207,7 +208,7 @@ pub(super) fn allocated(pod: &Pod) -> Option<ResourceList> {
 }
 
 /// A runtime such as Kata sizes its machine by this and by [`overhead`].
-pub(super) fn sandbox(pod: &Pod) -> api::LinuxContainerResources {
+pub(crate) fn sandbox(pod: &Pod) -> api::LinuxContainerResources {
     to_linux(&total(pod, Side::Requests), &total(pod, Side::Limits))
 }
 
@@ -232,6 +233,7 @@ fn to_linux(requests: &Amounts, limits: &Amounts) -> api::LinuxContainerResource
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cgroup::{self, Limit, fixed_limits};
 
     #[test]
     fn shares_quota_and_scores_are_the_stock_numbers() {

@@ -6,10 +6,9 @@ use balsa_wire::cri as api;
 use k8s_openapi::api::core::v1::{Pod, PodSecurityContext, SELinuxOptions};
 
 use super::dns::{self, ClusterDns};
-use super::facts;
 use super::paths::Paths;
 use super::sysctls::with_dots;
-use crate::runtime::label;
+use super::{facts, label};
 
 pub struct SandboxInput<'a> {
     pub pod: &'a Pod,
@@ -133,7 +132,7 @@ fn group(context: Option<&PodSecurityContext>) -> Option<api::Int64Value> {
     context.run_as_group.map(|value| api::Int64Value { value })
 }
 
-pub(super) fn selinux(options: &SELinuxOptions) -> api::SeLinuxOption {
+pub(crate) fn selinux(options: &SELinuxOptions) -> api::SeLinuxOption {
     let text = |field: &Option<String>| field.clone().unwrap_or_default();
     api::SeLinuxOption {
         user: text(&options.user),
@@ -143,7 +142,7 @@ pub(super) fn selinux(options: &SELinuxOptions) -> api::SeLinuxOption {
     }
 }
 
-pub(super) fn groups_policy(pod: &Pod) -> api::SupplementalGroupsPolicy {
+pub(crate) fn groups_policy(pod: &Pod) -> api::SupplementalGroupsPolicy {
     match facts::spec(pod).security_context.as_ref().and_then(|it| it.supplemental_groups_policy.as_deref()) {
         Some("Strict") => api::SupplementalGroupsPolicy::Strict,
         Some(_) | None => api::SupplementalGroupsPolicy::Merge,

@@ -23,7 +23,7 @@ pub struct Turn {
 }
 
 impl StopOrder {
-    pub(super) fn turn(&mut self, pod: &Pod, observed: &Observed, id: &str, reason: &KillReason) -> Turn {
+    pub(crate) fn turn(&mut self, pod: &Pod, observed: &Observed, id: &str, reason: &KillReason) -> Turn {
         self.0.retain(|id, _| observed.alive().any(|it| it.id == *id));
         let mut token = |id: &str| self.0.entry(id.to_owned()).or_default().clone();
         let sidecars = facts::init_containers(pod).iter().rev().filter(|it| facts::is_sidecar(it));
@@ -36,13 +36,13 @@ impl StopOrder {
 }
 
 impl Turn {
-    pub(super) async fn wait(&self) {
+    pub(crate) async fn wait(&self) {
         for earlier in &self.earlier {
             earlier.cancelled().await;
         }
     }
 
-    pub(super) fn pass_on(&self) {
+    pub(crate) fn pass_on(&self) {
         self.own.cancel();
     }
 }

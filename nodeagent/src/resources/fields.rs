@@ -7,14 +7,13 @@ use balsa_machinery::Quantity;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::Settings;
-use crate::config::Config;
+use crate::config::{Config, ResourceSettings};
+use crate::host::thresholds::Thresholds;
 use crate::image_gc::Policy;
-use crate::node::thresholds::Thresholds;
 
 /// Returns whether the field is one of these. An error does not name the field.
 pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<bool, String> {
-    let Settings { eviction, image_gc, cgroups, shutdown } = &mut config.resources;
+    let ResourceSettings { eviction, image_gc, cgroups, shutdown } = &mut config.resources;
     match name {
         "evictionSoft" => eviction.soft = Thresholds::from_signals(&read(value)?)?,
         "evictionSoftGracePeriod" => eviction.set_soft_grace(&read(value)?)?,

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::apply_field;
 use crate::config::Config;
 use crate::error::Error;
-use crate::node::thresholds::Thresholds;
+use crate::host::thresholds::Thresholds;
 
 type Pairs = BTreeMap<String, String>;
 

@@ -3,21 +3,21 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use k8s_openapi::api::core::v1::Node;
 use tokio::sync::watch;
 
+use super::allocatable;
 use crate::admission::Ledger;
-use crate::cgroup::{self, Tree, allocatable};
+use crate::cgroup;
 use crate::config::Config;
 use crate::error::Error;
-use crate::event::Level;
-use crate::eviction::{signals, storage_limits};
+use crate::eviction::storage_limits;
+use crate::host::capacity::Capacity;
+use crate::host::signals;
 use crate::image_gc::Collector;
-use crate::node::capacity::Capacity;
 use crate::node::ready::Readiness;
-use crate::pod::dispatch::Pods;
-use crate::pod::worker::Shared;
+use crate::pod::facts::Pods;
 use crate::shutdown::{DelayFile, Inhibitor};
+use crate::worker::task::Shared;
 
 /// Refuses reservations that leave nothing for pods.
 pub fn check_capacity(config: &Config) -> Result<(), Error> {
@@ -43,7 +43,8 @@ pub fn start(
     pods: &watch::Receiver<Pods>,
     mut readiness: watch::Receiver<Readiness>,
 ) -> (impl Future<Output = ()> + use<>, watch::Receiver<Readiness>) {
-    let mut tasks = vec![Collector::new(config, shared.clone(), pods.clone()).run(ledger.clone()).boxed()];
+    let mut tasks =
+        vec![Collector::new(config.image_gc(), shared.clone(), pods.clone()).run(ledger.clone()).boxed()];
     if config.resources.eviction.enforces_storage_limits {
         tasks.push(storage_limits::run(shared.clone(), ledger.clone(), pods.clone()).boxed());
     }
@@ -56,7 +57,9 @@ pub fn start(
         let of_node = watch::Sender::new(readiness.borrow().clone());
         let of_runtime = std::mem::replace(&mut readiness, of_node.subscribe());
         tasks.push(
-            Inhibitor::new(config, shared.clone(), ledger, pods.clone()).run(of_runtime, of_node).boxed(),
+            Inhibitor::new(config.resources.shutdown.clone(), shared.clone(), ledger, pods.clone())
+                .run(of_runtime, of_node)
+                .boxed(),
         );
     }
     (futures::future::join_all(tasks).map(drop), readiness)
@@ -64,22 +67,10 @@ pub fn start(
 
 /// For `balsa down`, after the pods have ended.
 pub async fn remove(config: &Config) {
-    cgroup::root::remove(config).await;
+    cgroup::root::remove(&config.paths()).await;
     DelayFile::of(&config.root_dir).remove().await;
 }
 
 fn most_pids() -> u64 {
     signals::pids().map_or(u64::MAX, |(_, most)| most)
-}
-
-impl Shared {
-    pub(crate) fn cgroup_tree(&self) -> Tree {
-        Tree { hierarchy: self.cgroups, driver: self.cgroup_driver, root: self.cgroup_settings.root.clone() }
-    }
-
-    pub(crate) fn node_event(&self, level: Level, reason: &'static str, message: String) {
-        let mut node = Node::default();
-        node.metadata.name = Some(self.node.node_name.clone());
-        self.events.node(&node, level, reason, message);
-    }
 }

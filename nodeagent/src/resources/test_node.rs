@@ -12,11 +12,11 @@ use crate::admission::Ledger;
 use crate::api_link::Offline;
 use crate::cgroup::Hierarchy;
 use crate::config::Config;
-use crate::pod::dispatch::{Dispatch, Pods, Sources};
-use crate::pod::facts;
-use crate::pod::status_writer::status_writer;
-use crate::pod::worker::Shared;
+use crate::pod::facts::{self, Pods};
 use crate::runtime::fake::Fake;
+use crate::worker::dispatch::{Dispatch, Sources};
+use crate::worker::status_writer::status_writer;
+use crate::worker::task::Shared;
 use crate::{event, run};
 
 pub struct TestNode {

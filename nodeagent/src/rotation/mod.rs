@@ -11,7 +11,7 @@ use balsa_client::{Client, ClientConfig, Credential};
 use jiff::Timestamp;
 use tracing::{info, warn};
 
-use crate::args::USER_AGENT;
+use crate::api_link::USER_AGENT;
 use crate::{blocking, limits};
 
 #[derive(Debug, thiserror::Error)]

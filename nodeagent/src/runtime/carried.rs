@@ -18,6 +18,7 @@ use tracing::{info, warn};
 use super::Runtime;
 use super::archive::{self, Archive, Entry, ImageSource};
 use super::cri::{Cri, is_version_1};
+pub use crate::error::runtime::ImportError as Error;
 use crate::{blocking, command, limits, regular_file};
 
 /// The name under which containerd's configuration knows the sandbox image.
@@ -25,28 +26,6 @@ pub const PAUSE_IMAGE: &str = "balsa.local/pause:1";
 
 /// It waits, and reaps what a pod's containers leave it.
 pub static PAUSE_PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/pause"));
-
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("pack image {name}")]
-    Pack {
-        name: String,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("read image archive {}", path.display())]
-    Read {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("start ctr to import an image (it comes with the containerd package)")]
-    StartCtr(#[source] std::io::Error),
-    #[error("ctr images import ended with {status}: {stderr}")]
-    Import { status: std::process::ExitStatus, stderr: String },
-    #[error("image {name} was imported but the runtime does not show it after {} s", limits::IMPORT_VISIBLE.as_secs())]
-    Invisible { name: String },
-}
 
 /// The sandbox image: one static program that waits.
 pub fn pause_archive() -> Result<Archive, Error> {

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+pub use balsa_network::pod_network::cni::folders::cni_bin_dir;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::net::UnixStream;
@@ -26,46 +27,12 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::carried::{self, Importer};
-use super::{Runtime, configuration, cri::Cri};
+use super::cri::Cri;
+use super::{Runtime, configuration};
+pub use crate::error::runtime::ContainerdError as Error;
+use crate::host::mounts;
 use crate::remove_tree::remove_tree;
-use crate::volume::mounts;
 use crate::{blocking, cgroup, limits};
-
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error(
-        "containerd is not installed: no program named {program} in PATH (on Debian: apt install containerd)"
-    )]
-    NotInstalled { program: String },
-    #[error("start {program}")]
-    Spawn {
-        program: String,
-        #[source]
-        source: io::Error,
-    },
-    #[error("prepare {}", path.display())]
-    Prepare {
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
-    #[error("correct or remove {}", path.display())]
-    Addition {
-        path: PathBuf,
-        #[source]
-        source: io::Error,
-    },
-    #[error("the socket path {} is longer than {} bytes; choose a shorter data directory", path.display(), limits::SOCKET_PATH_BYTES)]
-    SocketPathTooLong { path: PathBuf },
-    #[error("containerd does not answer after {} s; its log is {}", limits::CONTAINERD_READY.as_secs(), log.display())]
-    NotReady { log: PathBuf },
-    #[error("containerd ended while starting ({status}); its log is {}", log.display())]
-    Ended { status: std::process::ExitStatus, log: PathBuf },
-    #[error("the disk of {} is full, and containerd would lose track of running containers: free a few MiB", folder.display())]
-    DiskFull { folder: PathBuf },
-    #[error("carried image")]
-    Image(#[from] carried::Error),
-}
 
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -253,12 +220,6 @@ fn prepare(config: &Config) -> Result<&'static str, Error> {
     Ok(snapshotter)
 }
 
-/// Debian puts the plugins into /usr/lib/cni, others into /opt/cni/bin.
-#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
-pub fn cni_bin_dir() -> &'static str {
-    if Path::new("/usr/lib/cni/bridge").exists() { "/usr/lib/cni" } else { "/opt/cni/bin" }
-}
-
 /// Mounting is the only sure test: overlayfs refuses some file systems below it.
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn overlay_works(folder: &Path) -> bool {
@@ -328,7 +289,7 @@ const POLL: Duration = Duration::from_millis(10);
 
 async fn spawn(config: &Config) -> Result<Child, Error> {
     // containerd drops each container whose status it cannot write anew, and the agent would start that one a second time.
-    if crate::eviction::spare::is_full(&config.folder) {
+    if crate::host::spare::is_full(&config.folder) {
         return Err(Error::DiskFull { folder: config.folder.clone() });
     }
     let owned = config.clone();

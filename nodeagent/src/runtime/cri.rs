@@ -21,9 +21,10 @@ use tower::service_fn;
 use super::features::Features;
 use super::image_mount::ImageMounts;
 use super::metered::Metered;
-use super::{Error, Result, Runtime, Streams, label, network_namespace, task_events};
+use super::{Error, Result, Runtime, Streams, network_namespace, task_events};
 use crate::cgroup::Driver;
 use crate::limits;
+use crate::pod::label;
 
 /// A cheap handle: clones share the connection.
 #[derive(Clone)]

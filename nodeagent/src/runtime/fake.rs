@@ -16,7 +16,8 @@ use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 use tonic::Code;
 
-use super::{Error, Result, Runtime, Streams, label};
+use super::{Error, Result, Runtime, Streams};
+use crate::pod::label;
 
 #[derive(Clone, Default)]
 pub struct Fake {

@@ -17,7 +17,6 @@
 pub mod archive;
 pub mod carried;
 mod cdi;
-pub(crate) mod cgroup_driver;
 mod configuration;
 pub mod containerd;
 pub mod cri;
@@ -25,6 +24,7 @@ pub mod fake;
 pub mod features;
 mod handlers;
 mod image_mount;
+pub mod log_line;
 mod metered;
 mod network_namespace;
 pub mod shims;
@@ -37,28 +37,9 @@ use async_trait::async_trait;
 use balsa_wire::cri as api;
 use futures::stream::BoxStream;
 
-/// What a failed verb says, with the words of the runtime.
-#[derive(Debug, Clone, thiserror::Error)]
-#[error("rpc error: code = {code:?} desc = {message}")]
-pub struct Error {
-    pub verb: &'static str,
-    pub code: tonic::Code,
-    pub message: String,
-}
+pub use crate::error::runtime::CriError as Error;
 
-impl Error {
-    pub fn new(verb: &'static str, code: tonic::Code, message: impl Into<String>) -> Self {
-        Self { verb, code, message: message.into() }
-    }
-
-    pub fn is_not_found(&self) -> bool {
-        self.code == tonic::Code::NotFound
-    }
-
-    pub fn is_unimplemented(&self) -> bool {
-        self.code == tonic::Code::Unimplemented
-    }
-}
+pub use crate::compat::runtime::*;
 
 pub type Result<T> = std::result::Result<T, Error>;
 
@@ -148,17 +129,4 @@ pub trait Runtime: Send + Sync + 'static {
     async fn unmount_image(&self, _target: &Path) -> Result<()> {
         Err(image_mount::unsupported())
     }
-}
-
-/// Labels and annotations that the stock kubelet puts on sandboxes and containers; tools read them.
-pub mod label {
-    pub const POD_NAME: &str = "io.kubernetes.pod.name";
-    pub const POD_NAMESPACE: &str = "io.kubernetes.pod.namespace";
-    pub const POD_UID: &str = "io.kubernetes.pod.uid";
-    pub const CONTAINER_NAME: &str = "io.kubernetes.container.name";
-    pub const CONTAINER_HASH: &str = "io.kubernetes.container.hash";
-    pub const RESTART_COUNT: &str = "io.kubernetes.container.restartCount";
-    pub const TERMINATION_MESSAGE_PATH: &str = "io.kubernetes.container.terminationMessagePath";
-    pub const TERMINATION_MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePolicy";
-    pub const POD_GRACE_SECONDS: &str = "io.kubernetes.pod.terminationGracePeriod";
 }

@@ -10,8 +10,8 @@ use tracing::debug;
 
 use super::Context;
 use super::log_file::LogFile;
-use super::log_line;
 use crate::limits;
+use crate::runtime::log_line;
 
 /// The options of `kubectl logs`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -8,14 +8,13 @@
 //! | [`tls`] | the certificate that is shown, and whose certificates are believed |
 //! | [`auth`] | who it is, and whether they may |
 //! | [`route`] | paths to verbs |
-//! | [`logs`], [`log_line`], [`log_file`] | container logs, followed without polling |
+//! | [`logs`], [`log_file`] | container logs, followed without polling |
 //! | [`stream`] | exec, attach and port-forward, tunnelled to the runtime's streaming server |
 //! | [`rotate`] | log rotation |
 
 pub mod auth;
 pub(crate) mod healthz;
 pub mod log_file;
-pub mod log_line;
 pub mod logs;
 pub mod rotate;
 pub mod route;
@@ -36,22 +35,12 @@ use tokio_util::task::TaskTracker;
 use tracing::{debug, info};
 
 use crate::api_link::ApiLink;
+pub use crate::compat::serve::*;
+pub use crate::error::serve::ServeError as Error;
 use crate::limits;
-use crate::pod::dispatch::Pods;
+use crate::pod::facts::Pods;
 use crate::pod::paths::Paths;
 use crate::runtime::Runtime;
-
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("listen on {address} for the node agent's own API (is the port taken by another kubelet?)")]
-    Bind {
-        address: SocketAddr,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error(transparent)]
-    Tls(#[from] tls::Error),
-}
 
 /// What requests are answered from.
 pub struct Context {
@@ -60,7 +49,7 @@ pub struct Context {
     pub pods: watch::Receiver<Pods>,
     /// Counts changes in the runtime, so that a followed log ends with its container.
     pub generation: watch::Receiver<u64>,
-    pub usage: crate::observe::usage::Usage,
+    pub usage: crate::usage::Usage,
     pub paths: Paths,
     pub node_name: String,
 }

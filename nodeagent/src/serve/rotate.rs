@@ -160,8 +160,8 @@ mod tests {
     use balsa_wire::cri::{ContainerConfig, PodSandboxConfig};
 
     use super::*;
+    use crate::pod::label;
     use crate::runtime::fake::Fake;
-    use crate::runtime::label;
 
     #[tokio::test]
     async fn logs_of_others_stay_as_they_are() {

@@ -19,10 +19,11 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::auth::{self, User};
 use super::{Context, logs, stream};
-use crate::observe::{probe_metrics, resource_metrics, stats};
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
-use crate::runtime::{Streams, label};
+use crate::observe::probe_metrics;
+use crate::pod::facts::{self, Pods};
+use crate::pod::label;
+use crate::runtime::Streams;
+use crate::usage::{resource_metrics, stats};
 
 pub type Body = BoxBody<Bytes, std::convert::Infallible>;
 

@@ -11,35 +11,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("read {}", path.display())]
-    Read {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("write {}", path.display())]
-    Write {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("parse {what}")]
-    Parse {
-        what: &'static str,
-        #[source]
-        source: rustls::pki_types::pem::Error,
-    },
-    #[error("{} is not a readable private key: restore it, or remove it and a new one is made", path.display())]
-    Key { path: PathBuf },
-    #[error("make a self-signed serving certificate")]
-    Generate(#[source] rcgen::Error),
-    #[error("use the serving certificate and the client CA: {0}")]
-    Use(String),
-    #[error(transparent)]
-    Serving(#[from] CertError),
-}
+pub use crate::error::serve::TlsError as Error;
 
 #[derive(Clone)]
 pub struct Identity {

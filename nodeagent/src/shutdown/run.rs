@@ -15,14 +15,12 @@ use super::bus::Descriptor;
 use super::logind::{self, Logind};
 use super::{DelayFile, Settings, stages};
 use crate::admission::Ledger;
-use crate::config::Config;
 use crate::event::Level;
-use crate::eviction::{self, Terms};
-use crate::limits;
 use crate::node::ready::Readiness;
-use crate::pod::dispatch::Pods;
-use crate::pod::facts;
-use crate::pod::worker::Shared;
+use crate::pod::facts::{self, Pods};
+use crate::pod::terms::Terms;
+use crate::worker::task::Shared;
+use crate::{eviction, limits};
 
 const TERMINATED: &str = "Pod was terminated in response to imminent node shutdown.";
 
@@ -37,14 +35,14 @@ pub struct Inhibitor {
 }
 
 impl Inhibitor {
-    pub fn new(config: &Config, shared: Arc<Shared>, ledger: Ledger, pods: watch::Receiver<Pods>) -> Self {
+    pub fn new(settings: Settings, shared: Arc<Shared>, ledger: Ledger, pods: watch::Receiver<Pods>) -> Self {
         Self {
+            delay_file: DelayFile::of(&shared.paths.root_dir),
             shared,
             ledger,
             pods,
-            settings: config.resources.shutdown.clone(),
+            settings,
             socket: logind::system_bus(),
-            delay_file: DelayFile::of(&config.root_dir),
             is_shutting_down: watch::Sender::default(),
         }
     }

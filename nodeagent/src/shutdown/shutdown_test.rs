@@ -107,8 +107,12 @@ async fn shut_down_and_cancel() {
     node.run("plain", json!({ "terminationGracePeriodSeconds": 10 })).await;
     let socket = node.config.root_dir.join("bus");
     let mut logind = MockLogind::start(&socket).await;
-    let mut inhibitor =
-        Inhibitor::new(&node.config, node.shared.clone(), node.ledger.clone(), node.pods.clone());
+    let mut inhibitor = Inhibitor::new(
+        node.config.resources.shutdown.clone(),
+        node.shared.clone(),
+        node.ledger.clone(),
+        node.pods.clone(),
+    );
     (inhibitor.socket, inhibitor.delay_file.folder) = (socket.clone(), node.config.root_dir.clone());
     let (of_node, mut readiness) = watch::channel(Readiness::default());
     tokio::spawn(inhibitor.run(watch::channel(Readiness::default()).1, of_node));

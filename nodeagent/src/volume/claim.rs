@@ -5,11 +5,11 @@
 use std::path::PathBuf;
 
 use balsa_client::ObjectKey;
+use balsa_machinery::node_affinity::selects;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeSpec, Pod, Volume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::{Mounted, Reason, Site, Volumes, csi, host_path, is_read_only, kind_of, local, nfs};
-use crate::admission::node_selector::selects;
 use crate::pod::facts;
 
 /// A claim and the volume that it is bound to.
@@ -117,7 +117,8 @@ async fn check_node(volumes: &Volumes, bound: &Bound) -> Result<(), Reason> {
     let Some(required) = bound.spec.node_affinity.as_ref().and_then(|it| it.required.as_ref()) else {
         return Ok(());
     };
-    if selects(required, &volumes.link.node(&volumes.node.node_name).await?) {
+    let node = &volumes.link.node(&volumes.node.node_name).await?;
+    if selects(Some(required), node.into()) {
         return Ok(());
     }
     let name = &bound.name;

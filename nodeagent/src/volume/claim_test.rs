@@ -9,8 +9,9 @@ use std::sync::Arc;
 use serde_json::{from_value, json};
 
 use super::mounts_test::in_own_namespace;
+use super::provisioned;
 use super::testing::{Api, claiming, pod};
-use super::{mounts, provisioned};
+use crate::host::mounts;
 
 /// The runtime's threads inherit the namespace.
 fn with_mounts(test: impl AsyncFnOnce(&Path) + Send + 'static) {

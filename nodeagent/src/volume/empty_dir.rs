@@ -7,8 +7,9 @@ use balsa_machinery::quota::Side;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Pod};
 use nix::mount::{MsFlags, mount};
 
-use super::{Reason, Site, io, make_dir, mounts};
-use crate::node::huge_pages::PageSize;
+use super::{Reason, Site, io, make_dir};
+use crate::host::huge_pages::PageSize;
+use crate::host::mounts;
 use crate::pod::resources;
 
 pub const KIND: &str = "kubernetes.io~empty-dir";

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use k8s_openapi::api::core::v1::Volume;
 
-use super::{Mounted, Reason, Site, Volumes, atomic, io, make_dir, mounts, payload};
+use super::{Mounted, Reason, Site, Volumes, atomic, io, make_dir, payload};
+use crate::host::mounts;
 
 const CONFIG_MAP: &str = "kubernetes.io~configmap";
 pub const KINDS: [&str; 4] =

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use balsa_wire::cri;
 use k8s_openapi::api::core::v1::{Container, Pod};
 
-use super::{Reason, Volumes, bind, entries, io, mounts, sub_path};
+use super::{Reason, Volumes, bind, entries, io, sub_path};
 use crate::blocking;
+use crate::host::mounts;
 use crate::pod::container_config::absolute;
 use crate::pod::facts;
 use crate::runtime::{Runtime, features};

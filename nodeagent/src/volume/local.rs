@@ -9,8 +9,9 @@ use tokio::process::Command;
 
 use super::claim::Bound;
 use super::site::mount;
-use super::{Reason, Site, io, make_dir, mounts, ownership, provisioned};
+use super::{Reason, Site, io, make_dir, ownership, provisioned};
 use crate::command;
+use crate::host::mounts;
 
 pub const KIND: &str = "kubernetes.io~local-volume";
 /// The exit code of blkid(8) for a device without any signature.

@@ -25,7 +25,6 @@ pub mod host_path;
 pub(crate) mod image;
 mod local;
 pub(crate) mod locks;
-pub mod mounts;
 mod nfs;
 mod ownership;
 pub mod payload;
@@ -52,6 +51,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Volume};
 
 use crate::api_link::ApiLink;
+pub use crate::compat::volume::*;
 use crate::plugins::registry::{Handler, Registry};
 use crate::pod::downward::NodeFacts;
 use crate::pod::facts;

@@ -6,7 +6,8 @@ use std::path::Path;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
-use super::{mounts, sub_path};
+use super::sub_path;
+use crate::host::mounts;
 use crate::remove_tree::remove_tree;
 
 /// Runs `work` where nothing that it mounts is seen outside. On a thread of its own, which takes the namespace with it.

@@ -3,7 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use super::{Reason, Volumes, csi, empty_dir, entries, files, mounts};
+use super::{Reason, Volumes, csi, empty_dir, entries, files};
+use crate::host::mounts;
 use crate::pod::paths::Paths;
 use crate::remove_tree::remove_tree;
 

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use k8s_openapi::api::core::v1::Pod;
 use tokio::process::Command;
 
-use super::{Held, Reason, Volumes, io, make_dir, mounts, payload};
+use super::{Held, Reason, Volumes, io, make_dir, payload};
 use crate::command;
+use crate::host::mounts;
 use crate::pod::facts;
 
 pub struct Site<'a> {

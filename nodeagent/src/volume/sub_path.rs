@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::OFlag;
 
-use super::mounts;
+use crate::host::mounts;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

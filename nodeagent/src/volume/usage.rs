@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::{Mounted, Site, Volumes, claim, csi, is_filled_by_agent};
+use crate::host::space::Space;
 use crate::limits;
-use crate::observe::usage::space::Space;
 use crate::pod::facts;
 
 /// By pod uid and volume name.

@@ -15,7 +15,7 @@ mod rule;
 use jiff::Timestamp;
 
 pub use self::annotations::needs_users;
-use crate::report::Report;
+use crate::report::{Fault, Report};
 use crate::roster::Roster;
 use crate::table::Table;
 use crate::world::World;
@@ -32,13 +32,6 @@ pub struct Input {
 pub struct Plan {
     pub table: Table,
     pub report: Report,
-}
-
-/// The reason and message of a condition or an event.
-#[derive(Clone)]
-pub struct Fault {
-    pub reason: &'static str,
-    pub message: String,
 }
 
 fn fault(reason: &'static str, message: impl Into<String>) -> Fault {

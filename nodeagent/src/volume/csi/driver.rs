@@ -12,8 +12,8 @@ use super::record::Record;
 use super::request::staging_path;
 use super::wire::node_client::NodeClient;
 use super::wire::{Empty, Feature, NodeInfo, StatsRequest, Unit};
+use crate::host::space::Space;
 use crate::limits;
-use crate::observe::usage::space::Space;
 use crate::runtime::cri;
 use crate::volume::{Held, Reason};
 

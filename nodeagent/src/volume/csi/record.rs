@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::KIND;
 use crate::blocking;
-use crate::volume::{Held, Reason, Volumes, entries, io, mounts};
+use crate::host::mounts;
+use crate::volume::{Held, Reason, Volumes, entries, io};
 
 const FILE: &str = "vol_data.json";
 const DRAFT: &str = "vol_data.new";

@@ -12,7 +12,6 @@ use tracing::warn;
 use super::Strings;
 use super::driver::Driver;
 use super::record::Record;
-use crate::admission::node_selector::label;
 use crate::limits;
 use crate::volume::{Reason, Volumes};
 
@@ -108,7 +107,7 @@ fn topology(driver: &Driver) -> impl Iterator<Item = (&String, &String)> {
 fn new_labels(node: &Node, drivers: &BTreeMap<String, Arc<Driver>>) -> Result<Strings, Reason> {
     let mut labels = Strings::new();
     for (key, value) in drivers.values().flat_map(|driver| topology(driver)) {
-        match label(node, key) {
+        match balsa_machinery::labels::get(node.metadata.labels.as_ref(), key) {
             None => drop(labels.insert(key.clone(), value.clone())),
             Some(old) if old == value => {}
             Some(old) => {

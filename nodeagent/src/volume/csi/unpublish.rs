@@ -8,7 +8,8 @@ use tracing::debug;
 use super::record::Record;
 use super::wire::UndoRequest;
 use super::{KIND, report};
-use crate::volume::{Held, Reason, Volumes, entries, io, mounts};
+use crate::host::mounts;
+use crate::volume::{Held, Reason, Volumes, entries, io};
 
 /// A volume that fails does not hold up the others.
 pub async fn tear_down(volumes: &Volumes, uid: &str, of_pod: &Held) -> Result<(), Reason> {

@@ -17,9 +17,10 @@ use nix::sys::statvfs::statvfs;
 use tracing::warn;
 
 use super::records::Records;
+use crate::host::mounts;
 use crate::pod::paths::Paths;
 use crate::remove_tree::remove_tree;
-use crate::volume::{entries, local, mounts};
+use crate::volume::{entries, local};
 
 const PROOF: &str = "made-by-balsa";
 

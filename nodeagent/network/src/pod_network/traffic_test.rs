@@ -1,0 +1,274 @@
+//! Real packets of both families between nodes on two links, with strict `rp_filter`. Needs root and the CNI plugins.
+//!
+//! ```text
+//!  pod ── n1 ──┬── 10.0.1.0/24, fd01::/64 ── router ── 10.0.2.0/24, fd02::/64 ── n3 ── pod
+//!  pod ── n2 ──┘
+//! ```
+
+use std::net::{IpAddr, TcpListener, TcpStream, UdpSocket};
+use std::process::Command;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use nix::sched::{CloneFlags, unshare};
+use serde_json::Value;
+
+use super::cni::conflist::FILE_NAME;
+use super::cni::folders::cni_bin_dir;
+use super::host::Host;
+use super::peer::Peer;
+use super::plan::plan;
+use super::plan_test::peer;
+use super::{Error, Mode, NetworkConfig, vxlan};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A thread with a network and a `/run` of its own, which end with it.
+struct Namespace(mpsc::Sender<Box<dyn FnOnce() + Send>>);
+
+struct Node {
+    host: Namespace,
+    pod: Namespace,
+    peer: Peer,
+    mode: Mode,
+}
+
+impl Namespace {
+    fn new() -> Self {
+        let (sender, jobs) = mpsc::channel();
+        let namespace = Self(sender);
+        std::thread::spawn(move || {
+            unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS).expect("this test needs root");
+            jobs.into_iter().for_each(|job| job());
+        });
+        namespace
+            .sh("mount --make-rprivate /; mount -n -t tmpfs run /run; ip link set lo up; cd /proc/sys/net
+             echo 1 > ipv4/conf/all/rp_filter; echo 0 > ipv6/conf/default/accept_dad");
+        namespace
+    }
+
+    fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let (sender, result) = mpsc::channel();
+        self.0.send(Box::new(move || sender.send(work()).unwrap())).unwrap();
+        result.recv().unwrap()
+    }
+
+    fn block_on<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
+        self.run(|| {
+            tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
+        })
+    }
+
+    fn sh(&self, script: &str) -> String {
+        let mut command = Command::new("sh");
+        command.args(["-ec", script]);
+        let output = self.run(move || command.output().unwrap());
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn path(&self) -> String {
+        format!("/proc/{}/ns/net", self.run(nix::unistd::gettid))
+    }
+
+    fn socket(&self, address: &'static str) -> UdpSocket {
+        let socket = self.run(move || UdpSocket::bind(address)).unwrap();
+        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket
+    }
+
+    /// Connects to `server`, and returns the source that it sees.
+    fn seen_by(&self, server: &Self, address: &str) -> String {
+        let listener = server.run(|| TcpListener::bind("[::]:0")).unwrap();
+        let target = (address.parse::<IpAddr>().unwrap(), listener.local_addr().unwrap().port()).into();
+        let _stream = self.run(move || TcpStream::connect_timeout(&target, PATIENCE)).expect(address);
+        listener.accept().unwrap().1.ip().to_canonical().to_string()
+    }
+}
+
+impl Node {
+    fn new(router: &Namespace, number: usize, link: usize) -> Self {
+        let host = Namespace::new();
+        router.sh(&format!(
+            "ip link add p{number} type veth peer name eth0 netns {}; ip link set p{number} master br{link} up",
+            host.path()
+        ));
+        let (v4, v6) = (format!("10.0.{link}.{number}"), format!("fd0{link}::{number}"));
+        host.sh(&format!(
+            "ip link set eth0 up; ip addr add {v4}/24 dev eth0; ip addr add {v6}/64 dev eth0
+             ip route add default via 10.0.{link}.99; ip route add default via fd0{link}::99"
+        ));
+        Self {
+            host,
+            pod: Namespace::new(),
+            peer: peer(number, &format!("{v4} {v6}"), &Value::Null),
+            mode: Mode::Auto,
+        }
+    }
+
+    fn config(&self) -> NetworkConfig {
+        NetworkConfig {
+            node_name: self.peer.name.clone(),
+            mode: self.mode,
+            cni_config_directory: "/run/cni".into(),
+            cni_state_directory: "/run/leases".into(),
+            wireguard_key_file: "/run/key".into(),
+            cluster_ranges: Vec::new(),
+            dns_address: "fd96::a".parse().ok(),
+        }
+    }
+
+    fn publish(&mut self) {
+        let (config, own) = (self.config(), self.peer.clone());
+        self.peer.offer =
+            Some(self.host.block_on(async move { Host::open(config)?.offer(&own).await }).unwrap());
+    }
+
+    /// Acts as an agent that has just started.
+    fn apply(&self, others: Vec<Peer>) -> Result<(), Error> {
+        let (config, own) = (self.config(), self.peer.clone());
+        self.host.block_on(async move {
+            let mut host = Host::open(config)?;
+            host.prepare_encryption().await?;
+            host.apply(&plan(&own, &others)).await
+        })
+    }
+
+    fn start_pod(&self) {
+        let list: Value = serde_json::from_str(&self.host.sh(&format!("cat /run/cni/{FILE_NAME}"))).unwrap();
+        let mut plugin = list["plugins"][0].clone();
+        (plugin["name"], plugin["cniVersion"]) = (list["name"].clone(), list["cniVersion"].clone());
+        let (bin, pod, kind) = (cni_bin_dir(), self.pod.path(), &plugin["type"]);
+        self.host.sh(&format!(
+            "echo '{plugin}' | CNI_COMMAND=ADD CNI_CONTAINERID=pod CNI_IFNAME=eth0 CNI_NETNS={pod} CNI_PATH={bin} {bin}/{kind}"
+        ));
+    }
+
+    fn remove(&self) -> Result<(), Error> {
+        let config = self.config();
+        self.host.block_on(async move { super::remove(&config).await })
+    }
+}
+
+impl Drop for Node {
+    /// Ends wireguard-go, which would keep the namespace.
+    fn drop(&mut self) {
+        self.remove().ok();
+    }
+}
+
+fn site() -> (Namespace, [Node; 3]) {
+    let router = Namespace::new();
+    router.sh("for n in 1 2; do
+             ip link add br$n up type bridge mcast_snooping 0
+             ip addr add 10.0.$n.99/24 dev br$n; ip addr add fd0$n::99/64 dev br$n
+         done
+         cd /proc/sys/net; echo 1 > ipv4/ip_forward; echo 1 > ipv6/conf/all/forwarding");
+    let mut nodes = [(1, 1), (2, 1), (3, 2)].map(|(number, link)| Node::new(&router, number, link));
+    sync(&mut nodes);
+    nodes.iter().for_each(Node::start_pod);
+    (router, nodes)
+}
+
+fn sync(nodes: &mut [Node]) {
+    nodes.iter_mut().for_each(Node::publish);
+    for node in &*nodes {
+        node.apply(
+            nodes.iter().map(|other| other.peer.clone()).filter(|other| *other != node.peer).collect(),
+        )
+        .unwrap();
+    }
+}
+
+/// Checks n1's traffic to the other two. `devices` carry its IPv4 routes to them.
+fn check_traffic([n1, n2, n3]: &[Node; 3], devices: [&str; 2]) {
+    for (number, node, device) in [(2, n2, devices[0]), (3, n3, devices[1])] {
+        let route = n1.host.sh(&format!("ip route get 10.244.{number}.2"));
+        assert!(route.contains(&format!("dev {device} ")), "{route}");
+        assert_eq!(n1.pod.seen_by(&node.pod, &format!("10.244.{number}.2")), "10.244.1.2");
+        assert_eq!(n1.pod.seen_by(&node.pod, &format!("fd44:0:0:{number}::2")), "fd44:0:0:1::2");
+    }
+    assert_eq!(n1.host.seen_by(&n3.pod, "10.244.3.2"), "10.244.1.1");
+    assert_eq!(n1.host.seen_by(&n3.pod, "fd44:0:0:3::2"), "fd44:0:0:1::1");
+    assert_eq!(n1.pod.seen_by(&n3.host, "10.0.2.3"), "10.0.1.1");
+    assert_eq!(n1.pod.seen_by(&n3.host, "fd02::3"), "fd01::1");
+    // A packet to a Service has the node's own address when it is routed into the tunnel.
+    let server = n3.pod.socket("0.0.0.0:0");
+    n1.host.socket("10.0.1.1:0").send_to(b"x", ("10.244.3.2", server.local_addr().unwrap().port())).unwrap();
+    assert_eq!(server.recv_from(&mut [0]).unwrap().1.ip().to_string(), "10.244.1.1");
+}
+
+#[test]
+fn pods_keep_their_addresses_on_every_path() {
+    let (_router, mut nodes) = site();
+    check_traffic(&nodes, ["eth0", "balsa-vxlan"]);
+    assert_eq!(
+        nodes[0].host.sh("cd /proc/sys/net/ipv6/conf; cat eth0/accept_ra default/accept_ra"),
+        "2\n1\n"
+    );
+
+    nodes[1].mode = Mode::Vxlan;
+    nodes[2].peer.addresses.remove(0);
+    sync(&mut nodes);
+    check_traffic(&nodes, ["balsa-vxlan", "balsa-vxlan6"]);
+
+    nodes.iter_mut().for_each(|node| node.mode = Mode::Wireguard);
+    sync(&mut nodes);
+    check_traffic(&nodes, ["balsa-wg", "balsa-wg"]);
+    assert!(!nodes[0].host.sh("ip link").contains("vxlan"));
+
+    let send =
+        |node: &Node, to| node.host.socket("0.0.0.0:0").send_to(b"x", to).unwrap_err().kind().to_string();
+    nodes[1].mode = Mode::Auto;
+    sync(&mut nodes);
+    assert_eq!(send(&nodes[0], "10.244.2.2:9"), "host unreachable");
+    assert_eq!(send(&nodes[1], "10.244.1.2:9"), "host unreachable");
+    nodes[0].host.sh("ip link delete balsa-wg");
+    assert_eq!(send(&nodes[0], "10.244.3.2:9"), "permission denied", "it must not take the default route");
+}
+
+#[test]
+fn only_peers_reach_the_vxlan_port() {
+    let (router, [n1, _n2, n3]) = site();
+    // These connections also resolve all neighbours, so that the packets below arrive in their order.
+    n1.pod.seen_by(&n3.host, "10.0.2.3");
+    n3.pod.seen_by(&n3.host, "10.0.2.3");
+    // A socket in place of the device shows what the rules let through.
+    n3.host.sh("ip link delete balsa-vxlan");
+    let port = n3.host.run(|| UdpSocket::bind(("0.0.0.0", vxlan::PORT))).unwrap();
+    port.set_read_timeout(Some(PATIENCE)).unwrap();
+    let packet = |id: u32, mark: &str| [&[8, 0, 0, 0], &(id << 8).to_be_bytes(), mark.as_bytes()].concat();
+    for (sender, expected) in [(&router, "other"), (&n1.pod, "other"), (&n3.pod, "other"), (&n1.host, "ours")]
+    {
+        let (socket, mut received) = (sender.socket("0.0.0.0:0"), [0; 16]);
+        for packet in [packet(vxlan::NETWORK_ID, "ours"), packet(1, "other")] {
+            socket.send_to(&packet, ("10.0.2.3", vxlan::PORT)).unwrap();
+        }
+        let length = port.recv(&mut received).unwrap();
+        assert_eq!(String::from_utf8_lossy(&received[8..length]), expected);
+    }
+}
+
+#[test]
+fn peers_that_leave_or_fail_leave_nothing_behind() {
+    let (_router, [n1, n2, n3]) = site();
+    n3.apply(vec![n2.peer.clone()]).unwrap();
+    let entries = n3.host.sh("bridge fdb show dev balsa-vxlan; ip neigh show dev balsa-vxlan nud permanent");
+    assert!(entries.lines().count() == 3 && entries.contains("dst 10.0.1.2"), "{entries}");
+
+    // An old agent behind the router cannot be reached, and the route after its one is still moved.
+    let error =
+        n1.apply(vec![peer(0, "10.0.2.9", &Value::Null), peer(2, "10.0.1.9", &Value::Null)]).unwrap_err();
+    assert_eq!(error.to_string(), "cannot add the route to 10.244.0.0/24 through 10.0.2.9");
+    assert_eq!(n1.host.sh("ip route show proto 98").trim(), "10.244.2.0/24 via 10.0.1.9 dev eth0");
+    assert!(!n1.host.sh("ip link; nft list chains").contains("vxlan"));
+
+    for node in [n1, n3] {
+        node.host.block_on(super::ensure_local_address(node.config().dns_address.unwrap())).unwrap();
+        node.host.socket("[fd96::a]:53");
+        node.remove().and(node.remove()).unwrap();
+        assert_eq!(node.host.sh("ip route show table all proto 98; nft list tables; ls /run/cni"), "");
+        let addresses = node.host.sh("ip address");
+        assert!(!addresses.contains("balsa") && !addresses.contains("fd96"), "{addresses}");
+    }
+}

@@ -1,0 +1,65 @@
+//! The service proxy: ClusterIPs, NodePorts, external and load balancer addresses, in nftables, iptables or IPVS.
+//!
+//! ```text
+//!  events ──► dirty Services ──► plan (pure) ──► Ledger ──Change──► Dataplane ──► nft, iptables-restore, ipvsadm
+//! ```
+//! Each family has its own ledger and rules. At the start, after a failure and after a foreign flush the rules are rewritten.
+//! Every other transaction holds only the fronts that changed. Promised in nftables: the table is at every moment the complete
+//! answer to some recent state. Not promised: that established connections move when an endpoint goes, except for UDP flows.
+//! The manual is `docs/services.md`.
+
+mod balanced;
+mod conntrack;
+mod dataplane;
+mod endpoints;
+mod feed;
+mod health;
+mod iptables;
+mod ipvs;
+mod ledger;
+mod model;
+mod nft;
+mod nftables;
+mod packed;
+mod plan;
+#[cfg(test)]
+mod proxy_test;
+mod ruleset_watch;
+mod run;
+mod settings;
+mod tally;
+#[cfg(test)]
+mod test_net;
+pub(crate) mod tool;
+#[cfg(test)]
+mod traffic_test;
+mod zone;
+
+pub use self::balanced::Balanced;
+pub use self::dataplane::remove;
+pub use self::feed::{Feed, service_of};
+pub use self::health::serve_health_ports;
+pub use self::model::{Model, Protocol};
+pub use self::nft::apply as apply_rules;
+pub use self::packed::{BY_ADDRESS, BY_SERVICE, Packed, PackedStore};
+pub use self::plan::{NodeView, plan};
+pub(crate) use self::ruleset_watch::RulesetWatch;
+pub use self::run::Proxy;
+pub use self::settings::{ProxyMode, ProxySettings, ipvs_scheduler};
+pub(crate) use self::tally::content_name;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("proxy mode {0:?} is none of nftables, iptables, ipvs and none")]
+    Mode(String),
+    #[error("nft is not installed: the service proxy needs the nftables package")]
+    NftMissing,
+    #[error("cannot run nft")]
+    NftRun(#[source] std::io::Error),
+    #[error("nft refused a transaction: {0}")]
+    NftRefused(String),
+    #[error("{0} is not installed")]
+    ToolMissing(&'static str),
+    #[error("{0} failed: {1}")]
+    Tool(&'static str, String),
+}

@@ -1,0 +1,181 @@
+//! What a node does for services: the proxy, cluster DNS and the pod network, started together.
+//!
+//! They share three reflectors (services, endpoint slices, nodes) on the node's one client. What the host lacks
+//! is said at once by [`start`]; after that each part is a task that ends with `shutdown` and leaves its kernel
+//! state in place, so that services keep working while the agent restarts.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+
+use balsa_client::{Client, ClientConfig};
+use futures::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::{error, warn};
+
+use crate::announce::{self, Contact};
+use crate::args::Args;
+use crate::dns::{self, DnsConfig, Upstreams, Zone};
+use crate::pod_network::cni::folders::Folders;
+use crate::pod_network::{self, NetworkConfig};
+use crate::policy::{self, Enforcer, Policies};
+use crate::proxy::{self, Feed, NodeView, Proxy, ProxyMode};
+
+const DNS_PORT: u16 = 53;
+
+pub struct Config {
+    pub args: Args,
+    pub node_name: String,
+    pub node_ips: Vec<IpAddr>,
+    pub cluster_dns: Vec<IpAddr>,
+    pub cluster_domain: String,
+    pub resolv_conf: PathBuf,
+    pub cni: Folders,
+    pub wireguard_key_file: PathBuf,
+    /// `None`: the proxy uses the node's client.
+    pub proxy_client: Option<ClientConfig>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("the service proxy cannot start")]
+    Proxy(#[from] proxy::Error),
+    #[error("the kubeconfig of the service proxy cannot be used")]
+    Client(#[from] balsa_client::Error),
+    #[error("cluster DNS cannot start")]
+    Dns(#[from] dns::Error),
+    #[error("the pod network cannot start")]
+    Network(#[from] pod_network::Error),
+}
+
+/// Returns when the enabled components run. The futures of this file are boxed so that this crate compiles them, and not the caller.
+#[inline(never)]
+pub fn start<'a>(
+    config: &'a Config,
+    client: &'a Client,
+    tasks: &'a TaskTracker,
+    shutdown: &'a CancellationToken,
+) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(start_enabled(config, client, tasks, shutdown))
+}
+
+/// Starts to enforce NetworkPolicy, or removes the rules of an earlier start.
+#[inline(never)]
+pub fn start_policies<'a>(
+    config: &'a Config,
+    client: &'a Client,
+    tasks: &'a TaskTracker,
+    shutdown: &'a CancellationToken,
+) -> BoxFuture<'a, Policies> {
+    Box::pin(async move {
+        if !config.args.network_policy.unwrap_or(config.args.pod_network) {
+            if let Err(error) = policy::remove().await {
+                error!(%error, "the rules of network policies were not removed");
+            }
+            return Policies::default();
+        }
+        let dns = dns_address(config).into_iter().collect();
+        let (enforcer, policies) = Enforcer::new(client.clone(), config.node_name.clone(), dns);
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(enforcer.run()));
+        policies
+    })
+}
+
+/// Removes all links, routes and rules of this crate from the machine. Failures are logged.
+#[inline(never)]
+pub fn remove(config: &Config) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        if let Err(error) = pod_network::remove(&network_config(config)).await {
+            warn!(error = &error as &dyn std::error::Error, "the pod network was not removed whole");
+        }
+        if let Err(error) = proxy::remove().await {
+            warn!(error = &error as &dyn std::error::Error, "the service rules were not removed");
+        }
+        if let Err(error) = policy::remove().await {
+            warn!(%error, "the rules of network policies were not removed");
+        }
+    })
+}
+
+async fn start_enabled(
+    config: &Config,
+    client: &Client,
+    tasks: &TaskTracker,
+    shutdown: &CancellationToken,
+) -> Result<(), Error> {
+    let own = config.proxy_client.clone().map(Client::new).transpose()?;
+    let mut feed = Feed::new(own.as_ref().unwrap_or(client));
+    let proxy = match config.args.proxy_mode {
+        ProxyMode::None => {
+            if let Err(error) = proxy::remove().await {
+                error!(%error, "the service rules of an earlier start were not removed");
+            }
+            None
+        }
+        mode => Some(Proxy::open_in(mode, &config.args.proxy, node_view(config), &mut feed).await?),
+    };
+    let dns = match dns_address(config) {
+        Some(address) => Some(bind_dns(config, address, &mut feed).await?),
+        None => None,
+    };
+    pod_network::start(network_config(config), client, tasks, shutdown).await?;
+    if proxy.is_some() || dns.is_some() {
+        tasks.spawn(feed.services.run(shutdown.clone()));
+        tasks.spawn(feed.slices.run(shutdown.clone()));
+    }
+    if let Some(proxy) = proxy {
+        let contact = Contact::new(client.clone(), config.node_name.clone());
+        tasks.spawn(announce::run(proxy.balanced(), contact, shutdown.clone()));
+        tasks.spawn(proxy::serve_health_ports(proxy.balanced()));
+        tasks.spawn(proxy.run(shutdown.clone()));
+    }
+    if let Some(dns) = dns {
+        let shutdown = shutdown.clone();
+        tasks.spawn(async move {
+            if let Err(stopped) = dns.run(shutdown).await {
+                error!(error = &stopped as &dyn std::error::Error, "cluster DNS ended");
+            }
+        });
+    }
+    Ok(())
+}
+
+/// Where this node answers DNS, if it does.
+fn dns_address(config: &Config) -> Option<IpAddr> {
+    config.cluster_dns.iter().copied().min_by_key(IpAddr::is_ipv6).filter(|_| config.args.serve_dns)
+}
+
+async fn bind_dns(config: &Config, address: IpAddr, feed: &mut Feed) -> Result<dns::Server, Error> {
+    pod_network::ensure_local_address(address).await?;
+    let zone = Zone {
+        domain: config.cluster_domain.clone(),
+        address,
+        services: feed.services.store().into(),
+        slices: feed.slices.store().into(),
+    };
+    let upstreams = Upstreams::from_resolv_conf(config.resolv_conf.clone(), vec![address]);
+    let listen = SocketAddr::from((address, DNS_PORT));
+    Ok(dns::Server::bind(DnsConfig { listen }, zone, upstreams).await?)
+}
+
+fn node_view(config: &Config) -> NodeView {
+    NodeView {
+        name: config.node_name.clone(),
+        zone: None,
+        addresses: config.node_ips.clone(),
+        cluster_ranges: config.args.cluster_ranges(),
+        own_service_addresses: dns_address(config).into_iter().collect(),
+    }
+}
+
+fn network_config(config: &Config) -> NetworkConfig {
+    NetworkConfig {
+        node_name: config.node_name.clone(),
+        mode: config.args.network_mode(),
+        cni_config_directory: config.cni.conf_dir.clone(),
+        cni_state_directory: config.cni.state_dir.clone(),
+        wireguard_key_file: config.wireguard_key_file.clone(),
+        cluster_ranges: config.args.cluster_ranges(),
+        dns_address: dns_address(config),
+    }
+}

@@ -1,0 +1,30 @@
+//! The series `kubelet_volume_stats_*` of `/metrics`.
+
+use std::collections::BTreeMap;
+
+use crate::host::space::Space;
+use crate::observe::page::{Page, labels};
+use crate::volume::usage::VolumeUsage;
+
+/// A claim that several pods use appears once.
+pub fn render(volumes: &[VolumeUsage]) -> String {
+    let claims: BTreeMap<_, _> =
+        volumes.iter().filter_map(|it| Some((it.of.claim.as_ref()?, it.space))).collect();
+    let mut page = Page::default();
+    let mut family = |name, help, value: fn(&Space) -> u64| {
+        page.family(name, help);
+        for (claim, space) in &claims {
+            page.sample(
+                labels(&[("namespace", &claim.namespace), ("persistentvolumeclaim", &claim.name)]),
+                value(space),
+            );
+        }
+    };
+    family("kubelet_volume_stats_available_bytes", "Free space", |it| it.available_bytes);
+    family("kubelet_volume_stats_capacity_bytes", "Size of the volume", |it| it.capacity_bytes);
+    family("kubelet_volume_stats_used_bytes", "Used space", |it| it.used_bytes);
+    family("kubelet_volume_stats_inodes", "Inodes of the volume", |it| it.inodes);
+    family("kubelet_volume_stats_inodes_free", "Free inodes", |it| it.inodes_free);
+    family("kubelet_volume_stats_inodes_used", "Used inodes", |it| it.inodes_used);
+    page.text
+}

@@ -1,0 +1,56 @@
+//! The steps of a pod's volumes that need the runtime, the cgroups or the event recorder too.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::Pod;
+
+use super::task::Shared;
+use crate::event::Level;
+use crate::limits;
+use crate::pod::facts;
+use crate::volume::{Reason, image};
+
+/// Refreshes the named CSI volumes until it is dropped. It runs beside the worker, which a slow driver must not hold up.
+pub async fn keep_current(shared: Arc<Shared>, pod: Arc<Pod>, names: BTreeSet<String>) {
+    let volumes: Vec<_> =
+        facts::spec(&pod).volumes.iter().flatten().filter(|it| names.contains(&it.name)).collect();
+    loop {
+        tokio::time::sleep(limits::RESYNC).await;
+        for volume in &volumes {
+            let (level, reason, outcome) = match shared.volumes.refresh_csi(&pod, volume).await {
+                Ok(false) => continue,
+                Ok(true) => (Level::Normal, "FileSystemResizeSuccessful", "was expanded".to_owned()),
+                Err(error @ Reason::Driver { call: "NodeExpandVolume", .. }) => {
+                    (Level::Warning, "VolumeResizeFailed", format!("was not expanded: {error}"))
+                }
+                Err(error) => (Level::Warning, "FailedMount", format!("was not refreshed: {error}")),
+            };
+            shared.events.pod(&pod, level, reason, format!("Volume {:?} {outcome}", volume.name));
+        }
+    }
+}
+
+/// Frees the devices, the cgroup and the volumes of a pod of which nothing runs.
+pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
+    shared.devices.release(uid).await?;
+    shared.cgroup_tree().remove_pod(uid).await;
+    crate::observe::probe_metrics::forget(uid);
+    super::confinement::id_ranges::release(&shared.paths, uid).await;
+    let failed = |error: Reason| format!("UnmountVolume.TearDown failed: {error}");
+    image::tear_down(&shared.volumes, shared.runtime.as_ref(), uid).await.map_err(failed)?;
+    shared.volumes.release(uid).await.map_err(failed)
+}
+
+/// Also removes the pod's folder. That comes last, because the folder proves that the rest was ours.
+pub async fn remove(shared: &Arc<Shared>, uid: &str) -> Result<(), String> {
+    release(shared, uid).await?;
+    let held = shared.volumes.locks.hold(uid).await;
+    let (shared, uid) = (shared.clone(), uid.to_owned());
+    held.blocking(move || {
+        crate::pod::log_links::remove(&shared.paths, &uid);
+        shared.volumes.remove(&uid)
+    })
+    .await
+    .map_err(|error| format!("remove volumes: {error}"))
+}
