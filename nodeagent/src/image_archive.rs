@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use balsa_base::atomic_file;
+
 use crate::error::Error;
 use crate::runtime::archive::{self, ImageSource};
 
@@ -41,8 +43,7 @@ pub fn run(args: ImageArchiveArgs) -> Result<(), Error> {
     }
     // Renamed into place: a start that looks at the folder now must not see half of it.
     let partial = args.output.with_extension("partial");
-    std::fs::write(&partial, archive.tar).map_err(create)?;
-    std::fs::rename(&partial, &args.output).map_err(create)
+    atomic_file::write_via(&partial, &args.output, &archive.tar, atomic_file::PUBLIC).map_err(create)
 }
 
 fn applets(busybox: &Path) -> std::io::Result<Vec<String>> {

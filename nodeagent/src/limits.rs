@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use balsa_base::backoff::Backoff;
+
 pub use balsa_network::CRI_SANDBOX;
 
 /// Between two rounds of CNI's GC and CHECK.
@@ -88,13 +90,6 @@ pub(crate) const NUMA_NODES: usize = 12;
 pub const LOCAL_POOL_LOOK: Duration = Duration::from_secs(1);
 /// Levels of folders that fsGroup is applied to; each holds two file descriptors.
 pub const FS_GROUP_DEPTH: usize = 200;
-
-/// A doubling pause.
-#[derive(Debug, Clone, Copy)]
-pub struct Backoff {
-    pub first: Duration,
-    pub longest: Duration,
-}
 
 /// Folders held open at once while a tree is removed; deeper ones are moved up first. A container can nest them until the
 /// process has no file descriptors left.

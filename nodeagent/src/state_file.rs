@@ -2,11 +2,11 @@
 
 #![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use balsa_base::atomic_file;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -23,13 +23,13 @@ pub fn read<T: DeserializeOwned>(path: &Path, remedy: &str) -> Result<Option<T>,
 }
 
 pub fn write(path: &Path, value: &impl Serialize) -> io::Result<()> {
-    let (folder, draft) = (path.with_file_name(""), path.with_extension("new"));
-    fs::create_dir_all(&folder)?;
-    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
-    file.write_all(&serde_json::to_vec(value)?)?;
-    file.sync_all()?;
-    fs::rename(draft, path)?;
-    File::open(folder)?.sync_all()
+    fs::create_dir_all(path.with_file_name(""))?;
+    atomic_file::write_via(
+        &path.with_extension("new"),
+        path,
+        &serde_json::to_vec(value)?,
+        atomic_file::PRIVATE,
+    )
 }
 
 /// [`read`] for callers whose error is one line of text.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
+
 /// A DNS client over TCP has this long to send its next query, and again to read the answer.
 pub(crate) const DNS_TCP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Queries for foreign names in flight. Each holds a socket, and a dead upstream must not pile them up.
@@ -23,8 +25,8 @@ pub(crate) const POLICY_PEER_SILENCE: Duration = Duration::from_secs(8);
 /// The wait for the answer whether the node may read policies. A refusal is logged once it has lasted as long.
 pub(crate) const POLICY_PERMISSION_WAIT: Duration = Duration::from_secs(4);
 /// The first and the longest pause before the node asks again whether it may read policies.
-pub(crate) const POLICY_PERMISSION_BACKOFF: (Duration, Duration) =
-    (Duration::from_millis(100), Duration::from_secs(60));
+pub(crate) const POLICY_PERMISSION_BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(60) };
 
 /// Sandboxes run CNI plugins, which may wait for an address; the stock kubelet doubles the time for them too.
 pub const CRI_SANDBOX: Duration = Duration::from_secs(240);

@@ -2,7 +2,6 @@
 
 pub mod grpc;
 pub mod http;
-pub(crate) mod page;
 pub mod probe;
 pub(crate) mod probe_metrics;
 pub mod relist;

@@ -68,7 +68,7 @@ impl Relist {
             pause = match timeout(pause.min(longest), bursts.next()).await {
                 Ok(Some(Ok(_))) => Duration::ZERO,
                 Ok(end) => return debug!(?end, "no events from the runtime; it is listed each second"),
-                Err(_) => (pause * 2).clamp(limits::LEAST_PAUSE, longest),
+                Err(_) => limits::Backoff { first: limits::LEAST_PAUSE, longest }.after(pause),
             };
         }
     }

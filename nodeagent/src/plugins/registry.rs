@@ -105,7 +105,7 @@ impl<'a> Registry<'a> {
                 Err(error) => warn!(socket = %socket.display(), error, "plugin not registered; tried again"),
             }
             sleep(pause).await;
-            pause = (pause * 2).min(limits::VOLUME_BACKOFF.longest);
+            pause = limits::VOLUME_BACKOFF.after(pause);
         }
     }
 }

@@ -41,7 +41,7 @@ impl BackoffTable {
     /// Counts a try after the failure at `event`.
     pub fn next(&mut self, key: &str, event: Timestamp) {
         let previous = self.entries.get(key).filter(|entry| !self.is_calm(entry, event));
-        let pause = previous.map_or(self.curve.first, |entry| (entry.pause * 2).min(self.curve.longest));
+        let pause = previous.map_or(self.curve.first, |entry| self.curve.after(entry.pause));
         self.entries.insert(key.to_owned(), Entry { pause, counted_at: event });
     }
 

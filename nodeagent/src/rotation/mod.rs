@@ -47,7 +47,7 @@ impl Rotation {
                 Ok(()) => limits::ROTATION_BACKOFF.first,
                 Err(error) => {
                     warn!(error = &error as &dyn std::error::Error, "the client certificate was not renewed");
-                    (pause * 2).min(limits::ROTATION_BACKOFF.longest)
+                    limits::ROTATION_BACKOFF.after(pause)
                 }
             };
             tokio::time::sleep(pause).await;

@@ -2,11 +2,11 @@
 
 #![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
 
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::Path;
 
+use balsa_base::atomic_file;
 use serde_json::{Value, json};
 
 use super::Rotation;
@@ -41,13 +41,6 @@ fn current_user(kubeconfig: &mut Value) -> Option<&mut Value> {
 }
 
 fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    let partial = path.with_added_extension("partial");
-    let write = || {
-        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial)?;
-        file.write_all(content)?;
-        file.sync_all()?;
-        fs::rename(&partial, path)?;
-        File::open(path.with_file_name("."))?.sync_all()
-    };
-    write().map_err(|error| io::Error::new(error.kind(), format!("write {}: {error}", path.display())))
+    atomic_file::write_via(&path.with_added_extension("partial"), path, content, atomic_file::PRIVATE)
+        .map_err(|error| io::Error::new(error.kind(), format!("write {}: {error}", path.display())))
 }

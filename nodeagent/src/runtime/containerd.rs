@@ -130,7 +130,7 @@ impl Containerd {
     /// Restarts containerd whenever it dies; on shutdown stops it and leaves the shims.
     pub async fn run(mut self, shutdown: CancellationToken) {
         let (first, longest) = limits::CONTAINERD_BACKOFF;
-        let mut pause = first;
+        let (backoff, mut pause) = (limits::Backoff { first, longest }, first);
         loop {
             let since = Instant::now();
             tokio::select! {
@@ -145,7 +145,7 @@ impl Containerd {
             // Also before the first try: one that starts and dies at once would be started without end.
             loop {
                 tokio::select! {
-                    () = tokio::time::sleep(pause) => pause = (pause * 2).min(longest),
+                    () = tokio::time::sleep(pause) => pause = backoff.after(pause),
                     () = shutdown.cancelled() => return,
                 }
                 match spawn(&self.config).await {

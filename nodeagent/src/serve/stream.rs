@@ -3,6 +3,7 @@
 //! runtime speaks. containerd before 2.0 refuses kubectl's first try (`v5.channel.k8s.io`, and WebSocket for port-forward)
 //! with 403, and kubectl goes on with SPDY.
 
+use balsa_base::http_client;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Empty};
@@ -70,9 +71,7 @@ async fn dial(url: &str, method: Method, headers: HeaderMap) -> Result<Response<
     let address = format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(80));
     let stream = TcpStream::connect(&address).await.map_err(|error| format!("{address}: {error}"))?;
     stream.set_nodelay(true).ok();
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
-    tokio::spawn(connection.with_upgrades());
+    let mut sender = http_client::handshake(stream).await.map_err(|error| error.to_string())?;
     let mut request = Request::new(Empty::<Bytes>::new());
     *request.method_mut() = method;
     *request.uri_mut() = path.parse().map_err(|error| format!("{path}: {error}"))?;

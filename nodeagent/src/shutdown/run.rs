@@ -73,7 +73,7 @@ impl Inhibitor {
         loop {
             let started = Instant::now();
             let Err(error) = self.follow().await;
-            pause = if started.elapsed() > longest { first } else { (pause * 2).clamp(first, longest) };
+            pause = if started.elapsed() > longest { first } else { limits::LOGIND_BACKOFF.after(pause) };
             if pause == first {
                 warn!(%error, bus = %self.socket.display(), "pods get no grace at a shutdown until D-Bus and systemd-logind answer");
             }

@@ -3,18 +3,20 @@
 //! Dashboards tell the levels apart by empty labels: a pod's cgroup has no `container` and no `image`, and its sandbox, which
 //! carries the network, has no `container`.
 
+use balsa_base::metrics::page::{Label, Page};
 use jiff::Timestamp;
 
-use super::cgroup::Figure::*;
+use super::cgroup::Figure::{self, *};
 use super::snapshot::{PodUsage, Snapshot, Unit};
 use crate::host::space::Space;
-use crate::observe::page::{Page, labels};
+
+type Labels<'a> = [Label<'a>; 6];
 
 struct Writer<'a> {
     page: Page,
     snapshot: &'a Snapshot,
     /// Each unit with its labels.
-    units: Vec<(String, &'a Unit)>,
+    units: Vec<(Labels<'a>, &'a Unit)>,
 }
 
 pub fn render(snapshot: &Snapshot, now: Timestamp) -> String {
@@ -25,9 +27,9 @@ pub fn render(snapshot: &Snapshot, now: Timestamp) -> String {
         units.extend(pod.containers.iter().map(|(name, unit)| labelled(pod, name, unit)));
     }
     let mut writer = Writer { page: Page::default(), snapshot, units };
-    writer.family("container_last_seen", "Time of this reading", |_| Some(now.as_second()));
+    writer.family("container_last_seen", "Time of this reading", |_| Some(now.as_second() as f64));
     writer.family("container_start_time_seconds", "Time of the start", |it| {
-        Some(it.started_nanos / 1_000_000_000)
+        Some((it.started_nanos / 1_000_000_000) as f64)
     });
     writer.processor();
     writer.memory_and_tasks();
@@ -35,10 +37,10 @@ pub fn render(snapshot: &Snapshot, now: Timestamp) -> String {
     writer.network();
     writer.disk_traffic();
     writer.disk_space();
-    writer.page.text
+    writer.page.into_text()
 }
 
-fn labelled<'a>(pod: &PodUsage, container: &str, unit: &'a Unit) -> (String, &'a Unit) {
+fn labelled<'a>(pod: &'a PodUsage, container: &'a str, unit: &'a Unit) -> (Labels<'a>, &'a Unit) {
     let pairs = [
         ("container", container),
         ("id", &unit.cgroup),
@@ -47,34 +49,33 @@ fn labelled<'a>(pod: &PodUsage, container: &str, unit: &'a Unit) -> (String, &'a
         ("namespace", &pod.namespace),
         ("pod", &pod.name),
     ];
-    (labels(&pairs), unit)
+    (pairs, unit)
 }
 
 impl Writer<'_> {
-    fn family<T: std::fmt::Display>(
-        &mut self,
-        name: &'static str,
-        help: &str,
-        value: impl Fn(&Unit) -> Option<T>,
-    ) {
-        self.page.family(name, help);
-        self.samples("", value);
+    fn family(&mut self, name: &str, help: &str, value: impl Fn(&Unit) -> Option<f64>) {
+        self.begin(name, help);
+        self.samples(name, &[], value);
     }
 
-    fn samples<T: std::fmt::Display>(&mut self, more_labels: &str, value: impl Fn(&Unit) -> Option<T>) {
+    fn begin(&mut self, name: &str, help: &str) {
+        self.page.family(name, if name.ends_with("_total") { "counter" } else { "gauge" }, help);
+    }
+
+    fn samples(&mut self, name: &str, more: &[Label<'_>], value: impl Fn(&Unit) -> Option<f64>) {
         for (own, value) in self.units.iter().filter_map(|(own, unit)| Some((own, value(unit)?))) {
-            self.page.sample(format_args!("{own}{more_labels}"), value);
+            self.page.sample(name, &[own.as_slice(), more].concat(), value);
         }
     }
 
     fn processor(&mut self) {
         let seconds = |figure| move |unit: &Unit| unit.counters.get(figure).map(|nanos| nanos as f64 / 1e9);
-        self.page.family("container_cpu_usage_seconds_total", "Processor time");
-        self.samples(",cpu=\"total\"", seconds(Cpu));
+        self.begin("container_cpu_usage_seconds_total", "Processor time");
+        self.samples("container_cpu_usage_seconds_total", &[("cpu", "total")], seconds(Cpu));
         self.family("container_cpu_user_seconds_total", "Time in user mode", seconds(CpuUser));
         self.family("container_cpu_system_seconds_total", "Time in the kernel", seconds(CpuSystem));
-        self.family("container_spec_cpu_period", "CFS period in microseconds", |it| it.counters.get(Period));
-        self.family("container_spec_cpu_shares", "Processor shares", |it| it.counters.get(Shares));
+        self.family("container_spec_cpu_period", "CFS period in microseconds", number(Period));
+        self.family("container_spec_cpu_shares", "Processor shares", number(Shares));
         for (name, help, figure, unit) in [
             ("container_spec_cpu_quota", "CFS quota in microseconds", Quota, 1.0),
             ("container_cpu_cfs_periods_total", "CFS periods", Periods, 1.0),
@@ -102,18 +103,17 @@ impl Writer<'_> {
             ("container_processes", "Processes", Processes),
             ("container_threads", "Threads", Threads),
         ] {
-            self.family(name, help, |it| it.counters.get(figure));
+            self.family(name, help, number(figure));
         }
         for (name, figure) in
             [("container_spec_memory_limit_bytes", MemoryLimit), ("container_threads_max", ThreadLimit)]
         {
-            self.family(name, "The limit, or 0 for none", |it| it.counters.get(figure).or(Some(0)));
+            self.family(name, "The limit, or 0 for none", |it| number(figure)(it).or(Some(0.0)));
         }
-        self.page.family("container_memory_failures_total", "Page faults");
+        self.begin("container_memory_failures_total", "Page faults");
         for (kind, figure) in [("pgfault", Faults), ("pgmajfault", MajorFaults)] {
-            self.samples(&format!(",failure_type=\"{kind}\",scope=\"container\""), |it| {
-                it.counters.get(figure)
-            });
+            let labels = [("failure_type", kind), ("scope", "container")];
+            self.samples("container_memory_failures_total", &labels, number(figure));
         }
     }
 
@@ -134,11 +134,11 @@ impl Writer<'_> {
 
     fn network(&mut self) {
         let mut family = |name, value: fn(&procfs::net::DeviceStatus) -> u64| {
-            self.page.family(name, "Counter of a network interface");
+            self.begin(name, "Counter of a network interface");
             for (own, unit) in &self.units {
-                for (name, interface) in &unit.interfaces {
-                    self.page
-                        .sample(format_args!("{own},{}", labels(&[("interface", name)])), value(interface));
+                for (interface, counts) in &unit.interfaces {
+                    let labels = [own.as_slice(), &[("interface", interface.as_str())]].concat();
+                    self.page.sample(name, &labels, value(counts) as f64);
                 }
             }
         };
@@ -160,10 +160,10 @@ impl Writer<'_> {
             "container_fs_writes_total",
         ];
         for (at, name) in names.into_iter().enumerate() {
-            self.page.family(name, "Counter of a block device");
+            self.begin(name, "Counter of a block device");
             for (own, unit) in &self.units {
                 for (number, counts) in &unit.counters.disks {
-                    self.page.sample(format_args!("{own},{}", device(self.snapshot, number)), counts[at]);
+                    self.page.sample(name, &with_device(own, self.snapshot, number), counts[at] as f64);
                 }
             }
         }
@@ -171,12 +171,12 @@ impl Writer<'_> {
 
     fn disk_space(&mut self) {
         let mut family = |name, help, value: fn(Space) -> u64| {
-            self.page.family(name, help);
+            self.begin(name, help);
             for (own, unit) in &self.units {
                 let Some(space) = unit.disk else { continue };
                 let number =
                     if unit.id.is_empty() { &self.snapshot.node_device } else { &self.snapshot.image_device };
-                self.page.sample(format_args!("{own},{}", device(self.snapshot, number)), value(space));
+                self.page.sample(name, &with_device(own, self.snapshot, number), value(space) as f64);
             }
         };
         family("container_fs_usage_bytes", "Used space", |it| it.used_bytes);
@@ -186,6 +186,10 @@ impl Writer<'_> {
     }
 }
 
-fn device(snapshot: &Snapshot, number: &str) -> String {
-    labels(&[("device", snapshot.device_names.get(number).map_or(number, String::as_str))])
+fn number(figure: Figure) -> impl Fn(&Unit) -> Option<f64> {
+    move |unit| unit.counters.get(figure).map(|count| count as f64)
+}
+
+fn with_device<'a>(own: &[Label<'a>], snapshot: &'a Snapshot, number: &'a str) -> Vec<Label<'a>> {
+    [own, &[("device", snapshot.device_names.get(number).map_or(number, String::as_str))]].concat()
 }

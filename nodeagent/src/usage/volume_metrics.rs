@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use balsa_base::metrics::page::Page;
+
 use crate::host::space::Space;
-use crate::observe::page::{Page, labels};
 use crate::volume::usage::VolumeUsage;
 
 /// A claim that several pods use appears once.
@@ -12,12 +13,10 @@ pub fn render(volumes: &[VolumeUsage]) -> String {
         volumes.iter().filter_map(|it| Some((it.of.claim.as_ref()?, it.space))).collect();
     let mut page = Page::default();
     let mut family = |name, help, value: fn(&Space) -> u64| {
-        page.family(name, help);
+        page.family(name, "gauge", help);
         for (claim, space) in &claims {
-            page.sample(
-                labels(&[("namespace", &claim.namespace), ("persistentvolumeclaim", &claim.name)]),
-                value(space),
-            );
+            let labels = [("namespace", claim.namespace.as_str()), ("persistentvolumeclaim", &claim.name)];
+            page.sample(name, &labels, value(space) as f64);
         }
     };
     family("kubelet_volume_stats_available_bytes", "Free space", |it| it.available_bytes);
@@ -26,5 +25,5 @@ pub fn render(volumes: &[VolumeUsage]) -> String {
     family("kubelet_volume_stats_inodes", "Inodes of the volume", |it| it.inodes);
     family("kubelet_volume_stats_inodes_free", "Free inodes", |it| it.inodes_free);
     family("kubelet_volume_stats_inodes_used", "Used inodes", |it| it.inodes_used);
-    page.text
+    page.into_text()
 }

@@ -196,7 +196,7 @@ pub async fn make_mirror(link: &dyn ApiLink, pod: &Pod, node_name: &str) {
         // Before the API server is up, before our Node is registered, or while the name is still taken.
         debug!(pod = %facts::key(pod), %error, "mirror pod not created; tried again");
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(limits::STATUS_BACKOFF.longest);
+        pause = limits::STATUS_BACKOFF.after(pause);
     }
 }
 

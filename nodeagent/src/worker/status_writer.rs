@@ -224,7 +224,7 @@ impl WriterTask {
             Written::Retry => self.due.push(outcome.uid),
             Written::Failed => {
                 let (pause, uid) = (entry.pause, outcome.uid);
-                entry.pause = (pause * 2).min(limits::STATUS_BACKOFF.longest);
+                entry.pause = limits::STATUS_BACKOFF.after(pause);
                 self.in_flight.insert(uid.clone());
                 self.pauses.spawn(async move {
                     tokio::time::sleep(pause).await;

@@ -3,8 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use balsa_base::atomic_file;
 use tokio::fs;
-use tokio::io::AsyncWriteExt;
 
 use super::Error;
 
@@ -16,13 +16,7 @@ pub async fn replace(path: &Path, text: &str, mode: u32) -> Result<bool, Error> 
     }
     let write = async {
         fs::create_dir_all(path.parent().unwrap_or(path)).await?;
-        let partial = path.with_added_extension("new");
-        let mut file =
-            fs::File::options().write(true).create(true).truncate(true).mode(mode).open(&partial).await?;
-        file.write_all(text.as_bytes()).await?;
-        file.flush().await?;
-        file.sync_all().await?;
-        fs::rename(partial, path).await
+        atomic_file::write_async(path, text.as_bytes(), mode).await
     };
     write.await.map(|()| old.is_some()).map_err(|source| Error::Write { path: path.to_owned(), source })
 }

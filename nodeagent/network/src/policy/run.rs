@@ -77,7 +77,7 @@ impl Enforcer {
     /// A stock or older API server does not let a node read policies, and pods must start there all the same. A server
     /// that is starting refuses too, so a pod starts only on a refusal that is younger than its request.
     async fn wait_for_permission(&mut self) {
-        let (least, longest) = limits::POLICY_PERMISSION_BACKOFF;
+        let least = limits::POLICY_PERMISSION_BACKOFF.first;
         let (mut pause, mut first_refusal, mut has_warned) = (least, None, false);
         let options =
             ListOptions { field_selector: "metadata.name=none".to_owned(), ..ListOptions::default() };
@@ -96,7 +96,7 @@ impl Enforcer {
                 if !std::mem::replace(&mut has_warned, true) {
                     warn!(%error, "NetworkPolicy is not enforced: grant the rights of examples/network-policy-rights.yaml, or give --network-policy=false");
                 }
-                pause = (pause * 2).min(longest);
+                pause = limits::POLICY_PERMISSION_BACKOFF.after(pause);
             }
             sleep(least).await;
             let idle = if self.waiting.is_empty() { pause } else { least };

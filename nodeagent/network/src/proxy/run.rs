@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
 use balsa_client::{Event, ObjectKey};
 use futures::future::OptionFuture;
 use k8s_openapi::api::core::v1::Service;
@@ -27,8 +28,7 @@ use super::{BY_SERVICE, Error, Feed, Packed, PackedStore, ProxyMode, ProxySettin
 
 /// The least pause between two transactions.
 const PAUSE: Duration = Duration::from_millis(25);
-const FIRST_RETRY: Duration = Duration::from_secs(1);
-const LAST_RETRY: Duration = Duration::from_secs(30);
+const RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 /// The rules are checked this long after a deletion, and never more often.
 const CHECK_DELAY: Duration = Duration::from_secs(1);
 /// Legacy iptables and IPVS report no deletions, so their modes are checked this often.
@@ -159,7 +159,7 @@ impl Proxy {
             tokio::task::consume_budget().await;
         }
         let may_rewrite = self.retry.is_none_or(|(at, _)| at <= began);
-        let retry_in = self.retry.map_or(FIRST_RETRY, |(_, pause)| (pause * 2).min(LAST_RETRY));
+        let retry_in = self.retry.map_or(RETRY.first, |(_, pause)| RETRY.after(pause));
         let mut has_failed = false;
         for dataplane in &mut self.dataplanes {
             if (may_rewrite || !dataplane.needs_rewrite())

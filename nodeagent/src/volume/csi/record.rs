@@ -1,9 +1,10 @@
 //! `vol_data.json`: everything that is needed to undo one pod's use of one CSI volume.
 
-use std::fs::{self, File};
-use std::io::{ErrorKind, Write};
+use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use balsa_base::atomic_file;
 use serde::{Deserialize, Serialize};
 
 use super::KIND;
@@ -87,10 +88,7 @@ impl Record {
     #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn write(&self) -> std::io::Result<()> {
         fs::create_dir_all(&self.folder)?;
-        let mut draft = File::create(self.folder.join(DRAFT))?;
-        draft.write_all(&serde_json::to_vec(self)?)?;
-        draft.sync_all()?;
-        fs::rename(self.folder.join(DRAFT), self.folder.join(FILE))?;
-        File::open(&self.folder)?.sync_all()
+        let (draft, path) = (self.folder.join(DRAFT), self.folder.join(FILE));
+        atomic_file::write_via(&draft, &path, &serde_json::to_vec(self)?, atomic_file::PUBLIC)
     }
 }

@@ -2,10 +2,11 @@
 //!
 //! The files `pods/UID/userns`, in stock's format, are the only state. A range is on disk before the runtime hears of it.
 
-use std::fs::{self, File};
-use std::io::{Error, ErrorKind, Result, Write};
+use std::fs;
+use std::io::{Error, ErrorKind, Result};
 use std::path::{Path, PathBuf};
 
+use balsa_base::atomic_file;
 use serde::{Deserialize, Serialize};
 
 use crate::pod::paths::Paths;
@@ -69,13 +70,9 @@ fn read(path: &Path) -> Result<Option<Range>> {
     Ok(record.map(|it| it.uid_mappings[0]))
 }
 
-#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn write(path: &Path, range: Range) -> Result<()> {
-    let draft = path.with_extension("new");
-    let mut file = File::create(&draft)?;
-    file.write_all(&serde_json::to_vec(&Record { uid_mappings: [range], gid_mappings: [range] })?)?;
-    file.sync_all()?;
-    fs::rename(draft, path)
+    let record = serde_json::to_vec(&Record { uid_mappings: [range], gid_mappings: [range] })?;
+    atomic_file::write_via(&path.with_extension("new"), path, &record, atomic_file::PUBLIC)
 }
 
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
