@@ -12,8 +12,9 @@ use crate::audit::AuditArgs;
 use crate::authn::AuthnArgs;
 use crate::authz::AuthzArgs;
 use crate::encryption::EncryptionArgs;
-use crate::flags::{Refused, Timing, runtime_config};
+use crate::flags::{Refused, runtime_config};
 use crate::flowcontrol::FlowControlArgs;
+use crate::timing::Timing;
 use crate::trace::TracingArgs;
 
 #[derive(Debug, Clone, clap::Args)]

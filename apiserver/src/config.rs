@@ -3,28 +3,31 @@
 use std::cell::OnceCell;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use balsa_base::flags::kubernetes::{Features, ServingFlags};
+use balsa_kinds::kinds::Kinds;
 use http::uri::Authority;
 use ipnet::IpNet;
 use tokio::sync::watch;
 
 use crate::admission::{AdmissionConfig, TolerationSeconds};
-use crate::aggregation::AggregationConfig;
 use crate::args::Args;
 use crate::audit::AuditConfig;
 use crate::authn::{AuthnConfig, Identities};
 use crate::authz::AuthzConfig;
+use crate::config_error::read;
 use crate::encryption::EncryptionConfig;
-use crate::flags::{Timing, runtime_config};
+use crate::flags::runtime_config;
 use crate::flowcontrol::FlowControlConfig;
 use crate::http::extension::Extension;
-use crate::kinds::Kinds;
-use crate::pki::{Pki, PkiError, PkiOptions, ServingFiles};
+use crate::outbound::AggregationConfig;
+use crate::pki::{Pki, PkiOptions, ServingFiles};
 use crate::storage::{EtcdConfig, EtcdFiles};
+use crate::timing::Timing;
 use crate::trace::TracingConfig;
+
+pub use crate::config_error::ConfigError;
 
 const CLUSTER_DOMAIN: &str = "cluster.local";
 
@@ -62,34 +65,6 @@ pub struct Config {
     pub aggregation: AggregationConfig,
     pub audit: Option<AuditConfig>,
     pub encryption: Option<EncryptionConfig>,
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum ConfigError {
-    #[error("cannot read {}", path.display())]
-    Read {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("{flag}: {value:?} is not {expected}")]
-    Value { flag: &'static str, value: String, expected: &'static str },
-    /// All that is wrong with the flags about authentication or authorization.
-    #[error("{}", .0.join("; "))]
-    Auth(Vec<String>),
-    #[error("{0}")]
-    FlowControl(String),
-    #[error("{0}")]
-    Tracing(String),
-    /// All that is wrong with the flags about admission.
-    #[error("{}", .0.join("; "))]
-    Admission(Vec<String>),
-    #[error("{}", .0.join("; "))]
-    Audit(Vec<String>),
-    #[error("{0}")]
-    Encryption(String),
-    #[error(transparent)]
-    Pki(#[from] PkiError),
 }
 
 impl Args {
@@ -251,14 +226,6 @@ fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
     let (first, last) = text.split_once('-').ok_or_else(refuse)?;
     let (first, last) = (first.parse().map_err(|_| refuse())?, last.parse().map_err(|_| refuse())?);
     if first == 0 || first > last { Err(refuse()) } else { Ok(first..=last) }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "runs at the start, or just after a blocking thread has seen the file change"
-)]
-pub(crate) fn read(path: &Path) -> Result<String, ConfigError> {
-    std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })
 }
 
 #[expect(clippy::disallowed_methods, reason = "/proc does not wait for a disk")]

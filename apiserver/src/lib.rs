@@ -3,63 +3,63 @@
 //! The life of a request, one step and one module each:
 //! [`http`] (or [`grpc`]) → [`authn`] → [`authz`] → [`pipeline`] (decode, default, admit, validate) →
 //! [`verbs`] → [`storage`] (one etcd Txn). Reads never touch etcd's values: they come from [`cache`], which
-//! only the store's watch feeds. What differs per kind is a row in [`kinds`].
+//! only the store's watch feeds. What differs per kind is a row in [`balsa_kinds`].
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
-
-pub mod error;
-pub mod request;
-pub mod serving;
-mod sharing;
-pub mod version;
-pub mod warnings;
-
-pub mod limits;
-
-pub mod args;
-pub mod config;
-pub mod flags;
-mod followed_files;
-mod go_base64;
-pub mod run;
-
-pub mod grpc;
-pub mod http;
-pub mod pipeline;
-pub mod remote;
-pub mod trust;
-pub mod verbs;
-pub mod webhook;
-
-pub mod cache;
-pub mod storage;
 
 pub mod admission;
 pub mod aggregation;
 pub mod alloc;
+pub mod args;
 pub mod audit;
 pub mod authn;
 pub mod authz;
+mod backends;
+pub mod body;
 pub mod bootstrap;
-pub mod cel;
-pub mod custom;
+pub mod cache;
+mod compat;
+pub mod config;
+mod config_error;
+pub mod conversion;
+mod definitions;
 pub mod discovery;
 pub mod encryption;
+pub mod flags;
 pub mod flowcontrol;
-pub mod kinds;
+mod followed_files;
+pub mod grpc;
+pub mod http;
+pub mod limits;
 pub mod metrics;
+pub mod negotiate;
 pub mod openapi;
+mod outbound;
+pub mod pipeline;
 pub mod pki;
-pub mod protobuf;
 pub mod proxy;
+pub mod query;
 pub mod registry;
-pub mod schema;
-pub mod table;
+pub mod remote;
+pub mod request;
+pub mod run;
+mod scrape;
+mod server;
+mod service_address;
+pub mod serving;
+mod sharing;
+pub mod storage;
+mod timing;
 pub mod trace;
+pub mod trust;
+pub mod verbs;
+pub mod version;
+pub mod webhook;
 
 #[cfg(test)]
 mod without_store;
 
 pub use args::Args;
+pub use compat::{cel, custom, error, kinds, protobuf, schema, table, warnings};
 pub use config::Config;
 pub use run::{Error, run};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+pub use balsa_kinds::limits::*;
+
 /// Alternatives of an Accept header that are looked at: ordering them takes the square of their number. Clients send up to six.
 pub const ACCEPT_CLAUSES: usize = 32;
-/// Largest request body; the stock limit (3 MiB).
-pub const REQUEST_BODY_BYTES: usize = 3 * 1024 * 1024;
 /// Largest message of a gRPC call: a body, and the words around it.
 pub const GRPC_MESSAGE_BYTES: usize = REQUEST_BODY_BYTES + 64 * 1024;
 /// Largest request on a gRPC watch stream: selectors.
@@ -37,53 +37,13 @@ pub const DRAINED_BODY_BYTES: usize = 2 * REQUEST_BODY_BYTES;
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Refused requests whose bodies are read at one time. An honest client's body arrives within milliseconds.
 pub(crate) const DRAINED_BODIES: usize = 128;
-/// Objects and arrays inside each other: as deep as the JSON decoder reads (127), so that whatever is stored can be read
-/// again, and no walk over a value uses up the stack.
-pub const NESTING: usize = 127;
-/// Unknown and repeated members that one body is told of; stock value.
-pub const COMPLAINTS: usize = 100;
-/// Bytes of a map's key in the path of an error about a custom resource: more than a label's key has.
-pub(crate) const SHOWN_KEY_BYTES: usize = 512;
-/// Steps of validating one custom resource against its schema, counted like those of a pattern: about two seconds of one core.
-/// The largest body has 1.5 million values of 32 steps each.
-pub(crate) const SCHEMA_STEPS: u64 = 200_000_000;
-/// Steps of that validation which may run on an async thread: about a millisecond.
-pub(crate) const INLINE_SCHEMA_STEPS: u64 = 100_000;
-/// Size of a body or an object that may be decoded, merged or compared on an async thread: a few milliseconds.
-pub(crate) const INLINE_OBJECT_BYTES: usize = 64 * 1024;
-/// What the defaults of a schema may add to one object, which is more than can be stored. Each item of a list can get a copy.
-pub(crate) const DEFAULTED_BYTES: usize = REQUEST_BODY_BYTES;
-/// Values that the JSON path of a column or a selectable field may visit in one object. Each union can multiply them.
-pub(crate) const JSON_PATH_VALUES: usize = 1_000_000;
 /// Pods that are looked at when their namespace becomes stricter, and how long that may take; stock values.
 pub const EXISTING_PODS: usize = 3000;
 pub const EXISTING_PODS_TIMEOUT: Duration = Duration::from_secs(1);
-/// What an answer repeats of the names and values in a request: more than anybody reads.
-pub const TOLD_BYTES: usize = 64 * 1024;
 /// Comparisons of a new role's rules with those that its writer holds: a tenth of a second of one core.
 pub const RULE_COMPARISONS: usize = 20_000_000;
-/// Operations of one JSON patch; stock value.
-pub const PATCH_OPERATIONS: usize = 10_000;
-/// All that the copies of one JSON patch add; stock value.
-pub const PATCH_COPIED_BYTES: usize = 3 * 1024 * 1024;
-/// List elements that one strategic merge patch merges into again because it repeats their key, as JSON and each time counted:
-/// half a second of one core. Patches of kubectl repeat no key.
-pub(crate) const PATCH_REMERGED_BYTES: usize = 16 * 1024 * 1024;
 /// A patch and its object that are larger together are merged off the async threads. Up to here it takes a few milliseconds.
 pub(crate) const PATCH_INLINE_BYTES: usize = 128 * 1024;
-/// Values that one JSON patch may move to deeper places, each time counted: a tenth of a second of one core.
-pub const PATCH_MOVED_VALUES: usize = 10_000_000;
-/// Elements that one JSON patch may shift in lists, each time counted: ten thousand in a list as long, and half a second of
-/// one core.
-pub const PATCH_SHIFTED_ELEMENTS: usize = 100_000_000;
-/// Warnings that one answer carries, in characters. Beyond that each is cut to [`WARNING_CHARACTERS`], and the rest is left
-/// out: clients refuse answers whose headers are too large. Stock values.
-pub const WARNINGS_CHARACTERS: usize = 4096;
-pub const WARNING_CHARACTERS: usize = 256;
-/// Warnings about the fields of one object. More would not fit into [`WARNINGS_CHARACTERS`].
-pub(crate) const OBJECT_WARNINGS: usize = 64;
-/// Largest object in storage: etcd refuses requests above 1.5 MiB.
-pub const STORED_OBJECT_BYTES: usize = 1_572_864;
 /// Answers above this are compressed when the client accepts gzip; stock threshold.
 pub const GZIP_FROM_BYTES: usize = 128 * 1024;
 /// Piece size of streamed lists and watches: big enough to amortise a frame, small enough to keep memory flat.

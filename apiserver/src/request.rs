@@ -6,9 +6,11 @@
 use std::collections::BTreeMap;
 
 use balsa_machinery::field_selector::FieldSelector;
+use balsa_schema::error::GroupResource;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 
-use crate::error::GroupResource;
-use crate::http::query::Query;
+use crate::query::Query;
 
 /// The caller, after authentication and impersonation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -190,6 +192,69 @@ fn verb_of(method: &str) -> &'static str {
         "DELETE" => "delete",
         _ => "",
     }
+}
+
+/// `metav1.DeleteOptions`.
+#[derive(Debug, Clone, Default, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DeleteOptions {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grace_period_seconds: Option<i64>,
+    #[serde(skip_serializing_if = "Preconditions::is_empty")]
+    pub preconditions: Preconditions,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub orphan_dependents: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub propagation_policy: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dry_run: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Preconditions {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uid: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource_version: Option<String>,
+}
+
+impl Preconditions {
+    fn is_empty(&self) -> bool {
+        *self == Preconditions::default()
+    }
+}
+
+pub fn is_reading(info: &RequestInfo) -> bool {
+    matches!(info.verb.as_str(), "get" | "list" | "watch")
+}
+
+/// Subresources whose requests are tunnelled or streamed instead of answered here.
+pub fn is_connect(subresource: &str) -> bool {
+    matches!(subresource, "log" | "exec" | "attach" | "portforward" | "proxy")
+}
+
+pub(crate) fn user_info(user: &User) -> Value {
+    let mut info = Map::new();
+    info.insert("username".into(), user.name.as_str().into());
+    if !user.uid.is_empty() {
+        info.insert("uid".into(), user.uid.as_str().into());
+    }
+    if !user.groups.is_empty() {
+        info.insert("groups".into(), json!(user.groups));
+    }
+    if !user.extra.is_empty() {
+        info.insert("extra".into(), json!(user.extra));
+    }
+    Value::Object(info)
+}
+
+pub fn service_account_groups(namespace: &str) -> Vec<String> {
+    vec![
+        "system:serviceaccounts".into(),
+        format!("system:serviceaccounts:{namespace}"),
+        GROUP_AUTHENTICATED.into(),
+    ]
 }
 
 #[cfg(test)]

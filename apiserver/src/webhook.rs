@@ -7,6 +7,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use balsa_kinds::walk::{int, text};
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Response, Uri};
@@ -21,13 +22,10 @@ use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::aggregation::ServicePort;
+use crate::backends::backend::ServicePort;
 use crate::cache::Reader;
-use crate::kinds::walk::{int, text};
-use crate::limits;
 use crate::remote::{Login, Logins};
-use crate::serving;
-use crate::trust;
+use crate::{limits, serving, trust};
 
 const HTTPS_PORT: u16 = 443;
 

@@ -1,12 +1,13 @@
 //! A server for tests whose store never answers, so that its cache stays empty.
 
+use balsa_kinds::kinds;
 use clap::Parser;
 
+use crate::Args;
 use crate::audit::Auditor;
 use crate::cache::Cache;
 use crate::pipeline::SharedApi;
 use crate::storage::Store;
-use crate::{Args, kinds};
 
 #[derive(Parser)]
 struct Cli {

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{Kind, lookup_resource};
+use balsa_kinds::warnings::Warnings;
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::{AdmissionConfig, AdmissionContext, Operation, Options, admit, validate};
 use crate::audit::AuditContext;
 use crate::cache::{CachedObject, Reader};
-use crate::error::ApiError;
-use crate::kinds::{Kind, lookup_resource};
 use crate::request::User;
-use crate::warnings::Warnings;
 
 /// Objects by kind; each has a name and, if namespaced, the namespace `team`.
 pub(crate) struct FakeReader(pub(crate) Vec<Value>);

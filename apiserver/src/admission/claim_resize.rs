@@ -1,11 +1,11 @@
 //! PersistentVolumeClaimResize: a claim grows only if it is bound, and its class says that its volumes can.
 
+use balsa_kinds::walk::{flag, text};
 use balsa_machinery::quota::{amount_of, amounts, storage_class};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};
-use crate::error::ApiError;
-use crate::kinds::walk::{flag, text};
 
 pub(super) fn validate(
     ctx: &AdmissionContext<'_>,

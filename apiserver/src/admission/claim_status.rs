@@ -9,14 +9,14 @@
 
 use std::collections::BTreeSet;
 
+use balsa_kinds::kinds::Kind;
+use balsa_kinds::walk::{items, text};
+use balsa_schema::canonicalize;
+use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use crate::authz::Authorizer;
-use crate::error::{ApiError, FieldError};
-use crate::kinds::Kind;
-use crate::kinds::walk::{items, text};
 use crate::request::{RequestInfo, User};
-use crate::schema::canonicalize;
 
 /// The extra of a token that is bound to a pod or a node.
 const NODE_NAME: &str = "authentication.kubernetes.io/node-name";

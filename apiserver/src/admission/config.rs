@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
+use balsa_kinds::walk::remove;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -11,7 +12,6 @@ use super::TolerationSeconds;
 use super::plugin::{Plugin, Plugins, is_known};
 use super::pod_security::PodSecurityConfig;
 use super::quota::Limited;
-use crate::kinds::walk::remove;
 use crate::remote::{Logins, with_causes};
 
 /// Which plugins run, and how.

@@ -2,11 +2,11 @@
 
 use std::cmp::Reverse;
 
+use balsa_kinds::walk::{child, entries, set, text};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation, Plugin};
-use crate::error::ApiError;
-use crate::kinds::walk::{child, entries, set, text};
 
 /// Which objects have classes, and how a class is marked.
 struct Classed {

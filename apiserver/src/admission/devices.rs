@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use balsa_kinds::meta::format_time;
+use balsa_kinds::walk::{each_mut, flag, items, set_absent};
+use balsa_schema::error::{ApiError, FieldError};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{AdmissionContext, Patience};
-use crate::error::{ApiError, FieldError};
-use crate::kinds::walk::{each_mut, flag, items, set_absent};
-use crate::pipeline::meta::format_time;
 
 const GROUP: &str = "resource.k8s.io";
 const ADMIN_LABEL: &str = "resource.kubernetes.io/admin-access";

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{self, Kind};
+use balsa_schema::error::ApiError;
 use parking_lot::RwLock;
 use serde_json::Value;
 
 use crate::cache::Reader;
-use crate::error::ApiError;
-use crate::kinds::{self, Kind};
 
 pub struct Followed<T, const N: usize> {
     kinds: [&'static Kind; N],

@@ -2,14 +2,14 @@
 //!
 //! Source: Kubernetes 1.36, the plugin LimitRanger (behaviour and texts).
 
+use balsa_kinds::kinds::pod::qos;
+use balsa_kinds::walk::{child, each_mut, entries, items, set, set_absent, text};
 use balsa_machinery::Quantity;
 use balsa_machinery::quota::{Amounts, Side, amounts, of_container, of_pod};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};
-use crate::error::ApiError;
-use crate::kinds::pod::qos;
-use crate::kinds::walk::{child, each_mut, entries, items, set, set_absent, text};
 
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 

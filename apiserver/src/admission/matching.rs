@@ -1,10 +1,10 @@
 //! Which requests a policy, a binding or a webhook is for: `matchConstraints`, `matchResources`.
 
+use balsa_kinds::kinds::selector::selects;
+use balsa_kinds::walk::{items, text};
 use serde_json::Value;
 
 use super::request::Request;
-use crate::kinds::selector::selects;
-use crate::kinds::walk::{items, text};
 
 /// The version in which `constraints`, a `MatchResources`, apply to the request: 0 as the client sent it, else its position in
 /// `request.others`, from 1. Constraints that are absent match everything. An exclusion holds for all equivalent versions.

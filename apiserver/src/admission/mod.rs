@@ -47,24 +47,26 @@ pub use node_restriction::admit_token;
 pub use options::Options;
 pub use passes::Passes;
 pub use plugin::Plugin;
-pub use policy::{FollowedMutations, FollowedPolicies, complaints as policy_complaints};
+pub use policy::{FollowedMutations, FollowedPolicies};
 pub use quota::{Charge, Quotas, Write as QuotaWrite};
 pub use request::Write;
 pub(crate) use signing_request::set_requester;
 pub use toleration_seconds::TolerationSeconds;
-pub use webhook::{Webhooks, complaints as webhook_complaints};
+pub use webhook::Webhooks;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_kinds::kinds::{self, Kind};
+use balsa_kinds::warnings::Warnings;
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use serde_json::Value;
 
 use crate::audit::{AuditContext, Level};
 use crate::cache::{CachedObject, Reader};
-use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::{self, Kind};
 use crate::request::User;
-use crate::warnings::Warnings;
+
+pub use crate::compat::admission::*;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use balsa_schema::error::{ApiError, GroupResource, StatusCause};
+
 use super::{AdmissionContext, Operation, Patience};
-use crate::error::{ApiError, GroupResource, StatusCause};
 
 /// These hold the cluster together.
 const IMMORTAL: &[&str] = &["default", "kube-public", "kube-system"];

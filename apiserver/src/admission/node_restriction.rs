@@ -4,13 +4,13 @@
 //! The Node authorizer has decided by the words of the request; this sees the objects.
 //! Source: k8s.io/kubernetes `plugin/pkg/admission/noderestriction` (behaviour and texts).
 
+use balsa_kinds::walk::{entries, flag, items, remove, text};
 use balsa_machinery::signing_request::SigningRequest;
+use balsa_schema::error::{ApiError, GroupResource};
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation, Plugin, pod_certificate};
 use crate::authz::{Authorizer, api_reference};
-use crate::error::{ApiError, GroupResource};
-use crate::kinds::walk::{entries, flag, items, remove, text};
 use crate::request::{RequestInfo, User};
 
 const NODE_USER: &str = "system:node:";

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use balsa_kinds::walk::{child, each_mut, entries, items, set, text};
 use balsa_machinery::quota::is_extended;
+use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation, Plugin};
-use crate::error::ApiError;
-use crate::kinds::walk::{child, each_mut, entries, items, set, text};
 
 pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &mut Value, old: Option<&Value>) {
     let writes = matches!(ctx.operation, Operation::Create | Operation::Update);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Operation;
-use crate::verbs::delete::DeleteOptions;
+use crate::request::DeleteOptions;
 
 #[derive(Clone, Copy)]
 pub enum Options<'a> {

@@ -1,5 +1,7 @@
 //! Small plugins as data: what becomes of an object, or why it is refused.
 
+use balsa_kinds::kinds::lookup_resource;
+use balsa_kinds::warnings::Warnings;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -7,9 +9,7 @@ use serde_json::{Value, json};
 use super::admission_test::FakeReader;
 use super::{AdmissionConfig, AdmissionContext, Operation, Options, admit, validate};
 use crate::audit::AuditContext;
-use crate::kinds::lookup_resource;
 use crate::request::User;
-use crate::warnings::Warnings;
 
 /// By `group/plural[/subresource]`.
 type Resource = &'static str;
@@ -41,7 +41,7 @@ async fn write(
         warnings: &Warnings::default(),
         audit: &AuditContext::default(),
     };
-    let refusal = |error: crate::error::ApiError| {
+    let refusal = |error: balsa_schema::error::ApiError| {
         let text = error.to_string();
         text.split_once(" is forbidden: ").map(|(_, why)| why.to_owned()).unwrap_or(text)
     };

@@ -1,12 +1,12 @@
 //! The rules of PodCertificateRequests that need more than the object: the pod that it names, and the clock.
 
+use balsa_kinds::walk::text;
+use balsa_schema::error::{ApiError, FieldError};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::node_restriction::MIRROR;
 use super::{AdmissionContext, Operation};
-use crate::error::{ApiError, FieldError};
-use crate::kinds::walk::text;
 
 /// How far the clock of a signer may be from ours; stock value.
 const CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use balsa_kinds::meta::is_deleting;
+use balsa_kinds::walk::{flag, items, text};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::storage_protection::add_finalizer;
 use super::{AdmissionContext, Operation, Patience};
-use crate::error::ApiError;
-use crate::kinds::walk::{flag, items, text};
-use crate::pipeline::meta::is_deleting;
 
 const GROUP: &str = "scheduling.k8s.io";
 /// A Workload and its groups are often created in one go.

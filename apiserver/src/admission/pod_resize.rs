@@ -1,12 +1,12 @@
 //! PodResizeValidator: refuses a resize that the pod's node could never grant.
 
+use balsa_kinds::walk::text;
 use balsa_machinery::Quantity;
 use balsa_machinery::quota::{Side, add, amount_of, amounts, of_container, of_pod};
+use balsa_schema::error::{ApiError, StatusCause};
 use serde_json::Value;
 
 use super::AdmissionContext;
-use crate::error::{ApiError, StatusCause};
-use crate::kinds::walk::text;
 
 pub(super) fn validate(ctx: &AdmissionContext<'_>, pod: &Value, old: Option<&Value>) -> Result<(), ApiError> {
     let is_resize = ctx.subresource == "resize" && ctx.is("", "pods");

@@ -1,10 +1,10 @@
 //! Priority: the name of a class becomes a number in the pod.
 
+use balsa_kinds::walk::{child, flag, int, set, set_absent, text};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};
-use crate::error::ApiError;
-use crate::kinds::walk::{child, flag, int, set, set_absent, text};
 
 /// Known even before their objects are there: the control plane's own pods use them.
 const SYSTEM_CLASSES: &[(&str, i64)] =

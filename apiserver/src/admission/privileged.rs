@@ -5,11 +5,11 @@
 
 use std::collections::HashSet;
 
+use balsa_kinds::walk::{each, flag, text};
+use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use super::AdmissionContext;
-use crate::error::{ApiError, FieldError};
-use crate::kinds::walk::{each, flag, text};
 
 const HOST_PROCESS: &str = "/securityContext/windowsOptions/hostProcess";
 

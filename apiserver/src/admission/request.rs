@@ -6,13 +6,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use balsa_cel as cel;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation, versions};
 use crate::authz::Authorizer;
-use crate::cel;
-use crate::error::ApiError;
-use crate::kinds::Kind;
 use crate::request::User;
 
 /// One version of a resource.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use balsa_kinds::walk::{child, entries, int, items, set, text};
 use balsa_machinery::quota::amounts;
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::{AdmissionContext, Patience};
-use crate::error::ApiError;
-use crate::kinds::walk::{child, entries, int, items, set, text};
 
 /// A class made by the request before this one needs a moment to reach the cache.
 const PATIENCE: Patience = Patience { attempts: 6, interval: Duration::from_millis(10) };

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use balsa_kinds::walk::{child, each_mut, entries, items, set, text};
+use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation, Patience};
 use crate::authz::names_secret;
-use crate::error::ApiError;
-use crate::kinds::walk::{child, each_mut, entries, items, set, text};
 
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const VOLUME_PREFIX: &str = "kube-api-access-";

@@ -1,14 +1,14 @@
 //! Certificate signing requests carry who asked, as the server knows it; and CertificateSubjectRestriction: none of them
 //! makes a superuser.
 
+use balsa_kinds::kinds::signing_request::set_condition_times;
+use balsa_kinds::walk::{child, remove, set, text};
 use balsa_machinery::signing_request::SigningRequest;
+use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation};
-use crate::error::ApiError;
-use crate::kinds::signing_request::set_condition_times;
-use crate::kinds::walk::{child, remove, set, text};
 use crate::request::GROUP_MASTERS;
 
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";

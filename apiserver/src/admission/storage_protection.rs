@@ -2,10 +2,10 @@
 //!
 //! The finalizers that are added here are removed by the protection controllers.
 
+use balsa_kinds::walk::{child, items, set};
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation};
-use crate::kinds::walk::{child, items, set};
 
 const FINALIZERS: &[(&str, &str, &str)] = &[
     ("", "persistentvolumeclaims", "kubernetes.io/pvc-protection"),

@@ -1,9 +1,9 @@
 //! TaintNodesByCondition: a new node takes no pods until a controller has seen it ready.
 
+use balsa_kinds::walk::{child, items, set, text};
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation};
-use crate::kinds::walk::{child, items, set, text};
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 

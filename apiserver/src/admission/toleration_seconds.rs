@@ -1,9 +1,9 @@
 //! DefaultTolerationSeconds: pods stay for a while on a node that is not ready or cannot be reached.
 
+use balsa_kinds::walk::{child, items, set, text};
 use serde_json::{Value, json};
 
 use super::{AdmissionContext, Operation};
-use crate::kinds::walk::{child, items, set, text};
 
 /// How long a pod tolerates each of the two taints.
 #[derive(Clone, Copy, Debug)]

@@ -1,10 +1,10 @@
 //! PodTopologyLabels: a pod on a node says in its labels which zone and region that is.
 
+use balsa_kinds::walk::{child, set, text};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::{AdmissionContext, Operation};
-use crate::error::ApiError;
-use crate::kinds::walk::{child, set, text};
 
 const LABELS: &[&str] = &["topology.kubernetes.io/zone", "topology.kubernetes.io/region"];
 

@@ -5,16 +5,16 @@
 
 use std::borrow::Cow;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
+use balsa_schema::{FieldValidation, Gvk, decode};
 use serde_json::Value;
 
 use super::AdmissionContext;
 use super::request::{Form, has_parents_kind};
 use crate::cache::Reader;
-use crate::error::ApiError;
-use crate::kinds::Kind;
-use crate::pipeline::versions::converted;
+use crate::conversion::converted;
 use crate::registry::Registry;
-use crate::schema::{FieldValidation, Gvk, decode};
 
 /// The kind that the client named, then the others that show the same objects and have the subresource.
 pub fn equivalents<'k>(ctx: &AdmissionContext<'k>, registry: &'k Registry) -> Vec<&'k Kind> {

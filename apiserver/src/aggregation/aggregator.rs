@@ -4,6 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_kinds::kinds;
+use balsa_kinds::priority::{self, Priority};
+use balsa_kinds::walk::{int, text};
 use rustls::client::ResolvesClientCert;
 use serde_json::Value;
 use smol_str::SmolStr;
@@ -11,14 +14,10 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::aggregated::{Aggregated, Followed, GroupVersion};
-use super::backend::Backend;
-use super::documents::Documents;
 use super::follower::{Follower, News};
-use super::priority::{self, Priority};
+use crate::backends::aggregated::{Aggregated, Documents, Followed, GroupVersion};
+use crate::backends::backend::Backend;
 use crate::cache::{CachedObject, ResourceCache};
-use crate::kinds;
-use crate::kinds::walk::{int, text};
 use crate::limits;
 use crate::pipeline::SharedApi;
 

@@ -7,11 +7,10 @@ use http::header::{ACCEPT, ETAG, HeaderName, USER_AGENT};
 use http::{HeaderMap, Request, StatusCode};
 use http_body_util::{BodyExt, Limited};
 
-use super::backend::Backend;
 use super::headers;
-use crate::http::body;
-use crate::limits;
+use crate::backends::backend::Backend;
 use crate::request::{GROUP_MASTERS, User};
+use crate::{body, limits};
 
 /// Stock names: extension servers log them, and their rules may name them.
 static AGGREGATOR: LazyLock<User> = LazyLock::new(|| User {

@@ -2,18 +2,18 @@
 //!
 //! Source: kube-aggregator's `controllers/status/remote` (order, reasons and texts).
 
+use balsa_kinds::meta;
+use balsa_kinds::walk::text;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::ask::ask;
-use super::backend::Backend;
-use super::place::ready;
+use crate::backends::backend::Backend;
 use crate::cache::Reader;
-use crate::kinds::walk::text;
 use crate::limits;
-use crate::pipeline::meta;
+use crate::service_address::ready;
 
 /// A condition without its time.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,43 +5,21 @@
 
 use std::sync::Arc;
 
+use balsa_cel as cel;
+use balsa_kinds::document::Document;
+use balsa_kinds::walk::{items, text};
 use http::StatusCode;
 use http::header::{ACCEPT, CONTENT_TYPE, HeaderName, IF_NONE_MATCH};
 use serde_json::{Value, json};
 
 use super::ask::{Told, ask};
-use super::backend::Backend;
 use super::legacy::resources;
-use crate::cel;
-use crate::kinds::walk::{items, text};
-use crate::openapi::{Document, part_of};
+use crate::backends::aggregated::Documents;
+use crate::backends::backend::Backend;
+use crate::openapi::part_of;
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,\
                           application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
-
-#[derive(Clone, Default)]
-pub struct Documents {
-    /// As aggregated discovery lists them.
-    pub resources: Arc<Value>,
-    /// The server has answered when it was asked last.
-    pub is_current: bool,
-    /// Where it has its OpenAPI v3, with the hash of the content in it.
-    pub v3_url: Option<String>,
-    /// Its paths of OpenAPI v2, and the definitions that they need.
-    pub v2: Option<Arc<Document>>,
-    /// Of the aggregated list and of the whole OpenAPI v2.
-    tags: [String; 2],
-}
-
-impl PartialEq for Documents {
-    fn eq(&self, other: &Documents) -> bool {
-        let hash = |documents: &Documents| documents.v2.as_ref().map(|document| document.hash().to_owned());
-        self.is_current == other.is_current
-            && self.v3_url == other.v3_url
-            && self.resources == other.resources
-            && hash(self) == hash(other)
-    }
-}
 
 impl Documents {
     /// The same, of a server that does not answer any more.

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use clap::ArgAction;
 
 use crate::authn::RequestHeaders;
-use crate::config::{ConfigError, read};
+use crate::config_error::{ConfigError, read};
+use crate::outbound::AggregationConfig;
 use crate::pki::{FRONT_PROXY_CLIENT, Pki, ServingFiles};
 
 #[derive(Debug, Clone, clap::Args)]
@@ -40,17 +41,6 @@ pub struct AggregationArgs {
     /// Whether redirects of API servers behind this one are kept from clients
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = true)]
     pub aggregator_reject_forwarding_redirect: bool,
-}
-
-/// How API servers behind this one are reached.
-#[derive(Clone)]
-pub struct AggregationConfig {
-    /// What is shown to them. Without it they cannot know who asks.
-    pub identity: Option<ServingFiles>,
-    pub routes_to_endpoints: bool,
-    pub rejects_redirects: bool,
-    /// Proxies in front of this server; this server is one to those behind it.
-    pub request_headers: Option<RequestHeaders>,
 }
 
 impl AggregationArgs {

@@ -6,18 +6,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_kinds::kinds;
+use balsa_kinds::walk::items;
+use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::availability::{Finding, check};
-use super::backend::Backend;
-use super::documents::Documents;
+use crate::backends::aggregated::Documents;
+use crate::backends::backend::Backend;
 use crate::cache::CachedObject;
-use crate::error::ApiError;
-use crate::kinds;
-use crate::kinds::walk::items;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{SharedApi, Target, Writer};

@@ -4,21 +4,21 @@
 
 use std::time::Duration;
 
+use balsa_schema::error::ApiError;
 use http::header::{HOST, LOCATION, UPGRADE};
 use http::uri::{PathAndQuery, Uri};
 use http::{HeaderValue, Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 
-use super::backend::Backend;
 use super::headers;
-use crate::error::ApiError;
-use crate::http::body::{self, Answer, BoxError};
-use crate::limits;
+use crate::backends::backend::Backend;
+use crate::body::{self, Answer, BoxError};
+use crate::outbound::headers::{HOP, forget_origins, onward_headers};
+use crate::outbound::tunnel;
 use crate::pipeline::Api;
-use crate::proxy::{HOP, forget_origins, onward_headers, tunnel};
 use crate::request::{RequestInfo, User};
-use crate::serving;
+use crate::{limits, serving};
 
 /// Subresources that last as long as their client wants.
 const LASTING: &[&str] = &["attach", "exec", "proxy", "log", "portforward"];

@@ -1,8 +1,7 @@
 //! The plain list of a version's resources, as the aggregated list has them: subresources stand in their resource.
 
+use balsa_kinds::walk::{flag, items, text};
 use serde_json::{Map, Value, json};
-
-use crate::kinds::walk::{flag, items, text};
 
 /// `list` is an `APIResourceList`.
 pub fn resources(list: &Value) -> Value {

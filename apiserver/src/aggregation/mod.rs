@@ -8,25 +8,17 @@
 //! and the bundle of its API service; it learns who asks from us, and never gets a client's credentials.
 //! Source: k8s.io/kube-aggregator (behaviour, texts, time-outs).
 
-mod aggregated;
 mod aggregator;
 mod ask;
 mod availability;
-mod backend;
 mod documents;
 mod flags;
 mod follower;
 mod forward;
 mod headers;
 mod legacy;
-mod link;
-mod place;
-pub mod priority;
 
-pub use aggregated::Aggregated;
+pub use crate::compat::aggregation::*;
 pub use aggregator::Aggregator;
-pub use backend::Backend;
-pub use documents::Documents;
-pub use flags::{AggregationArgs, AggregationConfig};
+pub use flags::AggregationArgs;
 pub use forward::forward;
-pub use place::ServicePort;

@@ -2,6 +2,9 @@
 
 use std::net::IpAddr;
 
+use balsa_kinds::kinds::cluster_ips::{self, family_of};
+use balsa_kinds::walk::{child, items, keep, set, text};
+use balsa_schema::error::FieldError;
 use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -10,9 +13,6 @@ use super::holdings::Held;
 use super::pool::Addresses;
 use super::{Allocator, Refusal, families, has_addresses, ranges};
 use crate::cache::encode;
-use crate::error::FieldError;
-use crate::kinds::cluster_ips::{self, family_of};
-use crate::kinds::walk::{child, items, keep, set, text};
 use crate::storage::Claims;
 
 /// The addresses that a service holds claims on.
@@ -105,7 +105,7 @@ fn choose(
 }
 
 fn is_claimed(allocator: &Allocator, address: &str) -> bool {
-    let kind = crate::kinds::lookup("networking.k8s.io", "v1", "ipaddresses");
+    let kind = balsa_kinds::kinds::lookup("networking.k8s.io", "v1", "ipaddresses");
     kind.is_some_and(|kind| allocator.reader.get(kind, "", address).is_some())
         || allocator.was_lost(&allocator.address_key(address))
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::lookup;
 use serde_json::{Value, json};
 
 use super::{AllocConfig, Allocator};
 use crate::admission::admission_test::FakeReader;
-use crate::kinds::lookup;
 use crate::storage::Claims;
 
 fn allocator(services: Vec<Value>) -> Allocator {

@@ -1,12 +1,12 @@
 //! Completes `ipFamilyPolicy` and `ipFamilies` of a Service from the families that the cluster has (KEP-563).
 
+use balsa_kinds::check::Errors;
+use balsa_kinds::kinds::cluster_ips::{FAMILIES, SINGLE_STACK, family_of};
+use balsa_kinds::walk::{child, entries, items, set, text};
+use balsa_schema::error::FieldError;
 use serde_json::{Value, json};
 
 use super::address::held;
-use crate::error::FieldError;
-use crate::kinds::check::Errors;
-use crate::kinds::cluster_ips::{FAMILIES, SINGLE_STACK, family_of};
-use crate::kinds::walk::{child, entries, items, set, text};
 
 const POLICY: &str = "spec.ipFamilyPolicy";
 const MISSING: &str = "not configured on this cluster";

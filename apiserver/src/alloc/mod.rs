@@ -16,6 +16,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use balsa_kinds::kinds::{Kind, service};
+use balsa_kinds::walk::text;
+use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use bytes::Bytes;
 use ipnet::IpNet;
 use parking_lot::{Mutex, MutexGuard};
@@ -23,9 +26,6 @@ use serde_json::Value;
 
 use self::holdings::Holdings;
 use crate::cache::Reader;
-use crate::error::{ApiError, FieldError, GroupKind};
-use crate::kinds::walk::text;
-use crate::kinds::{Kind, service};
 use crate::storage::Claims;
 
 /// Where services live in the address space; from flags.

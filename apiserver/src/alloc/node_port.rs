@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use balsa_kinds::kinds::load_balancer::has_health_check;
+use balsa_kinds::kinds::service::{has_node_ports, may_have_node_ports};
+use balsa_kinds::walk::{int, items, set};
+use balsa_schema::error::FieldError;
 use serde_json::Value;
 
 use super::holdings::{Held, Holdings};
 use super::pool::Bands;
 use super::{Allocator, Refusal, owner_of};
-use crate::error::FieldError;
-use crate::kinds::load_balancer::has_health_check;
-use crate::kinds::service::{has_node_ports, may_have_node_ports};
-use crate::kinds::walk::{int, items, set};
 use crate::storage::Claims;
 
 const HEALTH_PORT: &str = "/spec/healthCheckNodePort";

@@ -1,13 +1,13 @@
 //! The networks that cluster addresses come from: those of the flag, then those of all ready ServiceCIDRs (KEP-1880).
 
+use balsa_kinds::kinds::cluster_ips::family_of;
+use balsa_kinds::kinds::lookup;
+use balsa_kinds::walk::items;
 use ipnet::IpNet;
 use serde_json::Value;
 
 use super::Allocator;
 use super::pool::Addresses;
-use crate::kinds::cluster_ips::family_of;
-use crate::kinds::lookup;
-use crate::kinds::walk::items;
 
 /// The flag's range needs no object, because the Service `kubernetes` is made first. Only a withdrawn object closes it.
 pub(super) fn open(allocator: &Allocator, family: &str) -> Vec<Addresses> {

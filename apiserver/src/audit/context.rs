@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, OnceLock};
 
+use balsa_schema::error::Status;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -16,7 +17,6 @@ use super::object::{self, Head};
 use super::policy::Recording;
 use super::sink::{Delivery, Sinks};
 use super::{Level, Stage};
-use crate::error::Status;
 use crate::request::{RequestInfo, User};
 
 /// One per request, shared by all that work on it. The default records nothing.

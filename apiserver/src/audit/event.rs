@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use balsa_schema::error::{Status, StatusDetails};
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
 use super::object::Head;
 use super::{Level, Stage};
-use crate::authn::user_info;
-use crate::error::{Status, StatusDetails};
-use crate::request::{RequestInfo, User};
+use crate::request::{RequestInfo, User, user_info};
 
 #[derive(Clone, Serialize)]
 #[serde(rename_all = "camelCase")]

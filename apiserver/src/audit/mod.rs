@@ -24,23 +24,23 @@ mod audit_test;
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use prometheus_client::registry::Registry;
 use tokio::sync::{Semaphore, mpsc};
-
-pub use backend::Backend;
-pub use context::{Arrival, AuditContext};
-pub use flags::{AuditArgs, AuditConfig};
-pub use level::{Level, Stage};
 
 use self::backend::Target;
 use self::flags::DeliveryConfig;
 use self::metrics::LevelLabel;
 use self::policy::Policy;
 use self::sink::{BackendState, Form, Sink, Sinks};
-use crate::error::ApiError;
 use crate::limits;
 use crate::request::{RequestInfo, User};
 use crate::sharing::Budget;
+
+pub use backend::Backend;
+pub use context::{Arrival, AuditContext};
+pub use flags::{AuditArgs, AuditConfig};
+pub use level::{Level, Stage};
 
 /// Decides what is recorded. The default records nothing.
 #[derive(Clone, Default)]

@@ -1,9 +1,8 @@
 //! Bodies as events hold them.
 
+use balsa_schema::protobuf;
 use serde::Deserialize;
 use serde_json::Value;
-
-use crate::protobuf;
 
 /// What an event needs of an object that it does not hold.
 #[derive(Default, Deserialize)]

@@ -8,13 +8,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use balsa_schema::error::ApiError;
 use prometheus_client::metrics::counter::Counter;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::Level;
 use super::event::Event;
 use super::metrics::AuditMetrics;
-use crate::error::ApiError;
 use crate::limits;
 use crate::request::User;
 use crate::sharing::{Budget, Consumer, Share};

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use jiff::Timestamp;
@@ -13,8 +15,6 @@ use super::{Authenticator, AuthnConfig, TokenKeys, impersonate};
 use crate::authz::fake::{FakeReader, now};
 use crate::authz::{Authorizer, bootstrap};
 use crate::cache::{CachedObject, Reader};
-use crate::error::ApiError;
-use crate::kinds::Kind;
 use crate::pki::{Pki, PkiOptions};
 use crate::request::User;
 

@@ -3,6 +3,7 @@
 //! `<id>.<secret>` is the Secret `bootstrap-token-<id>` in `kube-system`, and counts for as long as that does.
 //! Source: k8s.io/kubernetes `plugin/pkg/auth/authenticator/token/bootstrap` (behaviour).
 
+use balsa_kinds::kinds;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
@@ -11,7 +12,6 @@ use sha2::{Digest, Sha256};
 
 use super::add_authenticated;
 use crate::cache::Reader;
-use crate::kinds;
 use crate::request::User;
 
 const TYPE: &str = "bootstrap.kubernetes.io/token";

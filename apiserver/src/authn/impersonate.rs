@@ -15,12 +15,12 @@ mod impersonate_test;
 
 use std::time::Instant;
 
+use balsa_schema::error::ApiError;
 use http::HeaderMap;
 
 use self::check::Check;
 use self::mode::Mode;
 use crate::authz::Authorizer;
-use crate::error::ApiError;
 use crate::metrics::ImpersonationMetrics;
 use crate::request::{RequestInfo, User};
 

@@ -33,23 +33,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use balsa_schema::error::ApiError;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use jiff::Timestamp;
 use rustls::pki_types::CertificateDer;
-
-pub use self::flags::{AuthnArgs, AuthnConfig, Identities};
-pub use self::follow::AuthnFiles;
-pub(crate) use self::impersonate::impersonate_for;
-pub use self::impersonate::{impersonate, is_impersonation};
-pub use self::issuer::JWKS_CONTENT_TYPE;
-pub use self::keys::{KeyError, TokenKeys};
-pub use self::request_header::RequestHeaders;
-pub(crate) use self::review::user_info;
-pub use self::token::service_account_groups;
-pub use self::token_request::id_of;
-pub use self::websocket_token::forget_token;
-pub use self::x509::{CaError, request_client_certificate};
 
 use self::jwt::{AnonymousConfig, JwtAuthenticator};
 use self::request_header::RequestHeaderAuthenticator;
@@ -59,8 +47,19 @@ use self::token_use::UsedSecrets;
 use self::webhook::TokenWebhook;
 use self::x509::CertificateVerifier;
 use crate::cache::Reader;
-use crate::error::ApiError;
 use crate::request::{GROUP_AUTHENTICATED, GROUP_UNAUTHENTICATED, User};
+
+pub use self::flags::{AuthnArgs, AuthnConfig, Identities};
+pub use self::follow::AuthnFiles;
+pub(crate) use self::impersonate::impersonate_for;
+pub use self::impersonate::{impersonate, is_impersonation};
+pub use self::issuer::JWKS_CONTENT_TYPE;
+pub use self::keys::{KeyError, TokenKeys};
+pub use self::request_header::RequestHeaders;
+pub use self::token_request::id_of;
+pub use self::websocket_token::forget_token;
+pub use self::x509::{CaError, request_client_certificate};
+pub use crate::compat::authn::*;
 
 /// The extra field that tells credentials of one user apart.
 const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use balsa_schema::error::ApiError;
 use http::{HeaderMap, HeaderValue};
 use rustls::pki_types::CertificateDer;
 
 use super::add_authenticated;
 use super::x509::{CaError, CertificateVerifier};
-use crate::error::ApiError;
-use crate::http::query::decode;
+use crate::query::decode;
 use crate::request::User;
 
 /// Which proxies are believed, and what they say where. API servers behind this one are told the same.

@@ -1,10 +1,10 @@
 //! TokenReview (whose token is this?) and SelfSubjectReview (who am I?).
 
-use serde_json::{Map, Value, json};
+use balsa_schema::error::ApiError;
+use serde_json::{Value, json};
 
 use super::{Authenticator, Identity};
-use crate::error::ApiError;
-use crate::request::User;
+use crate::request::{User, user_info};
 
 impl Authenticator {
     /// A token that does not count is an answer, not an error.
@@ -35,19 +35,4 @@ impl Authenticator {
         review["status"] = json!({"userInfo": user_info(user)});
         review
     }
-}
-
-pub(crate) fn user_info(user: &User) -> Value {
-    let mut info = Map::new();
-    info.insert("username".into(), user.name.as_str().into());
-    if !user.uid.is_empty() {
-        info.insert("uid".into(), user.uid.as_str().into());
-    }
-    if !user.groups.is_empty() {
-        info.insert("groups".into(), json!(user.groups));
-    }
-    if !user.extra.is_empty() {
-        info.insert("extra".into(), json!(user.extra));
-    }
-    Value::Object(info)
 }

@@ -2,6 +2,8 @@
 //!
 //! They name neither an audience nor an end. One counts while its Secret holds it and its account exists with the same uid.
 
+use balsa_kinds::kinds;
+use balsa_kinds::walk::items;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
@@ -9,12 +11,10 @@ use jsonwebtoken::{Validation, decode, decode_header};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::token::{TokenVerifier, service_account_groups};
+use super::token::TokenVerifier;
 use super::token_use::UsedSecrets;
 use crate::authz::service_account_user;
-use crate::kinds;
-use crate::kinds::walk::items;
-use crate::request::User;
+use crate::request::{User, service_account_groups};
 use crate::serving;
 
 const ISSUER: &str = "kubernetes/serviceaccount";

@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use balsa_kinds::kinds;
 use jiff::Timestamp;
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde::{Deserialize, Serialize};
 
 use super::keys::TokenKeys;
-use super::{CREDENTIAL_ID, Identity, add_authenticated};
+use super::{CREDENTIAL_ID, Identity};
 use crate::authz::service_account_user;
 use crate::cache::{CachedObject, Reader};
-use crate::kinds;
 use crate::limits;
-use crate::request::User;
+use crate::request::{User, service_account_groups};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Claims {
@@ -147,10 +147,4 @@ fn user_of(claims: &Claims) -> User {
         groups: service_account_groups(&bound.namespace),
         extra,
     }
-}
-
-pub fn service_account_groups(namespace: &str) -> Vec<String> {
-    let mut groups = vec!["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")];
-    add_authenticated(&mut groups);
-    groups
 }

@@ -3,6 +3,9 @@
 //! In: a TokenRequest as posted. Out: the same with `status`. Unlike stock with its default
 //! `--service-account-extend-token-expiration`, the lifetime is never longer than the one asked for.
 
+use balsa_kinds::meta::metadata_mut;
+use balsa_machinery::names;
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::Timestamp;
@@ -13,9 +16,6 @@ use super::Authenticator;
 use super::token::{Claims, KubernetesClaims, Reference};
 use crate::authz::service_account_user;
 use crate::cache::{Reader, core_object};
-use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::names;
-use crate::pipeline::meta::metadata_mut;
 
 const GROUP: &str = "authentication.k8s.io";
 const DEFAULT_EXPIRATION_SECONDS: i64 = 3600;

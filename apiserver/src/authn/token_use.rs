@@ -3,12 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use balsa_kinds::walk::text;
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::Notify;
-
-use crate::kinds::walk::text;
 
 pub const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
 

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_base::flags::duration;
+use balsa_machinery::names;
+use balsa_schema::error::FieldError;
 use serde::Deserialize;
 
 use super::chain::{Chain, Step};
 use super::match_conditions::MatchConditions;
 use super::webhook::{FailurePolicy, ReviewVersion, Webhook};
-use crate::error::FieldError;
-use crate::kinds::names;
 use crate::limits;
 use crate::remote::{Answers, RemoteWebhook, with_causes};
 

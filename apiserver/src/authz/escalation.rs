@@ -10,14 +10,14 @@
 
 use std::collections::BTreeMap;
 
+use balsa_machinery::names;
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::coverage::{TooLarge, missing};
 use super::rule::quoted_list;
 use super::{Authorizer, Rule};
-use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::names;
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 
 const GROUP: &str = "rbac.authorization.k8s.io";

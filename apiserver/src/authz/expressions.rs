@@ -5,15 +5,14 @@
 
 use std::sync::Arc;
 
+use balsa_cel::{self as cel, Answer, Question};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::Instant;
 
 use super::chain::{Opinions, Progress};
 use super::{Authorizer, Decision};
-use crate::authn::service_account_groups;
-use crate::cel::{self, Answer, Question};
 use crate::limits;
-use crate::request::{GROUP_MASTERS, RequestInfo, User};
+use crate::request::{GROUP_MASTERS, RequestInfo, User, service_account_groups};
 use crate::sharing::Consumer;
 
 impl Authorizer {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{self, Kind};
 use futures::FutureExt;
 use parking_lot::Mutex;
 use serde_json::Value;
 use smol_str::SmolStr;
 
 use crate::cache::{CachedObject, Reader};
-use crate::kinds::{self, Kind};
 
 /// The answer of an authorizer or authenticator that asks nobody outside of this process.
 pub fn now<T>(answer: impl Future<Output = T>) -> T {

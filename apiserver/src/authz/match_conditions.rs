@@ -5,10 +5,9 @@
 
 use std::sync::{Arc, LazyLock};
 
+use balsa_cel::{self as cel, Cost, Environment, Program, Shape, Type, Variable, Variables};
+use balsa_schema::error::FieldError;
 use serde_json::{Map, Value, json};
-
-use crate::cel::{self, Cost, Environment, Program, Shape, Type, Variable, Variables};
-use crate::error::FieldError;
 
 /// Conditions of one webhook; stock value.
 const MOST_CONDITIONS: usize = 64;

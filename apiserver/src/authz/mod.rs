@@ -35,6 +35,15 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
+use balsa_schema::error::ApiError;
+
+use self::chain::{Chain, Opinions, Progress, Step};
+use self::index::Index;
+use crate::audit::AuditContext;
+use crate::cache::Reader;
+use crate::limits;
+use crate::request::{GROUP_MASTERS, RequestInfo, User};
+use crate::sharing::Budget;
 
 pub use self::escalation::check_escalation;
 pub use self::flags::{AuthzArgs, AuthzConfig, ConfigFile};
@@ -44,15 +53,6 @@ pub use self::rbac::service_account_user;
 pub use self::rule::Rule;
 pub use self::signer::{check_attester, check_pod_signer, check_signer};
 pub(crate) use escalation::check_grants;
-
-use self::chain::{Chain, Opinions, Progress, Step};
-use self::index::Index;
-use crate::audit::AuditContext;
-use crate::cache::Reader;
-use crate::error::ApiError;
-use crate::limits;
-use crate::request::{GROUP_MASTERS, RequestInfo, User};
-use crate::sharing::Budget;
 
 /// `reason` says which binding allowed, or why nothing did; often empty for a no.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,11 +7,11 @@
 
 use std::sync::LazyLock;
 
+use balsa_kinds::kinds;
 use serde_json::Value;
 
 use super::node_graph::Target;
 use super::{Authorizer, Rule, bootstrap};
-use crate::kinds;
 use crate::request::{RequestInfo, User};
 
 const NODE_USER_PREFIX: &str = "system:node:";

@@ -4,13 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use balsa_schema::error::{ApiError, FieldError};
 use serde_json::{Map, Value, json};
 
 use super::attributes::{ignored_selectors, of_path, of_resource, text};
 use super::chain::Step;
 use super::review_errors::{attribute_errors, invalid_unless_empty, metadata_error, subject_errors};
 use super::{Authorizer, Rule, node};
-use crate::error::{ApiError, FieldError};
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 
 impl Authorizer {

@@ -2,13 +2,13 @@
 //!
 //! Source: k8s.io/kubernetes `pkg/apis/authorization/validation` (rules and texts).
 
+use balsa_kinds::check::value_named;
+use balsa_kinds::walk::{entries, items};
+use balsa_machinery::names;
+use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use serde_json::Value;
 
 use super::attributes::text;
-use crate::error::{ApiError, FieldError, GroupKind};
-use crate::kinds::check::value_named;
-use crate::kinds::names;
-use crate::kinds::walk::{entries, items};
 
 const GROUP: &str = "authorization.k8s.io";
 

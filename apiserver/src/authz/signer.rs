@@ -3,11 +3,11 @@
 //! The right is verb `approve`, `sign` or `attest` on `signers.certificates.k8s.io`, by the signer's name or by `domain/*`.
 //! Source: admission plugins CertificateApproval, CertificateSigning and ClusterTrustBundleAttest (behaviour and texts).
 
+use balsa_kinds::walk::{items, text};
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use serde_json::Value;
 
 use super::Authorizer;
-use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::walk::{items, text};
 use crate::request::{RequestInfo, User};
 
 const GROUP: &str = "certificates.k8s.io";

@@ -1,6 +1,7 @@
 //! The denial texts of a stock API server, to the letter: kubectl users read them, and tests match them.
 
-use crate::error::ApiError;
+use balsa_schema::error::ApiError;
+
 use crate::request::{RequestInfo, User};
 
 pub fn forbidden(user: &User, request: &RequestInfo, reason: &str) -> ApiError {

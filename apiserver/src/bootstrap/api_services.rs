@@ -5,16 +5,17 @@
 
 use std::collections::BTreeMap;
 
+use balsa_kinds::priority::{self, BUILTIN, OPTIONAL, Priority};
+use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::{ensure, target};
-use crate::aggregation::priority::{self, BUILTIN, OPTIONAL, Priority};
 use crate::cache::CachedObject;
-use crate::error::ApiError;
 use crate::limits;
 use crate::pipeline::{Api, Writer};
-use crate::verbs::delete::{DeleteOptions, Preconditions, delete};
+use crate::request::{DeleteOptions, Preconditions};
+use crate::verbs::delete::delete;
 use crate::verbs::update;
 
 const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
@@ -167,8 +168,8 @@ fn object(group: &str, version: &str, priority: Priority, syncs: &str) -> Value 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::aggregation::priority::CUSTOM;
-    use crate::kinds;
+    use balsa_kinds::kinds;
+    use balsa_kinds::priority::CUSTOM;
 
     /// The aggregator does not list its own group, and neither do we.
     #[test]

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use balsa_schema::error::ApiError;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use serde_json::{Map, Value, json};
@@ -16,7 +17,6 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use super::{Facts, ensure, target};
 use crate::authn::RequestHeaders;
 use crate::cache::CachedObject;
-use crate::error::ApiError;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer};

@@ -2,13 +2,14 @@
 //!
 //! `servicecidrs/kubernetes` shows the range that ClusterIPs come from. `kube-apiserver-legacy-service-account-token-tracking` says since when the use of token Secrets is noted on them.
 
+use balsa_kinds::meta;
+use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 
 use super::{Facts, amend, ensure, target};
 use crate::cache::CachedObject;
-use crate::error::ApiError;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, meta};
+use crate::pipeline::{Api, Target, Writer};
 use crate::verbs::update;
 
 pub(super) async fn ensure_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {

@@ -6,19 +6,20 @@
 
 use std::time::Duration;
 
+use balsa_kinds::flow::objects::{self, AUTO_UPDATE, Bootstrap, GROUP, LEVELS, SCHEMAS};
+use balsa_kinds::meta;
+use balsa_kinds::walk::{items, text};
+use balsa_schema::canonicalize;
+use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::{ensure, target};
 use crate::cache::{CachedObject, Reader};
-use crate::error::ApiError;
-use crate::flowcontrol::objects::{self, AUTO_UPDATE, Bootstrap, GROUP, LEVELS, SCHEMAS};
-use crate::kinds::walk::{items, text};
-use crate::pipeline::{Api, Target, Writer, meta};
-use crate::schema::canonicalize;
+use crate::pipeline::{Api, Target, Writer};
+use crate::request::DeleteOptions;
 use crate::verbs::apply::{self, Apply};
-use crate::verbs::delete::{self, DeleteOptions};
-use crate::verbs::update;
+use crate::verbs::{delete, update};
 
 /// Stock value.
 const INTERVAL: Duration = Duration::from_secs(60);

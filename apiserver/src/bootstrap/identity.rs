@@ -3,18 +3,19 @@
 //! Source: KEP-1965, the feature gate `APIServerIdentity`.
 
 use balsa_base::flags::kubernetes::Feature;
+use balsa_kinds::walk::{int, text};
+use balsa_machinery::names;
+use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::{amend, ensure, target};
 use crate::cache::Reader;
-use crate::error::ApiError;
-use crate::kinds::names;
-use crate::kinds::walk::{int, text};
 use crate::limits;
 use crate::pipeline::{Api, Target, Writer};
-use crate::verbs::delete::{DeleteOptions, Preconditions, delete};
+use crate::request::{DeleteOptions, Preconditions};
+use crate::verbs::delete::delete;
 
 const LABEL: &str = "apiserver.kubernetes.io/identity";
 const COMPONENT: &str = "kube-apiserver";

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
+use balsa_schema::error::{ApiError, GroupResource};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{Facts, ensure, target};
-use crate::error::{ApiError, GroupResource};
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer};

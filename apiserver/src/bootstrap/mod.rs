@@ -15,17 +15,17 @@ mod token_tracking;
 
 use std::net::{IpAddr, SocketAddr};
 
+use balsa_kinds::kinds;
+use balsa_schema::FieldValidation;
+use balsa_schema::error::ApiError;
 use ipnet::IpNet;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::authn::RequestHeaders;
 use crate::authz::bootstrap as rbac;
-use crate::error::ApiError;
-use crate::kinds;
 use crate::limits;
 use crate::pipeline::{Api, Target, Writer};
-use crate::schema::FieldValidation;
 use crate::verbs::patch::{Patch, PatchType, patch};
 use crate::verbs::{create, update};
 

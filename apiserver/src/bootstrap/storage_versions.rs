@@ -3,15 +3,15 @@
 //! Source: KEP-2339, the feature gate `StorageVersionAPI`.
 
 use balsa_base::flags::kubernetes::Feature;
+use balsa_kinds::kinds::{self, Kind, Kinds, common_encoding};
+use balsa_kinds::meta::format_time;
+use balsa_kinds::walk::{items, remove};
+use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{ensure, target};
-use crate::error::ApiError;
-use crate::kinds::walk::{items, remove};
-use crate::kinds::{self, Kind, Kinds, common_encoding};
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::meta::format_time;
 use crate::pipeline::{Api, Target, Writer};
 
 const GROUP: &str = "internal.apiserver.k8s.io";

@@ -1,14 +1,14 @@
 //! Writes the two facts from which a controller tells that a legacy token is unused: the day on which tracking began, and
 //! the day on which each token was last used. Source: KEP-2799.
 
+use balsa_kinds::walk::text;
+use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use serde_json::json;
 
 use super::{amend, ensure, target};
 use crate::authn::token_use::{LAST_USED, UsedSecret, day};
-use crate::error::ApiError;
-use crate::kinds::walk::text;
 use crate::limits;
 use crate::pipeline::Api;
 

@@ -10,14 +10,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use balsa_wire::etcd::mvccpb::{Event as StoreEvent, event::EventType};
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::{ApiError, GroupResource};
+use balsa_wire::etcd::mvccpb::Event as StoreEvent;
+use balsa_wire::etcd::mvccpb::event::EventType;
 use smol_str::SmolStr;
 use tokio::sync::oneshot;
 
 use super::reflector::{locate, put, remove};
 use super::{Cache, ResourceCache, Snapshot};
-use crate::error::{ApiError, GroupResource};
-use crate::kinds::Kind;
 use crate::limits;
 use crate::storage::{Store, prefix_end};
 

@@ -22,6 +22,10 @@ pub(crate) mod track;
 pub mod window;
 
 #[cfg(test)]
+mod canonical_test;
+#[cfg(test)]
+mod encodings_test;
+#[cfg(test)]
 mod stored_test;
 
 use std::collections::HashMap;
@@ -29,19 +33,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
 use tokio::sync::{mpsc, watch};
 
+use crate::limits;
 use joining::Command;
+
 pub use object::CachedObject;
 pub use reflector::Reflector;
 pub use resource::{ResourceCache, Size, Snapshot, Unreadable};
 pub use window::{Event, EventKind, Position};
-
-use crate::error::ApiError;
-use crate::kinds::Kind;
-use crate::limits;
 
 /// Reads of other parts (admission, authorization, allocation): never touches the network.
 pub trait Reader: Send + Sync {
@@ -63,12 +67,12 @@ pub(crate) fn core_object(
     namespace: &str,
     name: &str,
 ) -> Result<Arc<CachedObject>, ApiError> {
-    let kind = crate::kinds::lookup("", "v1", plural).ok_or_else(ApiError::unknown_resource)?;
+    let kind = balsa_kinds::kinds::lookup("", "v1", plural).ok_or_else(ApiError::unknown_resource)?;
     if let Some(object) = reader.get(kind, namespace, name) {
         return Ok(object);
     }
     reader.complete(kind)?;
-    Err(ApiError::not_found(&crate::error::GroupResource::new("", plural), name))
+    Err(ApiError::not_found(&balsa_schema::error::GroupResource::new("", plural), name))
 }
 
 /// By storage prefix (`pods`, `services/specs`).
@@ -104,7 +108,7 @@ impl Cache {
             // Versions that share a prefix are cached in the stored one, which need not be served.
             let hub = kind
                 .conversion
-                .and_then(|to| crate::kinds::lookup(to.hub_group, to.hub_version, &kind.plural));
+                .and_then(|to| balsa_kinds::kinds::lookup(to.hub_group, to.hub_version, &kind.plural));
             let kind = hub.unwrap_or(kind);
             resources.insert(SmolStr::new(prefix), Arc::new(ResourceCache::new(prefix, kind.clone())));
         }
@@ -130,7 +134,7 @@ impl Cache {
         objects: impl Iterator<Item = Arc<CachedObject>>,
         revision: u64,
     ) -> Cache {
-        let cache = Cache::new(crate::kinds::all());
+        let cache = Cache::new(balsa_kinds::kinds::all());
         let objects = objects.map(|object| (object.key(), object)).collect();
         let resource = cache.resource(kind).expect("a stored kind");
         resource.reset(Snapshot { objects, last_change: revision, ..Snapshot::default() });

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::canonicalize;
 use bytes::{BufMut, Bytes, BytesMut};
 use serde::Deserialize;
 use serde_json::Value;
@@ -11,8 +13,6 @@ use smol_str::SmolStr;
 
 use super::encode;
 use super::stored::{self, DecodeError};
-use crate::kinds::Kind;
-use crate::schema::canonicalize;
 
 /// What precedes the members of `metadata` in stored bytes.
 const METADATA: &[u8] = b"\"metadata\":{";

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use imbl::OrdMap;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
@@ -15,8 +17,6 @@ use tokio::sync::watch;
 
 use super::object::{CachedObject, object_key};
 use super::window::{Event, Lost, Position, Window};
-use crate::error::ApiError;
-use crate::kinds::Kind;
 
 pub type Objects = OrdMap<SmolStr, Arc<CachedObject>>;
 
@@ -178,8 +178,8 @@ mod tests {
     use crate::authz::Authorizer;
     use crate::authz::fake::now;
     use crate::cache::Cache;
-    use crate::kinds;
     use crate::request::{RequestInfo, User};
+    use balsa_kinds::kinds;
 
     const GROUP: &str = "rbac.authorization.k8s.io";
 

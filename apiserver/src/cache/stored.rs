@@ -4,16 +4,16 @@
 //! `v1beta1`. All of that is read here, and written back in our form at the next change of the object. What cannot be
 //! read is an error and never an absent object: a list that is silently shorter makes kubelets end pods.
 
+use balsa_kinds::kinds::{self, Kind};
+use balsa_schema::measure;
+use balsa_schema::protobuf::{self, ProtobufError};
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use super::encode;
 use super::object::metadata_start;
 use crate::encryption::ENCRYPTED;
-use crate::kinds::{self, Kind};
 use crate::limits;
-use crate::protobuf::{self, ProtobufError};
-use crate::schema::measure;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {

@@ -3,13 +3,13 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{self, Kind};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use expect_test::expect_file;
 
 use super::CachedObject;
-use crate::kinds::{self, Kind};
 
 const STORE: &str = include_str!("testdata/stock_store.txt");
 

@@ -6,11 +6,11 @@
 
 use std::sync::{Arc, Weak};
 
+use balsa_kinds::kinds::{self, Kind};
 use smol_str::SmolStr;
 
 use super::object::object_key;
 use super::{CachedObject, Reader};
-use crate::kinds::{self, Kind};
 
 pub enum Change {
     Put(Arc<CachedObject>),

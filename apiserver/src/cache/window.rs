@@ -6,11 +6,11 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 
+use balsa_schema::protobuf::{Form, ProtobufError};
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::object::CachedObject;
 use crate::limits;
-use crate::protobuf::{Form, ProtobufError};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventKind {

@@ -1,10 +1,10 @@
 //! `APIGroupDiscoveryList`: all groups, versions and resources in one document.
 
+use balsa_kinds::kinds::{Kind, Kinds, Subresource};
 use serde_json::{Map, Value, json};
 use smol_str::SmolStr;
 
 use super::groups::{Answers, Group, Version};
-use crate::kinds::{Kind, Kinds, Subresource};
 
 /// The core group alone, or all others.
 pub(super) fn list(kinds: &Kinds, groups: &[Group<'_>], version: &str, is_core: bool) -> Value {

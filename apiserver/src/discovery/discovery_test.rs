@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
+use balsa_kinds::kinds;
 use expect_test::expect_file;
 use serde_json::Value;
 
 use super::{Discovery, Document};
-use crate::aggregation::Aggregated;
-use crate::kinds;
+use crate::backends::aggregated::Aggregated;
 
 fn respond(path: &str, accept: &str) -> Option<Document> {
     let discovery = Discovery::new(kinds::builtin(), &Aggregated::default());

@@ -5,10 +5,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::aggregation::priority::Priority;
-use crate::aggregation::{Aggregated, Documents};
-use crate::kinds::Kinds;
-use crate::registry::rank;
+use balsa_kinds::kinds::Kinds;
+use balsa_kinds::priority::{Priority, rank};
+
+use crate::backends::aggregated::{Aggregated, Documents};
 
 pub struct Group<'a> {
     /// Empty: the core group.

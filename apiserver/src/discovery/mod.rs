@@ -9,18 +9,14 @@ mod plain;
 
 use std::collections::BTreeMap;
 
+use balsa_kinds::kinds::Kinds;
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
-use http::StatusCode;
-use http::header::{CONTENT_TYPE, HeaderValue};
 use serde_json::Value;
 use sha2::{Digest, Sha512};
 
-use crate::aggregation::Aggregated;
-use crate::error::ApiError;
-use crate::http::body::{self, Answer};
-use crate::http::negotiate::{self, ACCEPTED, Encoding};
-use crate::http::render;
-use crate::kinds::Kinds;
+use crate::backends::aggregated::Aggregated;
+use crate::negotiate::{self, ACCEPTED, Encoding};
 use groups::{Answers, Group, groups};
 
 /// A body, ready to be sent.
@@ -38,24 +34,6 @@ impl Document {
         let digest: String =
             Sha512::digest(body.as_bytes()).iter().map(|byte| format!("{byte:02X}")).collect();
         Document { body: Bytes::from(body), content_type, etag: format!("\"{digest}\"") }
-    }
-
-    /// In another encoding than JSON it is made anew: clients ask for discovery in JSON.
-    pub fn answer(&self, encoding: Encoding) -> Result<Answer, ApiError> {
-        if encoding == Encoding::Json {
-            return Ok(body::respond(StatusCode::OK, self.content_type, self.body.clone()));
-        }
-        let value: Value = serde_json::from_slice(&self.body).map_err(ApiError::internal)?;
-        // APIVersions does not say its version.
-        let api_version = value["apiVersion"].as_str().unwrap_or("v1");
-        let form = || render::form_of(api_version, value["kind"].as_str().unwrap_or_default());
-        let mut answer = render::encoded(StatusCode::OK, encoding, self.body.clone(), form)?;
-        if let Some(parameters) = self.content_type.strip_prefix(JSON).filter(|rest| !rest.is_empty()) {
-            let content_type = format!("{}{parameters}", encoding.media_type());
-            let content_type = HeaderValue::from_str(&content_type).map_err(ApiError::internal)?;
-            answer.headers_mut().insert(CONTENT_TYPE, content_type);
-        }
-        Ok(answer)
     }
 
     /// True if the client's `If-None-Match` says that it has this very document.

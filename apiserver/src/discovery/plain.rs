@@ -1,5 +1,6 @@
 //! The plain documents: `APIVersions`, `APIGroupList`, `APIGroup`, `APIResourceList`.
 
+use balsa_kinds::kinds::{Kind, Kinds, StorageClass, Subresource};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
@@ -7,7 +8,6 @@ use sha2::{Digest, Sha256};
 
 use super::aggregated::texts;
 use super::groups::{Group, Version};
-use crate::kinds::{Kind, Kinds, StorageClass, Subresource};
 
 /// `/api`
 pub(super) fn versions(kinds: &Kinds) -> Value {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_base::flags::duration;
+use balsa_schema::error::{FieldError, GroupResource};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -14,7 +15,6 @@ use sha2::{Digest, Sha256};
 use super::cipher::Algorithm;
 use super::kms::{self, Kms};
 use super::provider::{NamedKey, Provider};
-use crate::error::{FieldError, GroupResource};
 
 /// A file that is valid.
 pub struct Rules {
@@ -254,7 +254,7 @@ impl Check {
             self.errors.push(FieldError::required(field, "secret is a mandatory field for a key"));
             return None;
         }
-        let Ok(secret) = crate::go_base64::decode(&key.secret) else {
+        let Ok(secret) = balsa_schema::go_base64::decode(&key.secret) else {
             self.errors.push(FieldError::invalid(field, "REDACTED", "secrets must be base64 encoded"));
             return None;
         };

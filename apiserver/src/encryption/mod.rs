@@ -20,16 +20,16 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use balsa_kinds::kinds;
+use balsa_schema::error::GroupResource;
 use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub use flags::{EncryptionArgs, EncryptionConfig};
-
 use self::kms::Kms;
 use self::provider::Provider;
-use crate::error::GroupResource;
-use crate::kinds;
+
+pub use flags::{EncryptionArgs, EncryptionConfig};
 
 /// Of every value that a provider has encrypted.
 pub const ENCRYPTED: &[u8] = b"k8s:enc:";

@@ -6,7 +6,6 @@
 mod flags_test;
 pub mod refused;
 pub mod runtime_config;
-mod timing;
 
+pub use crate::compat::flags::*;
 pub use refused::Refused;
-pub use timing::Timing;

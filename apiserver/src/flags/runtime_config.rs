@@ -4,8 +4,8 @@
 
 use balsa_base::flags::kubernetes::Features;
 use balsa_base::flags::value;
+use balsa_kinds::kinds::{self, Kind, Kinds};
 
-use crate::kinds::{self, Kind, Kinds};
 use crate::openapi::types::KIND_TYPES;
 
 /// One part of the flag.

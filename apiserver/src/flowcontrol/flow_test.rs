@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_kinds::flow::objects;
 use k8s_openapi::api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use prometheus_client::registry::Registry;
 use rand::rngs::SmallRng;
@@ -14,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::level::{Refusal, Seats};
 use super::levels::{Configuration, Levels};
 use super::queues::Work;
-use super::{Class, FlowMetrics, objects};
+use super::{Class, FlowMetrics};
 use crate::request::{RequestInfo, User};
 
 fn parsed<T: serde::de::DeserializeOwned>(plural: &str) -> Vec<T> {

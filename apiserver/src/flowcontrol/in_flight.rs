@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::request::{GROUP_MASTERS, RequestInfo, User};
+use crate::request::{GROUP_MASTERS, RequestInfo, User, is_reading};
 
 pub(super) struct InFlight {
     reading: Option<Arc<Semaphore>>,
@@ -30,8 +30,4 @@ impl InFlight {
             Err(_) => user.in_group(GROUP_MASTERS).then_some(None),
         }
     }
-}
-
-pub fn is_reading(info: &RequestInfo) -> bool {
-    matches!(info.verb.as_str(), "get" | "list" | "watch")
 }

@@ -5,15 +5,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_kinds::flow::objects::{GROUP, LEVELS, SCHEMAS};
+use balsa_kinds::kinds;
 use serde::de::DeserializeOwned;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::FlowControl;
 use super::levels::Levels;
-use super::objects::{GROUP, LEVELS, SCHEMAS};
 use crate::cache::{Cache, Reader};
-use crate::kinds;
 
 /// Between two looks at how many seats are wanted…
 pub(super) const SAMPLE: Duration = Duration::from_millis(100);

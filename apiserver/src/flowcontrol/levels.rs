@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use balsa_kinds::flow::objects::{self, CATCH_ALL};
 use k8s_openapi::api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use smol_str::SmolStr;
 
@@ -12,7 +13,6 @@ use super::class::{Class, Uids};
 use super::demand::Demand;
 use super::level::{Kind, Level};
 use super::metrics::{FlowMetrics, Limits};
-use super::objects::{self, CATCH_ALL};
 use super::share::{self, Wish};
 use super::terms::Terms;
 use crate::request::{RequestInfo, User};

@@ -11,14 +11,12 @@
 mod args;
 pub mod class;
 mod demand;
-pub mod hand;
 mod in_flight;
 mod keeper;
 pub mod level;
 mod levels;
 mod matching;
 mod metrics;
-pub mod objects;
 mod pages;
 mod queues;
 mod retry_after;
@@ -34,26 +32,26 @@ mod flow_test;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::{ApiError, GroupResource};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-pub use args::{FlowControlArgs, FlowControlConfig};
-pub use class::Class;
-pub use in_flight::is_reading;
-pub use keeper::Keeper;
-pub use level::Seats;
-pub use metrics::FlowMetrics;
-pub use watchers::{Watched, Watchers};
-pub use work::Listing;
-
 use crate::cache::{Cache, ResourceCache, Size};
-use crate::error::{ApiError, GroupResource};
-use crate::kinds::Kind;
 use crate::limits;
 use crate::request::{RequestInfo, User};
 use crate::sharing::Capacity;
 use in_flight::{InFlight, Permit};
 use levels::{Configuration, Levels};
+
+pub use crate::compat::flowcontrol::*;
+pub use args::{FlowControlArgs, FlowControlConfig};
+pub use class::Class;
+pub use keeper::Keeper;
+pub use level::Seats;
+pub use metrics::FlowMetrics;
+pub use watchers::{Watched, Watchers};
+pub use work::Listing;
 
 /// Cheap handle.
 #[derive(Clone)]

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::hand;
+use balsa_kinds::flow::hand;
 
 /// What a seat is believed to be needed for, until the request has ended and it is known.
 const EXPECTED_SECONDS: f64 = 0.003;

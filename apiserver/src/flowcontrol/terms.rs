@@ -1,10 +1,10 @@
 //! What a PriorityLevelConfiguration says, as numbers.
 
+use balsa_kinds::flow::hand;
+use balsa_kinds::flow::objects::EXEMPT;
 use k8s_openapi::api::flowcontrol::v1::PriorityLevelConfigurationSpec;
 
-use super::hand;
 use super::level::Kind;
-use super::objects::EXEMPT;
 use super::queues::Shape;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
+use balsa_schema::error::GroupResource;
 use parking_lot::Mutex;
 
-use crate::error::GroupResource;
 use crate::request::RequestInfo;
 
 #[derive(Clone, Default)]

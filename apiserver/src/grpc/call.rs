@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
+use balsa_kinds::warnings::Warnings;
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use http::{Extensions, HeaderMap};
 use jiff::Timestamp;
@@ -9,17 +11,15 @@ use tonic::{Request, Status};
 
 use super::{WATCH_PATH, to_status};
 use crate::audit::{Arrival, AuditContext, Level, Stage};
-use crate::error::ApiError;
 use crate::http::access::Access;
-use crate::http::negotiate::{Encoding, META_V1, View, Wanted};
 use crate::http::resource::user_agent;
 use crate::http::writing::{check_manager, product_of};
 use crate::http::{audited, lists};
+use crate::negotiate::{Encoding, META_V1, View, Wanted};
 use crate::pipeline::{Api, Target, Writer};
 use crate::request::{RequestInfo, User};
 use crate::sharing::Consumer;
 use crate::verbs::list::Listed;
-use crate::warnings::Warnings;
 
 pub struct Call {
     sender: Arc<Sender>,

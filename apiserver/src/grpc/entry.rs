@@ -7,6 +7,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use balsa_wire::resources as pb;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -19,10 +20,10 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use super::call::Call;
-use super::{GrpcService, Selectors, is_watch, method_of, selected, service, to_status};
-use crate::error::ApiError;
-use crate::http::body::{self, Answer, Arriving, BoxError};
+use super::{GrpcService, Selectors, is_watch, selected, service, to_status};
+use crate::body::{self, Answer, Arriving, BoxError};
 use crate::limits;
+use crate::negotiate::method_of;
 use crate::pipeline::SharedApi;
 use crate::request::User;
 use crate::sharing::Consumer;

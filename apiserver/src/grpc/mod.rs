@@ -9,22 +9,22 @@ mod pod_addresses;
 mod resources;
 mod watch;
 
-use balsa_wire::resources::resources_server::{ResourcesServer, SERVICE_NAME};
+use balsa_schema::error::ApiError;
+use balsa_wire::resources::resources_server::ResourcesServer;
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
 
-pub(crate) use self::entry::Entry;
-
 use self::call::Call;
-use crate::error::ApiError;
 use crate::flowcontrol::{Asked, Listing, Place};
-use crate::http::front::describe;
-use crate::http::resource::{is_connect, served_kind};
+use crate::http::logging::describe;
+use crate::http::resource::served_kind;
 use crate::metrics::{Manner, Subject};
 use crate::pipeline::{Api, SharedApi, Target};
-use crate::request::{RequestInfo, User};
+use crate::request::{RequestInfo, User, is_connect};
 use crate::serving;
+
+pub(crate) use self::entry::Entry;
 
 const WATCH_PATH: &str = "/balsa.resources.v1.Resources/Watch";
 
@@ -46,11 +46,6 @@ pub fn service(api: SharedApi, shutdown: CancellationToken, most_request_bytes: 
 /// The one call whose requests do not end with the first message.
 pub fn is_watch(path: &str) -> bool {
     path == WATCH_PATH
-}
-
-/// None for a path outside of the service.
-pub(crate) fn method_of(path: &str) -> Option<&str> {
-    path.strip_prefix('/')?.strip_prefix(SERVICE_NAME)?.strip_prefix('/')
 }
 
 /// One table from HTTP codes to gRPC codes; the details hold the truth.

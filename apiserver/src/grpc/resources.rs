@@ -2,6 +2,10 @@
 
 use std::pin::Pin;
 
+use balsa_kinds::warnings::fitting;
+use balsa_schema::FieldValidation;
+use balsa_schema::error::ApiError;
+use balsa_schema::managed_fields::apply_body;
 use balsa_wire::resources as pb;
 use balsa_wire::resources::resources_server::Resources;
 use bytes::Bytes;
@@ -13,28 +17,22 @@ use tonic::{Request, Response, Status};
 use super::call::Call;
 use super::{Door, Selected, Selectors, placed, selected, to_status, watch};
 use crate::cache::{CachedObject, encode};
-use crate::error::ApiError;
 use crate::flowcontrol::{Asked, Listing};
 use crate::http::access::starting;
-use crate::http::negotiate::META_V1;
 use crate::http::render;
 use crate::http::resource::{kind_warnings, note_deprecation};
 use crate::http::weight::{Format, is_large};
 use crate::http::writing::{PATCH_TYPES, force_without_apply};
-use crate::limits;
 use crate::metrics::{Manner, Subject};
+use crate::negotiate::META_V1;
 use crate::pipeline::body::{self, Decoded};
-use crate::pipeline::{Target, Writer, Written, reviews};
-use crate::request::RequestInfo;
-use crate::schema::FieldValidation;
-use crate::schema::managed_fields::apply_body;
-use crate::serving;
-use crate::verbs::delete::DeleteOptions;
-use crate::verbs::list::{ListOptions, Listed};
-use crate::verbs::patch::{Patch, PatchType};
+use crate::pipeline::{Target, Writer, Written};
+use crate::request::{DeleteOptions, RequestInfo};
+use crate::verbs::list::{self, ListOptions, Listed};
+use crate::verbs::patch::{self, Patch, PatchType};
 use crate::verbs::select::Selection;
-use crate::verbs::{apply, binding, create, delete, eviction, finalize, get, list, patch, scale, update};
-use crate::warnings::fitting;
+use crate::verbs::{apply, binding, create, delete, eviction, finalize, get, reviews, scale, update};
+use crate::{limits, serving};
 
 type Answer = Result<Response<pb::Object>, Status>;
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -359,7 +357,7 @@ impl Door {
 }
 
 fn success() -> Bytes {
-    Bytes::from(crate::error::Status::success(None).to_json())
+    Bytes::from(balsa_schema::error::Status::success(None).to_json())
 }
 
 /// Chunks of about a frame each; the last one says so, even when nothing is listed.

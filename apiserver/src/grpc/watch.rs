@@ -16,6 +16,7 @@ mod subscription;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use balsa_wire::resources as pb;
 use balsa_wire::resources::watch_request::Request as Asked;
 use balsa_wire::resources::watch_response::Response as Told;
@@ -29,12 +30,10 @@ use self::outbox::Outbox;
 use self::progress::Progress;
 use self::subscription::Subscription;
 use super::call::Call;
-use crate::error::ApiError;
-use crate::http::front::watch_span;
-use crate::limits;
+use crate::http::logging::watch_span;
 use crate::pipeline::SharedApi;
-use crate::serving;
 use crate::sharing::Share;
+use crate::{limits, serving};
 
 /// A subscription holds its selectors as they came, as authorized, and parsed.
 const COPIES_OF_REQUEST: usize = 4;

@@ -6,15 +6,15 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use balsa_base::flags::kubernetes::Feature;
+use balsa_schema::error::{ApiError, StatusDetails};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
+use rustls::pki_types::CertificateDer;
 
 use super::audited;
 use super::extension::Extension;
-use super::serve::PeerCertificates;
 use crate::audit::{Arrival, AuditContext};
 use crate::authn;
-use crate::error::{ApiError, StatusDetails};
 use crate::pipeline::Api;
 use crate::request::{RequestInfo, User};
 
@@ -101,6 +101,9 @@ pub(crate) fn starting() -> ApiError {
     let details = StatusDetails { retry_after_seconds: Some(1), ..StatusDetails::default() };
     ApiError::new(503, "ServiceUnavailable", STARTING, Some(details))
 }
+
+/// The certificates that a connection's client presented, its own first.
+pub type PeerCertificates = Arc<[CertificateDer<'static>]>;
 
 #[cfg(test)]
 mod tests {

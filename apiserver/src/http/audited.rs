@@ -4,6 +4,8 @@ use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 
+use balsa_cel as cel;
+use balsa_schema::error::{ApiError, Status};
 use bytes::{Bytes, BytesMut};
 use flate2::read::GzDecoder;
 use futures::StreamExt;
@@ -13,16 +15,13 @@ use http_body::Body as _;
 use http_body_util::BodyExt;
 use jiff::Timestamp;
 
-use super::body::{self, Answer};
-use super::front::is_grpc;
 use super::resource;
-use super::serve::PeerCertificates;
 use crate::audit::{Arrival, AuditContext, Auditor, Level, Stage};
-use crate::cel;
-use crate::error::{ApiError, Status};
-use crate::limits;
+use crate::body::{self, Answer};
+use crate::http::access::PeerCertificates;
+use crate::negotiate::is_grpc;
 use crate::request::{RequestInfo, User};
-use crate::serving;
+use crate::{limits, serving};
 
 /// The events of a request, as soon as its caller is known.
 pub type Begun = OnceLock<AuditContext>;

@@ -4,16 +4,16 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
+use balsa_schema::protobuf::Form;
 use bytes::{BufMut, Bytes, BytesMut};
 use serde_json::{Value, json};
 
-use super::negotiate::{ACCEPTED_STREAMS, Encoding, View, Wanted};
 use super::render;
 use crate::cache::EventKind;
 use crate::cache::object::CachedObject;
-use crate::error::ApiError;
-use crate::kinds::Kind;
-use crate::protobuf::Form;
+use crate::negotiate::{ACCEPTED_STREAMS, Encoding, View, Wanted};
 use crate::verbs::watch::Given;
 
 /// How one watcher is told.

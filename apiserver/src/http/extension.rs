@@ -5,11 +5,11 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use super::body::Answer;
-use crate::error::ApiError;
+use crate::body::Answer;
 use crate::request::User;
 
 pub const PREFIX: &str = "/balsa/v1/";

@@ -2,9 +2,9 @@
 
 use http::StatusCode;
 
-use super::body::{self, Answer};
-use super::query::Query;
+use crate::body::{self, Answer};
 use crate::pipeline::Api;
+use crate::query::Query;
 
 struct Check {
     name: &'static str,

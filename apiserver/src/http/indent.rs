@@ -8,8 +8,8 @@ use http::HeaderMap;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, USER_AGENT};
 use http_body_util::BodyExt;
 
-use super::body::{self, Answer};
-use super::query::Query;
+use crate::body::{self, Answer};
+use crate::query::Query;
 
 const PEOPLE: [&[u8]; 3] = [b"curl", b"Wget", b"Mozilla/5.0"];
 

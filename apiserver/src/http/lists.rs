@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
+use balsa_schema::protobuf::Form;
 use bytes::{BufMut, Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
 use serde_json::{Value, json};
 
-use super::body::{self, Answer, BoxError, Part};
-use super::negotiate::{Encoding, View, Wanted};
 use super::render;
+use crate::body::{self, Answer, BoxError, Part};
 use crate::cache::{CachedObject, encode};
-use crate::error::ApiError;
-use crate::kinds::Kind;
 use crate::limits;
-use crate::protobuf::Form;
+use crate::negotiate::{Encoding, View, Wanted};
 use crate::verbs::list::Listed;
 
 /// What the items are, and how they are wanted.

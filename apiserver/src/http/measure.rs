@@ -9,14 +9,14 @@ use http_body::{Body as _, Frame};
 use http_body_util::BodyExt;
 use prometheus_client::metrics::histogram::Histogram;
 
-use super::body::{self, Answer};
-use super::query::Query;
-use crate::limits;
-use crate::metrics::{Form, InFlight, LongRunning, Manner, Outcome, Subject};
+use crate::body::{self, Answer};
+use crate::metrics::{InFlight, LongRunning, Manner, Outcome, Subject};
 use crate::pipeline::Api;
+use crate::query::Query;
 use crate::request::RequestInfo;
-use crate::serving;
+use crate::scrape::Form;
 use crate::trace::Served;
+use crate::{limits, serving};
 
 /// A request that is being answered.
 pub struct Measure<'a> {

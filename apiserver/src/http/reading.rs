@@ -1,23 +1,22 @@
 //! REST reads: get, list and watch from the words of the query to the verbs.
 
+use balsa_schema::error::{ApiError, FieldError};
 use http::StatusCode;
 
-use super::body::Answer;
-use super::lists;
-use super::negotiate::accepts_gzip;
-use super::query::Query;
-use super::render;
 use super::resource::Request;
 use super::watching::{self, invalid_options, parse_version};
 use super::weight::is_large_answer;
-use crate::error::{ApiError, FieldError};
+use super::{lists, render};
+use crate::body::Answer;
 use crate::flowcontrol::Listing;
+use crate::negotiate::accepts_gzip;
 use crate::pipeline::{Api, Target};
+use crate::query::Query;
 use crate::request::RequestInfo;
-use crate::verbs::list::{ListOptions, VersionMatch};
+use crate::verbs::get;
+use crate::verbs::list::{self, ListOptions, VersionMatch};
 use crate::verbs::select::Selection;
 use crate::verbs::watch::Start;
-use crate::verbs::{get, list};
 
 pub async fn get(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
     let wanted = request.wanted(&target.kind)?;

@@ -5,25 +5,20 @@
 
 use std::borrow::Cow;
 
+use balsa_kinds::kinds::Kind;
+use balsa_kinds::{rows, table};
+use balsa_schema::error::{ApiError, Status};
+use balsa_schema::protobuf::Form;
 use bytes::{BufMut, Bytes, BytesMut};
 use http::StatusCode;
-use http::header::{HeaderValue, RETRY_AFTER};
+use http::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::body::{self, Answer};
-use super::negotiate::{ACCEPTED, Encoding, Include, View, Wanted};
+use crate::body::{self, Answer};
 use crate::cache::{CachedObject, encode};
-use crate::error::{ApiError, Status};
-use crate::kinds::Kind;
-use crate::protobuf::{Form, ProtobufError};
-use crate::table;
-
-impl From<ProtobufError> for ApiError {
-    fn from(error: ProtobufError) -> ApiError {
-        ApiError::internal(error)
-    }
-}
+use crate::discovery;
+use crate::negotiate::{ACCEPTED, Encoding, Include, View, Wanted};
 
 /// One object as an answer.
 pub fn answer(
@@ -111,7 +106,7 @@ pub fn error(encoding: Option<Encoding>, error: &ApiError) -> Answer {
 }
 
 pub fn to_yaml(json: &[u8]) -> Result<String, ApiError> {
-    let value = crate::schema::measure::parse_wrapped(json).map_err(ApiError::internal)?;
+    let value = balsa_schema::measure::parse_wrapped(json).map_err(ApiError::internal)?;
     serde_saphyr::to_string(&value).map_err(ApiError::internal)
 }
 
@@ -155,10 +150,10 @@ pub fn table_of(
     let rows = objects.iter().map(|stored| {
         let mut object = stored.clone();
         kind.from_hub(&mut object);
-        table::row(kind, &object, part_of(&object, include), now)
+        rows::row(kind, &object, part_of(&object, include), now)
     });
     let rows = rows.collect();
-    table::table(with_columns.then(|| table::column_definitions(kind)), metadata, rows)
+    table::table(with_columns.then(|| rows::column_definitions(kind)), metadata, rows)
 }
 
 fn part_of(object: &Value, include: Include) -> Value {
@@ -179,4 +174,26 @@ pub fn table_in(wanted: Wanted, mut table: Value) -> Value {
         });
     }
     table
+}
+
+impl discovery::Document {
+    /// In another encoding than JSON it is made anew: clients ask for discovery in JSON.
+    pub fn answer(&self, encoding: Encoding) -> Result<Answer, ApiError> {
+        if encoding == Encoding::Json {
+            return Ok(body::respond(StatusCode::OK, self.content_type, self.body.clone()));
+        }
+        let value: Value = serde_json::from_slice(&self.body).map_err(ApiError::internal)?;
+        // APIVersions does not say its version.
+        let api_version = value["apiVersion"].as_str().unwrap_or("v1");
+        let form = || form_of(api_version, value["kind"].as_str().unwrap_or_default());
+        let mut answer = encoded(StatusCode::OK, encoding, self.body.clone(), form)?;
+        if let Some(parameters) =
+            self.content_type.strip_prefix("application/json").filter(|rest| !rest.is_empty())
+        {
+            let content_type = format!("{}{parameters}", encoding.media_type());
+            let content_type = HeaderValue::from_str(&content_type).map_err(ApiError::internal)?;
+            answer.headers_mut().insert(CONTENT_TYPE, content_type);
+        }
+        Ok(answer)
+    }
 }

@@ -2,24 +2,26 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_kinds::warnings::Warnings;
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use http::HeaderMap;
 use tokio_util::sync::CancellationToken;
 
 use super::access::starting;
-use super::body::Answer;
-use super::negotiate::Wanted;
-use super::query::Query;
 use super::{audited, reading, unsent, writing};
 use crate::audit::AuditContext;
-use crate::error::ApiError;
+use crate::body::Answer;
 use crate::flowcontrol::Place;
-use crate::kinds::Kind;
+use crate::negotiate::Wanted;
 use crate::pipeline::{Api, Target};
+use crate::query::Query;
 use crate::registry::Registry;
 use crate::request::{RequestInfo, User};
-use crate::warnings::Warnings;
+
+pub use crate::compat::resource::*;
 
 /// A request whose body has been read.
 pub struct Request {
@@ -50,11 +52,6 @@ impl Request {
 pub(crate) fn user_agent(headers: &HeaderMap) -> &str {
     let agent = headers.get(http::header::USER_AGENT);
     agent.and_then(|value| std::str::from_utf8(value.as_bytes()).ok()).unwrap_or_default()
-}
-
-/// Subresources whose requests are tunnelled or streamed instead of answered here.
-pub fn is_connect(subresource: &str) -> bool {
-    matches!(subresource, "log" | "exec" | "attach" | "portforward" | "proxy")
 }
 
 /// As [`kind_of`], but 503 for a resource whose definition may not be loaded yet: to a client, 404 means that the object is gone.
@@ -165,7 +162,7 @@ fn dispatch<'r>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kinds;
+    use balsa_kinds::kinds;
 
     /// A Job has no scale: it must not be answered with that of a workload.
     #[test]

@@ -6,12 +6,12 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use http_body::{Body as _, Frame, SizeHint};
 use http_body_util::BodyExt;
 
-use super::body::{Answer, Body, BoxError};
-use crate::error::ApiError;
+use crate::body::{Answer, Body, BoxError};
 use crate::limits::OPEN_RESPONSE_BYTES;
 use crate::request::User;
 use crate::sharing::{Budget, Consumer, Share};
@@ -86,7 +86,7 @@ mod tests {
     use http::{Response, StatusCode};
 
     use super::*;
-    use crate::http::body;
+    use crate::body;
 
     const CHUNK: usize = 4 * OPEN_RESPONSE_BYTES;
 

@@ -6,23 +6,23 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use bytes::{BufMut, Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
-use super::body::{self, Answer, BoxError};
 use super::events::Events;
-use super::negotiate::Wanted;
-use super::query::Query;
+use crate::body::{self, Answer, BoxError};
 use crate::cache::Cache;
-use crate::error::{ApiError, FieldError, GroupKind};
 use crate::flowcontrol::Place;
-use crate::kinds::Kind;
 use crate::limits;
 use crate::metrics::Sent;
+use crate::negotiate::Wanted;
 use crate::pipeline::{Api, Target};
+use crate::query::Query;
 use crate::verbs::select::Selection;
 use crate::verbs::watch::{Given, Start, Watcher, watch};
 
@@ -239,10 +239,10 @@ mod tests {
 
     use crate::cache::{CachedObject, Event, EventKind, Snapshot};
     use crate::flowcontrol::{Asked, FlowControl, FlowControlConfig, FlowMetrics, Listing, TooMany};
-    use crate::kinds;
     use crate::metrics::WatchMetrics;
     use crate::request::{RequestInfo, User};
     use crate::verbs::watch::from_state;
+    use balsa_kinds::kinds;
 
     const MAPS: usize = 300;
     const MAP_BYTES: usize = 20_000;

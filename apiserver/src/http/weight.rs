@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use super::negotiate::{Encoding, View, Wanted};
+use balsa_kinds::kinds::Kind;
+
 use super::resource::Request;
 use super::writing::content_type;
 use crate::cache::{CachedObject, Reader};
-use crate::kinds::Kind;
 use crate::limits::LARGE_WORK_BYTES;
+use crate::negotiate::{Encoding, View, Wanted};
 use crate::pipeline::Api;
 use crate::request::RequestInfo;
 
@@ -21,7 +22,7 @@ pub(crate) enum Format {
     JsonPatch,
 }
 
-pub(super) fn is_large_request(api: &Api, kind: &Kind, request: &Request) -> bool {
+pub(crate) fn is_large_request(api: &Api, kind: &Kind, request: &Request) -> bool {
     let format = match content_type(request) {
         "application/json-patch+json" => Format::JsonPatch,
         other if other.ends_with("yaml") => Format::Yaml,

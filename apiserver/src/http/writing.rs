@@ -2,28 +2,28 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_kinds::warnings::fitting;
+use balsa_schema::FieldValidation;
+use balsa_schema::error::{ApiError, FieldError, GroupKind, Status, StatusDetails};
+use balsa_schema::managed_fields::apply_body;
 use http::header::{CONTENT_TYPE, WARNING};
 use http::{HeaderValue, StatusCode};
 use serde_json::Value;
 
-use super::body::Answer;
-use super::negotiate::{Wanted, accepts_gzip};
 use super::resource::Request;
 use super::{lists, reading, render};
+use crate::body::Answer;
 use crate::cache::CachedObject;
-use crate::error::{ApiError, FieldError, GroupKind, Status, StatusDetails};
-use crate::kinds::Kind;
 use crate::limits;
+use crate::negotiate::{Wanted, accepts_gzip};
 use crate::pipeline::body::{Decoded, of_subresource};
-use crate::pipeline::{Api, Target, Writer, reviews};
-use crate::schema::FieldValidation;
-use crate::schema::managed_fields::apply_body;
-use crate::verbs::delete::{DeleteOptions, Preconditions};
-use crate::verbs::patch::{Patch, PatchType};
+use crate::pipeline::{Api, Target, Writer};
+use crate::request::{DeleteOptions, Preconditions};
+use crate::verbs::patch::{self, Patch, PatchType};
 use crate::verbs::{
-    apply, binding, create, delete, delete_collection, eviction, finalize, list, patch, scale, update,
+    apply, binding, create, delete, delete_collection, eviction, finalize, list, reviews, scale, update,
 };
-use crate::warnings::fitting;
 
 pub(crate) const PATCH_TYPES: &[&str] = &[
     "application/json-patch+json",
@@ -374,7 +374,7 @@ pub async fn get_scale(api: &Api, target: &Target, request: &Request) -> Result<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::body;
+    use crate::body;
 
     #[test]
     fn warnings_fit_into_headers() {

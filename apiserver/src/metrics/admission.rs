@@ -9,7 +9,6 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
 use super::Buckets;
-use crate::serving;
 
 /// Mutating and validating admission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +92,7 @@ pub struct AdmissionMetrics {
 }
 
 impl AdmissionMetrics {
-    pub(super) fn new(registry: &mut Registry) -> AdmissionMetrics {
+    pub(crate) fn new(registry: &mut Registry) -> AdmissionMetrics {
         let metrics = AdmissionMetrics {
             steps: Family::new_with_constructor(SECONDS),
             webhooks: Family::new_with_constructor(WEBHOOK_SECONDS),
@@ -119,11 +118,9 @@ impl AdmissionMetrics {
         self.steps.get_or_create(&labels).observe(took.as_secs_f64());
     }
 
-    /// Also takes its time out of the request's own (`apiserver_request_sli_duration_seconds`).
     pub fn webhook(&self, call: &WebhookCall<'_>) {
         let WebhookCall { name, changes, operation, took, .. } = *call;
         let (r#type, rejected) = (kind(changes), call.rejection.is_some());
-        serving::spent_elsewhere(took);
         let labels = NamedLabels { name: name.to_owned(), r#type, operation, rejected };
         self.webhooks.get_or_create(&labels).observe(took.as_secs_f64());
         let code = call.code.min(MOST_CODE);

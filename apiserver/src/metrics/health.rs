@@ -26,7 +26,7 @@ pub struct HealthMetrics {
 }
 
 impl HealthMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
+    pub(crate) fn register(&self, registry: &mut Registry) {
         let help = "Whether a health check passed when it was last asked";
         registry.register("kubernetes_healthcheck", help, self.checks.clone());
         registry.register("kubernetes_healthchecks", "Results of health checks", self.total.clone());

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_kinds::kinds::Kind;
 use http::StatusCode;
 use parking_lot::RwLock;
 use prometheus_client::encoding::EncodeLabelSet;
@@ -19,9 +20,7 @@ use smol_str::SmolStr;
 
 use super::Buckets;
 use super::peak::{InFlight, Peaks};
-use crate::flowcontrol::is_reading;
-use crate::kinds::Kind;
-use crate::request::RequestInfo;
+use crate::request::{RequestInfo, is_reading};
 
 /// What a request is about, as all of its metrics say.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -85,7 +84,7 @@ impl Subject {
 
 /// Dashboards and rules know these words, which are mostly those of HTTP.
 fn verb(info: &RequestInfo, scope: &str, applies: bool) -> &'static str {
-    if info.is_resource_request && crate::http::resource::is_connect(&info.subresource) {
+    if info.is_resource_request && crate::request::is_connect(&info.subresource) {
         return "CONNECT";
     }
     match info.verb.as_str() {
@@ -184,7 +183,7 @@ pub struct Outcome {
 }
 
 impl Requests {
-    pub(super) fn new(registry: &mut Registry) -> Requests {
+    pub(crate) fn new(registry: &mut Registry) -> Requests {
         let requests = Requests {
             total: Family::default(),
             seconds: Family::new_with_constructor(SECONDS),

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use balsa_kinds::kinds;
 use parking_lot::RwLock;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -13,7 +14,6 @@ use prometheus_client::registry::Registry;
 use smol_str::SmolStr;
 
 use super::Buckets;
-use crate::kinds;
 
 /// As stock servers name them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -70,7 +70,7 @@ impl Default for StoreMetrics {
 }
 
 impl StoreMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
+    pub(crate) fn register(&self, registry: &mut Registry) {
         let help = "Time of calls of the store, by operation and resource";
         registry.register("etcd_request_duration_seconds", help, self.seconds.clone());
         registry.register("etcd_requests", "Calls of the store", self.total.clone());

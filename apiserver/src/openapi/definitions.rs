@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use balsa_schema::builtin;
+use balsa_schema::types::{Field, ListMerge, Scalar, Schemas, Struct, Type};
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
 use super::types::{COMMON_TYPES, KIND_TYPES, KindType};
-use crate::schema::builtin;
-use crate::schema::types::{Field, ListMerge, Scalar, Schemas, Struct, Type};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {

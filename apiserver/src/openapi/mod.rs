@@ -2,12 +2,11 @@
 //!
 //! kubectl builds patches, explains fields and checks which query parameters a server knows from these documents, so
 //! they carry list and patch keys, group-version-kinds and every parameter of every verb. Sources: structure and texts
-//! from `k8s-openapi`, merge facts from [`crate::schema`], paths from the table of [`crate::kinds`].
+//! from `k8s-openapi`, merge facts from [`balsa_schema`], paths from the table of [`balsa_kinds::kinds`].
 //! Documents are built on first request, one at a time, and kept compressed (about a megabyte in total) until the kinds that they
 //! are about change; nothing of the building stays in memory. Their ETag is a hash of their content.
 
 mod definitions;
-mod document;
 mod gnostic;
 mod gnostic_convert;
 mod operations;
@@ -20,20 +19,25 @@ mod v3;
 pub(crate) mod types;
 
 #[cfg(test)]
+mod completeness_test;
+#[cfg(test)]
+mod generate;
+#[cfg(test)]
 mod openapi_test;
 
-pub use document::Document;
 pub use parts::part_of;
 pub use respond::respond;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use balsa_kinds::custom::publish;
+use balsa_kinds::kinds::{Kind, Kinds};
 use serde_json::{Value, json};
 
-use crate::aggregation::Aggregated;
-use crate::custom::publish;
-use crate::kinds::{Kind, Kinds};
+use crate::backends::aggregated::Aggregated;
+
+pub use balsa_kinds::document::Document;
 
 /// The version that the documents describe.
 const API_LEVEL: &str = "v1.36.0";

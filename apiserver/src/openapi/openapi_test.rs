@@ -2,16 +2,16 @@
 
 use std::sync::LazyLock;
 
+use balsa_kinds::kinds;
 use serde_json::Value;
 
 use super::OpenApi;
-use crate::kinds;
 
 /// Made once: the documents are large.
 static API: LazyLock<OpenApi> =
     LazyLock::new(|| OpenApi::new(kinds::builtin(), std::sync::Arc::default(), None));
 
-fn parse(document: &super::Document) -> Value {
+fn parse(document: &balsa_kinds::document::Document) -> Value {
     serde_json::from_slice(&document.plain()).expect("a document is JSON")
 }
 

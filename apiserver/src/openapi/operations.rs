@@ -1,8 +1,8 @@
 //! The paths of a kind and what can be done there, before either version's notation.
 
-use crate::custom::publish::definition_name;
-use crate::kinds::{Kind, Subresource};
-use crate::schema::builtin;
+use balsa_kinds::custom::publish::definition_name;
+use balsa_kinds::kinds::{Kind, Subresource};
+use balsa_schema::builtin;
 
 use super::base_path;
 use super::parameters::{self, Parameter};

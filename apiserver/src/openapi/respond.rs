@@ -1,15 +1,16 @@
 //! Answers below `/openapi/`: which document, in which encoding, and whether the client has it already.
 
+use balsa_kinds::document::Document;
+use balsa_schema::error::ApiError;
 use http::header::{
     ACCEPT, CACHE_CONTROL, CONTENT_ENCODING, ETAG, HeaderValue, IF_NONE_MATCH, LOCATION, VARY,
 };
 use http::{HeaderMap, StatusCode};
 
-use super::{Document, OpenApi};
-use crate::error::ApiError;
-use crate::http::body::{self, Answer};
-use crate::http::negotiate::accepts_gzip;
-use crate::http::query::Query;
+use super::OpenApi;
+use crate::body::{self, Answer};
+use crate::negotiate::accepts_gzip;
+use crate::query::Query;
 
 const PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 /// The older name, which is no valid media type; clients up to 1.2x ask with it.

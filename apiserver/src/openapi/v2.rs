@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::custom::publish;
+use balsa_kinds::kinds::Kind;
 use serde_json::{Map, Value, json};
 
 use super::definitions::{Dialect, definitions};
 use super::operations::{self, Content, Operation, Path};
 use super::parameters::{PRETTY, Parameter};
 use super::{API_LEVEL, custom_schemas};
-use crate::custom::publish;
-use crate::kinds::Kind;
 
 const PRODUCED: &[&str] = &["application/json", "application/yaml"];
 const WATCHED: &[&str] = &["application/json", "application/yaml", "application/json;stream=watch"];

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::custom::publish;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::builtin;
 use serde_json::{Map, Value, json};
 
 use super::definitions::{Dialect, definitions};
 use super::operations::{self, Content, Operation, Path};
 use super::parameters::{PRETTY, Parameter};
 use super::{API_LEVEL, base_path, custom_schemas};
-use crate::custom::publish;
-use crate::kinds::Kind;
-use crate::schema::builtin;
 
 const JSON: &[&str] = &["application/json", "application/yaml"];
 const WATCHABLE: &[&str] = &["application/json", "application/json;stream=watch", "application/yaml"];

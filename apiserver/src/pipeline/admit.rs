@@ -6,15 +6,14 @@ use std::future::Future;
 use std::time::Instant;
 
 use balsa_base::flags::kubernetes::Feature;
+use balsa_kinds::kinds;
+use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use super::{Api, Target, Writer};
 use crate::admission::{self, AdmissionContext, Operation, Passes, Plugin, Write};
 use crate::authz::{check_attester, check_pod_signer};
-use crate::error::{ApiError, FieldError};
-use crate::kinds;
 use crate::metrics::Step;
-use crate::verbs::list::caught_up;
 
 /// What a new object refers to, and clients often create right before it.
 const REFERENCED: [(&str, &str); 4] = [
@@ -58,7 +57,7 @@ impl Api {
     ) -> Result<(), ApiError> {
         let seen = self.cache.revision();
         let Err(refusal) = admission::admit(ctx, object, None).await else { return Ok(()) };
-        Box::pin(caught_up(self, target)).await?;
+        Box::pin(self.catch_up(target)).await?;
         let has_changed = |(group, plural): (&str, &str)| {
             let resource = kinds::lookup_resource(group, plural).and_then(|kind| self.cache.resource(kind));
             resource.is_some_and(|resource| resource.snapshot().last_change > seen)

@@ -10,9 +10,10 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
+
 use super::{Api, Target, decode};
 use crate::cache::CachedObject;
-use crate::error::ApiError;
 use crate::storage::Stored;
 
 pub struct Base {

@@ -1,13 +1,12 @@
 //! Request bodies to values, by the schema of the kind that the path names.
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
+use balsa_schema::{FieldValidation, Gvk, decode};
 use bytes::Bytes;
 use serde_json::Value;
 
-use crate::error::ApiError;
-use crate::kinds::Kind;
-use crate::schema::{FieldValidation, Gvk, decode};
-
-pub use crate::schema::Decoded;
+pub use balsa_schema::Decoded;
 
 pub fn decode(
     kind: &Kind,

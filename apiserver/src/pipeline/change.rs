@@ -6,21 +6,22 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{Part, drop_gated_fields};
+use balsa_kinds::meta;
+use balsa_schema::canonicalize;
+use balsa_schema::error::ApiError;
+use balsa_schema::managed_fields::{self, Manager};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::base::Base;
-use super::{Api, Target, Writer, check_nesting, meta, parameter_rights, versions};
+use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
 use crate::authz::{check_escalation, check_grants, check_signer};
 use crate::cache::{CachedObject, encode};
-use crate::error::ApiError;
-use crate::kinds::{Part, drop_gated_fields};
-use crate::limits;
 use crate::metrics::Step;
-use crate::schema::canonicalize;
-use crate::schema::managed_fields::{self, Manager};
 use crate::storage::{Claims, Guard, StoreError};
+use crate::{conversion, limits};
 
 /// Which rules a change follows after the modification.
 #[derive(Clone, Copy)]
@@ -127,7 +128,7 @@ impl Change<'_> {
         let mut base = Base::guess(api, self.target).await?;
         for _ in 0..limits::CONFLICT_ATTEMPTS {
             let from = base.object.clone();
-            let old = versions::shown(&api.cache, &self.target.kind, from.clone()).await?.value();
+            let old = conversion::shown(&api.cache, &self.target.kind, from.clone()).await?.value();
             let attempt = match modify(&from, &old) {
                 Ok(new) => self.prepare(verb, api, &old, new).await,
                 Err(error) => Err(error),
@@ -140,7 +141,7 @@ impl Change<'_> {
             match self.write(api, &from, &old, &prepared).await {
                 Ok(object)
                     if object.revision == from.revision && base.was_outdated(api, self.target).await? => {}
-                Ok(object) => return versions::shown(&api.cache, &self.target.kind, object).await,
+                Ok(object) => return conversion::shown(&api.cache, &self.target.kind, object).await,
                 // Someone else was given the same address in the meantime.
                 Err(StoreError::ClaimTaken { key }) => api.allocator.taken(&key),
                 // Someone else has used up a part of the quota.
@@ -240,7 +241,7 @@ impl Change<'_> {
         check_nesting(&new)?;
         let charge = api.charge(self.target, self.writer, &new, Some(old)).await?;
         claims.renew.clone_from(&charge.renewals);
-        let new = versions::stored(&api.cache, &self.target.kind, new).await?;
+        let new = conversion::stored(&api.cache, &self.target.kind, new).await?;
         Ok(Prepared { new, claims, charge })
     }
 

@@ -8,39 +8,37 @@ mod admit;
 pub mod base;
 pub mod body;
 pub mod change;
-pub mod meta;
 pub mod new_object;
 mod parameter_rights;
-pub mod reviews;
-pub mod versions;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use balsa_base::flags::kubernetes::Features;
+use balsa_kinds::kinds::Kind;
+use balsa_kinds::warnings::Warnings;
+use balsa_schema::error::{ApiError, GroupKind, GroupResource};
+use balsa_schema::measure;
 use serde_json::Value;
 
 use crate::admission::{
     AdmissionConfig, Charge, FollowedMutations, FollowedPolicies, Options, Plugin, QuotaWrite, Quotas,
     Webhooks,
 };
-use crate::aggregation::AggregationConfig;
 use crate::audit::{AuditContext, Auditor};
 use crate::authn::Authenticator;
 use crate::authz::Authorizer;
 use crate::cache::{Cache, CachedObject, Reader};
-use crate::error::{ApiError, GroupKind, GroupResource};
 use crate::flowcontrol::FlowControl;
-use crate::kinds::Kind;
-use crate::limits;
-use crate::metrics::Metrics;
-use crate::proxy::Kubelets;
-use crate::registry;
+use crate::outbound::AggregationConfig;
+use crate::outbound::kubelets::Kubelets;
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
-use crate::schema::measure;
+use crate::scrape::Metrics;
 use crate::storage::Store;
 use crate::trace::Tracer;
-use crate::warnings::Warnings;
+use crate::{limits, registry};
+
+pub use crate::compat::pipeline::*;
 
 /// Everything a request needs; one per server.
 pub struct Api {
@@ -65,7 +63,7 @@ pub struct Api {
     pub tracer: Option<Tracer>,
     pub aggregation: AggregationConfig,
     pub auditor: Auditor,
-    pub timing: crate::flags::Timing,
+    pub timing: crate::timing::Timing,
     /// Cancelled at the signal to end. Requests are still served for a while, but `/readyz` fails.
     pub draining: tokio_util::sync::CancellationToken,
     /// The first objects exist; from then on the server is ready.

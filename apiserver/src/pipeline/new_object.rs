@@ -1,17 +1,17 @@
 //! A new object from the client's form to the stored one.
 
+use balsa_kinds::kinds::{Kind, drop_gated_fields};
+use balsa_kinds::meta::{drop_repeated_owners, format_time, metadata_mut};
+use balsa_schema::error::ApiError;
+use balsa_schema::{canonicalize, managed_fields};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::change::track;
-use super::meta::{drop_repeated_owners, format_time, metadata_mut};
 use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, Operation};
 use crate::authz::check_escalation;
-use crate::error::ApiError;
-use crate::kinds::{Kind, drop_gated_fields};
 use crate::metrics::Step;
-use crate::schema::{canonicalize, managed_fields};
 
 /// Characters of generated names: no vowels, so that no words arise. Stock set and length.
 const NAME_ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";

@@ -3,10 +3,10 @@
 //! A policy can copy its parameters into a message or a mutation, and the server reads them with its own rights.
 //! Source: k8s.io/kubernetes `pkg/registry/admissionregistration` (behaviour).
 
+use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use super::{Api, Target};
-use crate::error::{ApiError, FieldError};
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 
 const GROUP: &str = "admissionregistration.k8s.io";

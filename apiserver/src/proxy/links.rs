@@ -2,10 +2,9 @@
 //! through the proxy, as the stock server does it.
 
 use http::HeaderMap;
-use http::header::{
-    ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
-    ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue, LOCATION,
-};
+use http::header::{HeaderValue, LOCATION};
+
+use crate::outbound::headers::forget_origins;
 
 /// Attributes that hold addresses, by element.
 const ATTRIBUTES: &[(&str, &[&str])] = &[
@@ -46,18 +45,6 @@ pub struct Links {
     pub target: String,
     /// The host that the client asked.
     pub asked: String,
-}
-
-/// Nobody but this server says which origins may read its answers.
-pub fn forget_origins(headers: &mut HeaderMap) {
-    for name in [
-        ACCESS_CONTROL_ALLOW_CREDENTIALS,
-        ACCESS_CONTROL_ALLOW_HEADERS,
-        ACCESS_CONTROL_ALLOW_METHODS,
-        ACCESS_CONTROL_ALLOW_ORIGIN,
-    ] {
-        headers.remove(name);
-    }
 }
 
 impl Links {

@@ -1,40 +1,35 @@
 //! Requests that go on to a node: logs, exec, attach, port-forward, and the proxy subresources.
 //!
 //! After a 101 the bytes of both sides are copied as they come, so SPDY and WebSocket work alike. `target` finds the kubelet
-//! of a pod, `options` puts the connection before admission, `place` finds the address that a proxy subresource names, `upstream` speaks to it, `tunnel` copies. `links` leads
-//! pages behind a proxy back through it; `websocket` sends logs to browsers. `probe` asks for itself.
+//! of a pod, `options` puts the connection before admission, `place` finds the address that a proxy subresource names, `upstream` speaks to it. `links` leads
+//! pages behind a proxy back through it; `websocket` sends logs to browsers.
 
 mod links;
 mod options;
 mod page;
 mod place;
-mod probe;
 mod target;
-pub(crate) mod tunnel;
 mod upstream;
 mod websocket;
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use http::header::{HOST, HeaderValue, LOCATION, UPGRADE};
 use http::{Method, Request, StatusCode};
 use hyper::body::Incoming;
 use serde_json::Value;
 
 use crate::audit::AuditContext;
-use crate::error::ApiError;
-use crate::http::body::{self, Answer};
-use crate::http::query::{Query, decode};
-use crate::kinds::Kind;
+use crate::body::{self, Answer};
 use crate::pipeline::{Api, Target};
+use crate::query::{Query, decode};
 use crate::request::{RequestInfo, User};
 use crate::sharing::Consumer;
-
 use links::Links;
-pub use links::forget_origins;
-pub use probe::healthz;
-pub(crate) use upstream::{HOP, onward_headers};
-pub use upstream::{Kubelets, KubeletsError};
+
+pub use crate::compat::proxy::*;
 
 /// Takes no seat of flow control, because it lasts. It is charged for its connection instead.
 pub async fn connect(

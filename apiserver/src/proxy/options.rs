@@ -1,12 +1,12 @@
 //! What a client wants of a connection, as the object that admission sees: `PodExecOptions` and the like.
 
+use balsa_schema::error::ApiError;
 use serde_json::{Map, Value};
 
 use crate::admission::Operation;
 use crate::audit::AuditContext;
-use crate::error::ApiError;
-use crate::http::query::Query;
 use crate::pipeline::{Api, Target, Writer};
+use crate::query::Query;
 use crate::request::{RequestInfo, User};
 
 /// The options as admission leaves them.

@@ -2,6 +2,8 @@
 
 use std::io::Read;
 
+use balsa_cel as cel;
+use balsa_schema::error::ApiError;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, stream};
 use http::HeaderMap;
@@ -9,9 +11,7 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use http_body_util::BodyExt;
 
 use super::links::Links;
-use crate::cel;
-use crate::error::ApiError;
-use crate::http::body::{self, Answer};
+use crate::body::{self, Answer};
 use crate::limits;
 use crate::sharing::Share;
 

@@ -7,12 +7,12 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{self, Kind};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::target::{Scheme, Upstream, kubelet};
 use crate::cache::{Reader, core_object};
-use crate::error::ApiError;
-use crate::kinds::{self, Kind};
 use crate::pipeline::{Api, Target};
 
 /// The stock text.

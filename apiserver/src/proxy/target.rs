@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
+use balsa_kinds::walk::{items, text};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use crate::cache::core_object;
-use crate::error::ApiError;
-use crate::http::query::{Query, encode};
-use crate::kinds::walk::{items, text};
 use crate::pipeline::{Api, Target};
+use crate::query::{Query, encode};
 
 /// The kubelet's port when its node does not say.
 const KUBELET_PORT: u64 = 10250;

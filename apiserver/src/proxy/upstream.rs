@@ -2,102 +2,30 @@
 
 use std::sync::Arc;
 
-use balsa_base::certified_key::certified_key;
-use balsa_base::reloading_cert::{CertError, ReloadingCert};
-use balsa_base::server_cert;
 use balsa_base::unverified;
+use balsa_schema::error::ApiError;
 use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONNECTION, HOST, HeaderName, HeaderValue, UPGRADE};
+use http::header::{HeaderName, HeaderValue, UPGRADE};
 use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use rustls::client::Resumption;
 use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::links::Links;
+use super::page;
 use super::target::{Scheme, Upstream};
-use super::{page, tunnel};
-use crate::error::ApiError;
-use crate::http::body::{Answer, BoxError};
+use crate::body::{Answer, BoxError};
 use crate::limits;
-use crate::pki::ServingFiles;
-use crate::serving;
+use crate::outbound::headers::{HOP, onward_headers};
+use crate::outbound::kubelets::Kubelets;
+use crate::outbound::tunnel;
 use crate::sharing::Share;
-
-/// How we present ourselves to kubelets, and which of a node's addresses we use.
-#[derive(Clone)]
-pub struct Kubelets {
-    tls: Arc<ClientConfig>,
-    preferred_addresses: Arc<[String]>,
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum KubeletsError {
-    #[error("the kubelet certificate authority cannot be read")]
-    Authority(#[source] rustls::pki_types::pem::Error),
-    #[error("the kubelet certificate authority is no certificate")]
-    Root(#[source] rustls::Error),
-    #[error("the kubelet client certificate or key cannot be read")]
-    Client(#[source] rustls::pki_types::pem::Error),
-    #[error("the kubelet client certificate and key do not go together")]
-    Pair(#[source] rustls::Error),
-    #[error("the kubelet client certificate cannot be used")]
-    Files(#[from] CertError),
-}
-
-impl Kubelets {
-    pub fn new(
-        ca_pem: &[u8],
-        client_pem: Option<(&[u8], &[u8])>,
-        preferred_addresses: Vec<String>,
-    ) -> Result<Kubelets, KubeletsError> {
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(ca_pem) {
-            roots.add(certificate.map_err(KubeletsError::Authority)?).map_err(KubeletsError::Root)?;
-        }
-        let builder = ClientConfig::builder()
-            .dangerous()
-            .with_custom_certificate_verifier(server_cert::verifier(roots));
-        let tls = match client_pem {
-            None => builder.with_no_client_auth(),
-            Some((cert, key)) => {
-                let chain = CertificateDer::pem_slice_iter(cert).collect::<Result<Vec<_>, _>>();
-                let key = PrivateKeyDer::from_pem_slice(key).map_err(KubeletsError::Client)?;
-                let chain = chain.map_err(KubeletsError::Client)?;
-                let pair = certified_key(chain, key).map_err(KubeletsError::Pair)?;
-                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)))
-            }
-        };
-        Ok(Kubelets { tls: Arc::new(tls), preferred_addresses: preferred_addresses.into() })
-    }
-
-    /// Shows the certificate that the files hold at each handshake.
-    pub fn showing(mut self, files: ServingFiles) -> Result<Kubelets, KubeletsError> {
-        let tls = Arc::make_mut(&mut self.tls);
-        let shown = ReloadingCert::open(files.certificate, files.key, tls.crypto_provider().clone())?;
-        tls.client_auth_cert_resolver = Arc::new(shown);
-        // A resumed session would go on with the previous certificate.
-        tls.resumption = Resumption::disabled();
-        Ok(self)
-    }
-
-    pub fn preferred_addresses(&self) -> &[String] {
-        &self.preferred_addresses
-    }
-}
-
-/// Headers of one hop; they mean something else on the next.
-pub(crate) const HOP: &[&str] =
-    &["keep-alive", "proxy-authenticate", "proxy-authorization", "te", "trailer", "transfer-encoding"];
 
 /// Forwards to a kubelet, and answers as it does.
 pub async fn forward(
@@ -190,26 +118,6 @@ where
     sender.send_request(request).await.map_err(|error| error.to_string())
 }
 
-/// The client's headers without its credentials; `Connection` stays for upgrades.
-pub(crate) fn onward_headers(headers: &HeaderMap, host: &str) -> HeaderMap {
-    let mut onward = headers.clone();
-    onward.remove(AUTHORIZATION);
-    for name in HOP {
-        onward.remove(*name);
-    }
-    if !headers.contains_key(UPGRADE) {
-        onward.remove(CONNECTION);
-    }
-    let impersonation: Vec<HeaderName> =
-        onward.keys().filter(|name| name.as_str().starts_with("impersonate-")).cloned().collect();
-    impersonation.iter().for_each(|name| drop(onward.remove(name)));
-    serving::hand_on_trace(&mut onward);
-    if let Ok(host) = HeaderValue::from_str(host) {
-        onward.insert(HOST, host);
-    }
-    onward
-}
-
 trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
@@ -263,7 +171,7 @@ mod tests {
         });
         let kubelets = Kubelets::new(b"", None, Vec::new()).expect("no certificate is needed");
         let links = Links { prefix: "/p/proxy".into(), target: upstream.authority(), asked: "api".into() };
-        let request = Request::get("/p/proxy/a?b=c").header(AUTHORIZATION, "Bearer x");
+        let request = Request::get("/p/proxy/a?b=c").header(http::header::AUTHORIZATION, "Bearer x");
         let request = request.body(Full::<Bytes>::default()).expect("a request");
         let memory = Budget::shared("bytes", limits::PROXIED_PAGES_BYTES).open(Consumer::named("jane"));
         let answer = forward_page(&kubelets, &upstream, request, &links, memory).await.expect("an answer");

@@ -1,6 +1,7 @@
 //! Logs over WebSocket, for browsers: the kubelet's answer as messages, binary or base64, as the stock server sends them.
 //! An empty message comes first. What the client sends is not looked at, but for pings and its wish to close (RFC 6455).
 
+use balsa_schema::error::ApiError;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -19,10 +20,11 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc;
 
 use super::target::Upstream;
-use super::upstream::{self, Kubelets};
-use crate::error::ApiError;
-use crate::http::body::{self, Answer, BoxError};
+use super::upstream;
+use crate::body::{self, Answer, BoxError};
 use crate::limits;
+use crate::outbound::headers::onward_headers;
+use crate::outbound::kubelets::Kubelets;
 
 /// Proves to the client that its request was understood (RFC 6455 §1.3).
 const ACCEPT_SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -54,7 +56,7 @@ pub async fn logs(
     let mut onward = Request::new(Empty::<Bytes>::new());
     let invalid = |_| ApiError::bad_request("invalid path");
     *onward.uri_mut() = upstream.path_and_query.parse().map_err(invalid)?;
-    *onward.headers_mut() = upstream::onward_headers(headers, &upstream.authority());
+    *onward.headers_mut() = onward_headers(headers, &upstream.authority());
     let of_websocket: [HeaderName; 6] = [
         UPGRADE,
         CONNECTION,

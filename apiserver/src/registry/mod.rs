@@ -1,26 +1,21 @@
 //! What is served at a moment: kinds and the documents about them. Immutable; a change makes a new one.
 //!
-//! A request loads it once, and everything that it does follows from that. [`Keeper`] is the one task that replaces it, from the
+//! A request loads it once, and everything that it does follows from that. [`crate::definitions`] is the one task that replaces it, from the
 //! table of built-in kinds, the definitions in the cache, and what [`crate::aggregation`] knows of other API servers.
-
-mod definition;
-mod emptying;
-mod keeper;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
+use balsa_kinds::kinds::{self, Kind, Kinds};
 use tokio::sync::watch;
 
-use crate::aggregation::Aggregated;
+use crate::backends::aggregated::Aggregated;
 use crate::discovery::Discovery;
-use crate::kinds::{self, Kind, Kinds};
 use crate::openapi::OpenApi;
 
-pub use definition::{compile, rank};
-pub use emptying::mark_terminating;
-pub use keeper::Keeper;
+pub use crate::compat::registry::*;
+pub use balsa_kinds::priority::rank;
 
 pub struct Registry {
     pub kinds: Kinds,
@@ -62,9 +57,7 @@ impl Registry {
     ) -> Registry {
         // An API service that somebody made for a version of a definition takes it over.
         custom.retain(|kind| aggregated.get(&kind.group, &kind.version).is_none());
-        custom.sort_by_cached_key(|kind| {
-            (kind.group.clone(), definition::rank(&kind.version), kind.plural.clone())
-        });
+        custom.sort_by_cached_key(|kind| (kind.group.clone(), rank(&kind.version), kind.plural.clone()));
         let kinds = Kinds::new(builtin.all().iter().cloned().chain(custom).collect());
         Registry {
             discovery: Discovery::new(&kinds, &aggregated),
@@ -101,7 +94,7 @@ impl Current {
         self.has_definitions.load(Ordering::Acquire)
     }
 
-    fn note_definitions(&self) {
+    pub(crate) fn note_definitions(&self) {
         self.has_definitions.store(true, Ordering::Release);
     }
 
@@ -110,7 +103,7 @@ impl Current {
         self.news.subscribe()
     }
 
-    fn replace(&self, registry: Registry) {
+    pub(crate) fn replace(&self, registry: Registry) {
         self.registry.store(Arc::new(registry));
         self.news.send_replace(());
     }

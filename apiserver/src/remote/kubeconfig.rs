@@ -248,7 +248,7 @@ impl File<'_> {
         field: &str,
     ) -> Result<Option<Vec<u8>>, KubeconfigError> {
         if let Some(data) = data {
-            let decoded = crate::go_base64::decode(data.trim());
+            let decoded = balsa_schema::go_base64::decode(data.trim());
             return decoded.map(Some).map_err(|_| self.wrong(&format!("{field}-data is not valid base64")));
         }
         let Some(file) = file else { return Ok(None) };

@@ -7,10 +7,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use parking_lot::Mutex;
 
 use super::consumer::{Consumer, Rank};
-use crate::error::ApiError;
 
 /// Cheap to clone.
 #[derive(Clone, Debug)]

@@ -9,8 +9,9 @@ use std::num::NonZero;
 use std::pin::pin;
 use std::task::Poll;
 
+use balsa_cel::aside;
+
 use super::{Consumer, Slots};
-use crate::cel::aside;
 use crate::request::User;
 
 pub(crate) struct Offload {

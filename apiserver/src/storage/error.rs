@@ -1,6 +1,6 @@
 //! What can go wrong between us and etcd, and what the API's client is told.
 
-use crate::error::{ApiError, GroupResource};
+use balsa_schema::error::{ApiError, GroupResource};
 
 use super::Stored;
 

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::members::Reconnect;
 use super::{EtcdConfig, EtcdTls, Store, connect};
-use crate::config::{ConfigError, read};
+use crate::config_error::{ConfigError, read};
 use crate::followed_files::FollowedFiles;
 
 /// The files of `--etcd-cafile`, `--etcd-certfile` and `--etcd-keyfile`.

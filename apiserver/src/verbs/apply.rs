@@ -1,14 +1,14 @@
 //! Server-side apply: the fields a manager wants, merged with those of others; creates what is missing.
 
+use balsa_schema::error::ApiError;
+use balsa_schema::managed_fields;
 use serde_json::Value;
 
 use super::{create, patch, scale, update};
 use crate::cache::CachedObject;
-use crate::error::ApiError;
 use crate::limits;
 use crate::pipeline::change::{Change, Ownership, Seen, manager};
 use crate::pipeline::{Api, Target, Writer, Written};
-use crate::schema::managed_fields;
 
 pub struct Apply {
     /// In the target's version: only the fields that the manager wants.

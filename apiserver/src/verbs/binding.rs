@@ -1,16 +1,18 @@
 //! `pods/binding`: the scheduler's one write, which gives a pod its node, once.
 
+use balsa_kinds::kinds::pod::{set_condition, validate_annotation_change};
+use balsa_kinds::meta;
+use balsa_kinds::metadata_rules::validate_labels_and_annotations;
+use balsa_kinds::walk::{child, entries, set};
+use balsa_machinery::names;
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;
 use crate::cache::CachedObject;
-use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds::pod::{set_condition, validate_annotation_change};
-use crate::kinds::walk::{child, entries, set};
-use crate::kinds::{names, validate_labels_and_annotations};
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, meta, new_object};
+use crate::pipeline::{Api, Target, Writer, new_object};
 
 pub async fn bind(api: &Api, target: &Target, writer: &Writer, binding: &Value) -> Result<(), ApiError> {
     new_object::settle_namespace(target, &mut binding.clone())?;

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use serde_json::json;
 
 use super::list::Listed;
 use super::select::Selection;
 use crate::cache::{CachedObject, encode};
-use crate::error::ApiError;
+use crate::outbound::probe::healthz;
 use crate::pipeline::{Api, Target};
-use crate::proxy::healthz;
 
 /// Where the stock components serve their health.
 const CONTROLLER_MANAGER_PORT: u16 = 10257;

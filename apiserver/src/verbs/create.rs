@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::meta;
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use crate::cache::{CachedObject, encode};
-use crate::error::ApiError;
-use crate::limits;
-use crate::pipeline::{Api, Target, Writer, meta, new_object, versions};
+use crate::pipeline::{Api, Target, Writer, new_object};
 use crate::storage::StoreError;
+use crate::{conversion, limits};
 
 /// `object` is in the target's version, as decoded.
 pub async fn create(
@@ -56,7 +57,7 @@ async fn make_once(
         let message = "resourceVersion should not be set on objects to be created";
         return Err(ApiError::new(500, "", message, None));
     }
-    let object = versions::stored(&api.cache, &target.kind, object).await?;
+    let object = conversion::stored(&api.cache, &target.kind, object).await?;
     let hub = target.kind.stored();
     let expires = target.kind.traits.ttl_seconds.is_some();
     let key = target.key(&api.store)?;
@@ -77,7 +78,7 @@ async fn make_once(
             Ok(revision) => {
                 charge.settle(revision);
                 let made = CachedObject::with_value(hub, &object, bytes, revision);
-                return versions::shown(
+                return conversion::shown(
                     &api.cache,
                     &target.kind,
                     Arc::new(made.map_err(ApiError::internal)?),

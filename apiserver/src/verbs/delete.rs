@@ -6,46 +6,23 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use balsa_kinds::meta;
+use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use jiff::{SignedDuration, Timestamp};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::admission::{self, Operation, Options};
 use crate::cache::{CachedObject, encode};
-use crate::error::{ApiError, FieldError, GroupKind};
-use crate::limits;
 use crate::pipeline::base::Base;
 use crate::pipeline::change::{namespace_holds, nothing_left_to_wait_for};
-use crate::pipeline::{Api, Target, Writer, meta, versions};
+use crate::pipeline::{Api, Target, Writer};
 use crate::storage::{Claims, Guard, StoreError};
+use crate::{conversion, limits};
+
+pub use crate::request::{DeleteOptions, Preconditions};
 
 const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";
-
-/// `metav1.DeleteOptions`.
-#[derive(Debug, Clone, Default, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct DeleteOptions {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub grace_period_seconds: Option<i64>,
-    #[serde(skip_serializing_if = "Preconditions::is_empty")]
-    pub preconditions: Preconditions,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub orphan_dependents: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub propagation_policy: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub dry_run: Vec<String>,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Preconditions {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub uid: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub resource_version: Option<String>,
-}
 
 pub struct Deleted {
     /// The last state.
@@ -90,7 +67,7 @@ pub(super) async fn run(
     let mut base = Base::guess(api, target).await?;
     for _ in 0..limits::CONFLICT_ATTEMPTS {
         let from = base.object.clone();
-        let old = versions::shown(&api.cache, &target.kind, from.clone()).await?.value();
+        let old = conversion::shown(&api.cache, &target.kind, from.clone()).await?.value();
         let admitted = match admission {
             Admission::Pending => admit(api, target, writer, options, &old).await,
             Admission::Done => Ok(()),
@@ -104,7 +81,7 @@ pub(super) async fn run(
             Ok(deleted)
                 if deleted.object.revision == from.revision && base.was_outdated(api, target).await? => {}
             Ok(deleted) => {
-                let object = versions::shown(&api.cache, &target.kind, deleted.object).await?;
+                let object = conversion::shown(&api.cache, &target.kind, deleted.object).await?;
                 return Ok(Deleted { object, ..deleted });
             }
             Err(StoreError::Conflict { current: Some(current) }) => base = Base::found(target, current)?,
@@ -193,7 +170,7 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
         new["status"]["phase"] = json!("Terminating");
     }
     if is_definition && !is_deleting {
-        crate::registry::mark_terminating(&mut new, now);
+        balsa_kinds::custom::termination::mark_terminating(&mut new, now);
     }
     new
 }
@@ -299,10 +276,6 @@ impl DeleteOptions {
 }
 
 impl Preconditions {
-    fn is_empty(&self) -> bool {
-        *self == Preconditions::default()
-    }
-
     fn check(&self, target: &Target, base: &CachedObject) -> Result<(), ApiError> {
         if let Some(uid) = self.uid.as_deref().filter(|uid| *uid != base.uid) {
             return Err(target.conflict(&format!(
@@ -323,7 +296,7 @@ impl Preconditions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kinds;
+    use balsa_kinds::kinds;
 
     #[test]
     fn a_shortened_grace_period_does_not_end_in_the_past() {

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use super::delete::{DeleteOptions, delete};
+use balsa_schema::error::ApiError;
+
+use super::delete::delete;
 use super::list::{ListOptions, Listed, list};
 use super::select::Selection;
-use crate::error::ApiError;
 use crate::pipeline::{Api, Target, Writer};
+use crate::request::DeleteOptions;
 
 /// Deletes every selected object. Returns what was selected, as kube-apiserver does.
 pub async fn delete_collection(

@@ -9,19 +9,20 @@ mod budget;
 
 use std::sync::Arc;
 
+use balsa_kinds::{kinds, meta};
+use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::delete::{self, Admission, DeleteOptions};
+use super::delete::{self, Admission};
 use super::list::{ListOptions, list};
 use super::select::Selection;
 use crate::admission::{self, Operation};
 use crate::cache::CachedObject;
-use crate::error::{ApiError, FieldError, GroupKind, GroupResource};
-use crate::kinds;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, meta, new_object};
+use crate::pipeline::{Api, Target, Writer, new_object};
+use crate::request::DeleteOptions;
 
 const UNSAFE_DELETION: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::meta;
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use crate::cache::CachedObject;
-use crate::error::ApiError;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, meta};
+use crate::pipeline::{Api, Target, Writer};
 
 pub async fn finalize(
     api: &Api,

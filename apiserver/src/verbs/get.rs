@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
+
 use crate::cache::CachedObject;
-use crate::error::ApiError;
-use crate::pipeline::{Api, Target, versions};
+use crate::conversion;
+use crate::pipeline::{Api, Target};
 
 /// `resource_version`: None asks for the newest state, Some(n) for any state not older than n.
 pub async fn get(
@@ -16,13 +18,13 @@ pub async fn get(
         return Box::pin(super::component_status::get(api, target)).await;
     }
     let Some(at_least) = resource_version else {
-        return versions::shown(&api.cache, &target.kind, api.read(target).await?).await;
+        return conversion::shown(&api.cache, &target.kind, api.read(target).await?).await;
     };
     let resource = api.cache.resource(&target.kind).ok_or_else(ApiError::method_not_allowed)?;
     api.cache.wait_for(at_least).await?;
     let snapshot = resource.snapshot();
     match snapshot.get(&target.namespace, &target.name) {
-        Some(object) => versions::shown(&api.cache, &target.kind, object).await,
+        Some(object) => conversion::shown(&api.cache, &target.kind, object).await,
         // What cannot be read is not absent.
         None => snapshot.complete().and(Err(target.not_found())),
     }

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::{ApiError, Status};
 use balsa_wire::etcd::mvccpb::KeyValue;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,9 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use super::select::Selection;
 use crate::cache::{Cache, CachedObject, ResourceCache, Snapshot, Unreadable};
-use crate::error::{ApiError, Status};
+use crate::conversion;
 use crate::limits::FILL_PAGE_KEYS;
-use crate::pipeline::{Api, Target, versions};
+use crate::pipeline::{Api, Target};
 use crate::storage::{StoreError, prefix_end};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +77,7 @@ pub async fn list(
         return Box::pin(super::component_status::list(api, target, selection)).await;
     }
     let listed = stored(api, target, selection, options).await?;
-    let mut items = versions::all_shown(&api.cache, &target.kind, listed.items).await?;
+    let mut items = conversion::all_shown(&api.cache, &target.kind, listed.items).await?;
     if selection.needs_conversion() {
         // The page gets shorter than its limit, which the API allows.
         items.retain(|object| selection.matches_converted(object));

@@ -11,6 +11,7 @@ pub mod finalize;
 pub mod get;
 pub mod list;
 pub mod patch;
+pub mod reviews;
 pub mod scale;
 pub mod select;
 pub mod update;

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use balsa_cel as cel;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::{ApiError, FieldError, GroupKind};
+use balsa_schema::{FieldValidation, patch};
 use serde_json::Value;
 
 use super::update;
 use crate::cache::CachedObject;
-use crate::error::{ApiError, FieldError, GroupKind};
-use crate::kinds::Kind;
+use crate::limits;
 use crate::pipeline::change::{Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, body};
-use crate::schema::{FieldValidation, patch};
-use crate::{cel, limits};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PatchType {

@@ -2,21 +2,22 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::check::not_negative;
+use balsa_kinds::custom::columns::Scale;
+use balsa_kinds::kinds::validate_metadata;
+use balsa_kinds::meta;
 use balsa_machinery::selector::Selector;
+use balsa_schema::error::{ApiError, GroupKind};
+use balsa_schema::managed_fields::{self, Manager};
+use balsa_schema::{Gvk, decode, patch as patches};
 use serde_json::{Value, json};
 
 use super::apply::Apply;
 use super::patch::{Patch, PatchType, refuse_another_type, refuse_strategic};
 use super::update::{check_revision, check_uid, settle};
 use crate::cache::CachedObject;
-use crate::custom::columns::Scale;
-use crate::error::{ApiError, GroupKind};
-use crate::kinds::check::not_negative;
-use crate::kinds::validate_metadata;
 use crate::pipeline::change::{Aspect, Change, Face, Ownership, Seen, manager};
-use crate::pipeline::{Api, Target, Writer, meta};
-use crate::schema::managed_fields::Manager;
-use crate::schema::{Gvk, decode, managed_fields, patch as patches};
+use crate::pipeline::{Api, Target, Writer};
 
 const SCALE: Gvk<'static> = Gvk::new("autoscaling", "v1", "Scale");
 /// Stands for the replicas of a custom resource that has none, so that a write must set them.

@@ -1,11 +1,11 @@
 //! Which objects of a resource a list or watch is about: namespace, label selector and field selector.
 
+use balsa_kinds::kinds::Kind;
 use balsa_machinery::field_selector::FieldSelector;
 use balsa_machinery::selector::Selector;
+use balsa_schema::error::ApiError;
 
 use crate::cache::CachedObject;
-use crate::error::ApiError;
-use crate::kinds::Kind;
 use crate::pipeline::Target;
 
 #[derive(Clone, Debug)]

@@ -1,13 +1,14 @@
 //! Update (PUT): replaces the object or its status.
 
+use balsa_kinds::check::IMMUTABLE;
+use balsa_kinds::meta;
+use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use super::create;
 use crate::cache::CachedObject;
-use crate::error::{ApiError, FieldError};
-use crate::kinds::check::IMMUTABLE;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
-use crate::pipeline::{Api, Target, Writer, Written, meta, new_object};
+use crate::pipeline::{Api, Target, Writer, Written, new_object};
 
 const UID_PRECONDITION: &str = "Precondition failed: UID in precondition: ";
 

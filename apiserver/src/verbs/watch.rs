@@ -10,6 +10,8 @@
 
 use std::sync::Arc;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use smol_str::SmolStr;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -18,11 +20,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::list::{caught_up, present};
 use super::select::Selection;
 use crate::cache::{Cache, CachedObject, Event, EventKind, Position, ResourceCache, Snapshot};
-use crate::error::ApiError;
 use crate::flowcontrol::{Place, Watched};
-use crate::kinds::Kind;
-use crate::limits;
-use crate::pipeline::{Api, Target, versions};
+use crate::pipeline::{Api, Target};
+use crate::{conversion, limits};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Start {
@@ -256,7 +256,7 @@ impl Watcher {
         let may_cross = |one: &Given| self.selection.needs_conversion() && one.kind() == EventKind::Modified;
         let states = |one: &Given| [one.object(), may_cross(one).then(|| one.before()).flatten()];
         let stored = given.iter().flat_map(states).flatten().collect();
-        let mut converted = versions::all_shown(cache, kind, stored).await?.into_iter();
+        let mut converted = conversion::all_shown(cache, kind, stored).await?.into_iter();
         let mut next = || converted.next().filter(|object| self.selection.matches_converted(object));
         let seen = |one: Given| match one {
             Given::InitialEnd(_) => Some(one),

@@ -60,9 +60,9 @@ pub fn other(kind: &Kind) -> (&'static str, &'static str) {
     }
 }
 
-/// The bodies of the kinds that have a case in `testdata/defaults`; others are stored without any.
+/// The bodies of the kinds that have a case in `kinds/testdata/defaults`; others are stored without any.
 static BODIES: LazyLock<BTreeMap<String, Value>> = LazyLock::new(|| {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/defaults");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("kinds/testdata/defaults");
     let mut paths: Vec<_> =
         fs::read_dir(folder).expect("test data").map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();

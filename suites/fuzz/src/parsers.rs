@@ -3,9 +3,9 @@
 #[path = "../../../proto/cel/src/lib.rs"]
 pub(crate) mod cel;
 
-#[path = "../../../apiserver/src/go_base64.rs"]
+#[path = "../../../apiserver/schema/src/go_base64.rs"]
 pub(crate) mod go_base64;
-#[path = "../../../apiserver/src/protobuf/mod.rs"]
+#[path = "../../../apiserver/schema/src/protobuf/mod.rs"]
 pub(crate) mod protobuf;
 
 #[path = "../../../store/src/snapshot_file/page.rs"]

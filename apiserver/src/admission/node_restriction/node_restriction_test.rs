@@ -1,5 +1,7 @@
 //! What node `n1` may write, one line each; the texts are the stock ones.
 
+use balsa_kinds::kinds::lookup_resource;
+use balsa_kinds::warnings::Warnings;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -8,8 +10,6 @@ use super::super::admission_test::FakeReader;
 use super::*;
 use crate::admission::AdmissionConfig;
 use crate::audit::AuditContext;
-use crate::kinds::lookup_resource;
-use crate::warnings::Warnings;
 
 fn reader() -> FakeReader {
     let pod = |name: &str, node: &str| {

@@ -1,10 +1,10 @@
 //! Baseline: no known way from the pod to its node.
 
+use balsa_kinds::walk::{entries, flag, int, items, text};
 use serde_json::Value;
 
 use super::checks::Violation;
 use super::pod::{Found, Pod, containers, forbid, plural, quoted};
-use crate::kinds::walk::{entries, flag, int, items, text};
 
 pub(super) fn app_armor(pod: &Pod<'_>) -> Option<Violation> {
     const CONTAINER: &str = "container.apparmor.security.beta.kubernetes.io/";

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use balsa_machinery::names;
+use balsa_schema::error::FieldError;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::policy::Policy;
-use crate::error::FieldError;
-use crate::kinds::names;
 
 /// The privileged level and no exemptions, unless a file says otherwise.
 #[derive(Clone, Debug, Default)]

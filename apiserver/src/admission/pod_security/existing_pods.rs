@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use balsa_kinds::walk::{flag, items, text};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -13,7 +14,6 @@ use super::pod::Pod;
 use super::policy::LevelVersion;
 use crate::admission::AdmissionContext;
 use crate::cache::CachedObject;
-use crate::kinds::walk::{flag, items, text};
 use crate::limits;
 
 /// Pods checked before other tasks get their turn.

@@ -12,15 +12,16 @@ mod pod;
 mod policy;
 mod restricted;
 
+use balsa_kinds::walk::{items, text};
+use balsa_schema::error::{ApiError, GroupKind};
 use serde_json::Value;
 
-pub use self::config::PodSecurityConfig;
 use self::pod::Pod;
 use self::policy::{Level, LevelVersion, Policy};
 use super::{AdmissionContext, Operation};
 use crate::audit::Level as AuditLevel;
-use crate::error::{ApiError, GroupKind};
-use crate::kinds::walk::{items, text};
+
+pub use self::config::PodSecurityConfig;
 
 /// Resources with pod templates, and where these are.
 const TEMPLATES: &[(&str, &str, &str)] = &[

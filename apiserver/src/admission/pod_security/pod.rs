@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use balsa_kinds::walk::{items, text};
 use serde_json::Value;
 
 use super::checks::Violation;
-use crate::kinds::walk::{items, text};
 
 const NOTHING: &Value = &Value::Null;
 

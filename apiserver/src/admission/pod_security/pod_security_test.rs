@@ -1,14 +1,14 @@
 //! Pods, templates and namespaces against the labels of a namespace: what is refused, and what the client is told.
 
+use balsa_kinds::kinds::lookup_resource;
+use balsa_kinds::warnings::Warnings;
 use serde_json::{Value, json};
 
 use super::super::AdmissionConfig;
 use super::super::admission_test::FakeReader;
 use super::*;
 use crate::audit::AuditContext;
-use crate::kinds::lookup_resource;
 use crate::request::User;
-use crate::warnings::Warnings;
 
 fn label(mode: &str) -> String {
     format!("pod-security.kubernetes.io/{mode}")

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use crate::error::FieldError;
+use balsa_schema::error::FieldError;
 
 /// From what is allowed to what is not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

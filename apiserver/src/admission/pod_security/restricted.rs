@@ -1,11 +1,11 @@
 //! Restricted: what is good practice for pods must be asked for in them.
 
+use balsa_kinds::walk::{flag, items, text};
 use serde_json::Value;
 
 use super::baseline::{adding, is_confined, must_not_add, seccomp as explicitly_unconfined};
 use super::checks::Violation;
 use super::pod::{Found, Pod, containers, forbid, plural, quoted};
-use crate::kinds::walk::{flag, items, text};
 
 pub(super) fn privilege_escalation(pod: &Pod<'_>) -> Option<Violation> {
     let field = "/securityContext/allowPrivilegeEscalation";

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use balsa_cel::admission::{NAMESPACE, REQUEST};
+use balsa_cel::{Asked, Cost, EvalError, Question, Value, Variables, limits};
+use balsa_kinds::policy::{Compiled, Policy, Validation};
 use serde_json::{Value as Json, json};
 
-use super::compile::{Compiled, Policy, Validation};
 use super::{Binding, Findings};
 use crate::admission::request::Request;
-use crate::cel::admission::{NAMESPACE, REQUEST};
-use crate::cel::{Asked, Cost, EvalError, Question, Value, Variables, limits};
 
 pub(super) const OUT_OF_BUDGET: &str =
     "validation failed due to running out of cost budget, no further validation rules will be run";
@@ -25,129 +25,132 @@ pub(super) enum Failure {
     End,
 }
 
-impl Policy {
-    /// `annotations` collects the values of each key over all bindings.
-    pub(super) fn judge(
-        &self,
-        binding: &Binding,
-        request: &Request<'_>,
-        param: &Json,
-        findings: &mut Findings,
-        annotations: &mut BTreeMap<String, Vec<String>>,
-    ) {
-        let asked = request.describe();
-        let namespace = namespace_of(request);
-        let variables = self.variables(request, param, &asked, &namespace);
-        match match_conditions(&self.match_conditions, &variables) {
-            Ok(true) => {}
-            Ok(false) => return,
-            Err(error) if self.fails => return self.refuse(binding, 0, &error, "Invalid", findings),
-            Err(_) => return,
-        }
-        let mut budget = Cost::new(limits::PER_OBJECT_COST);
-        let mut decisions = Vec::new();
-        for validation in &self.validations {
-            match run(&validation.expression, &variables, &mut budget) {
-                Ok(Value::Bool(true)) => decisions.push(None),
-                Ok(_) => decisions.push(Some((None, validation))),
-                Err(Failure::Expression(error)) => {
-                    decisions.push(self.fails.then_some((Some(error), validation)))
-                }
-                Err(Failure::End) if self.fails => {
-                    return self.refuse(binding, 0, OUT_OF_BUDGET, "Invalid", findings);
-                }
-                Err(Failure::End) => return,
-            }
-        }
-        for (index, (error, validation)) in
-            decisions.into_iter().enumerate().filter_map(|(index, decision)| Some((index, decision?)))
-        {
-            // The reason of a validation is for its refusals, not for errors in its expression.
-            let reason =
-                if validation.reason.is_empty() || error.is_some() { "Invalid" } else { &validation.reason };
-            let message = error.unwrap_or_else(|| message(validation, &variables, &mut budget));
-            self.refuse(binding, index, &message, reason, findings);
-        }
-        self.annotate(binding, &variables, findings, annotations);
+/// `annotations` collects the values of each key over all bindings.
+pub(super) fn judge(
+    policy: &Policy,
+    binding: &Binding,
+    request: &Request<'_>,
+    param: &Json,
+    findings: &mut Findings,
+    annotations: &mut BTreeMap<String, Vec<String>>,
+) {
+    let asked = request.describe();
+    let namespace = namespace_of(request);
+    let variables = variables_of(policy, request, param, &asked, &namespace);
+    match match_conditions(&policy.match_conditions, &variables) {
+        Ok(true) => {}
+        Ok(false) => return,
+        Err(error) if policy.fails => return refuse(policy, binding, 0, &error, "Invalid", findings),
+        Err(_) => return,
     }
+    let mut budget = Cost::new(limits::PER_OBJECT_COST);
+    let mut decisions = Vec::new();
+    for validation in &policy.validations {
+        match run(&validation.expression, &variables, &mut budget) {
+            Ok(Value::Bool(true)) => decisions.push(None),
+            Ok(_) => decisions.push(Some((None, validation))),
+            Err(Failure::Expression(error)) => {
+                decisions.push(policy.fails.then_some((Some(error), validation)))
+            }
+            Err(Failure::End) if policy.fails => {
+                return refuse(policy, binding, 0, OUT_OF_BUDGET, "Invalid", findings);
+            }
+            Err(Failure::End) => return,
+        }
+    }
+    for (index, (error, validation)) in
+        decisions.into_iter().enumerate().filter_map(|(index, decision)| Some((index, decision?)))
+    {
+        // The reason of a validation is for its refusals, not for errors in its expression.
+        let reason =
+            if validation.reason.is_empty() || error.is_some() { "Invalid" } else { &validation.reason };
+        let message = error.unwrap_or_else(|| message(validation, &variables, &mut budget));
+        refuse(policy, binding, index, &message, reason, findings);
+    }
+    annotate(policy, binding, &variables, findings, annotations);
+}
 
-    pub(super) fn variables<'a>(
-        &'a self,
-        request: &Request<'a>,
-        param: &'a Json,
-        asked: &'a Json,
-        namespace: &'a Json,
-    ) -> Variables<'a> {
-        let mut variables = known(request, param, asked, namespace);
-        for (name, compiled) in &self.variables {
-            variables = match &compiled.program {
-                Ok(program) => variables.computed(name, program),
-                Err(error) => {
-                    let short = name.trim_start_matches("variables.");
-                    variables.broken(
-                        name,
-                        EvalError::Failed(format!(
-                            "composited variable \"{short}\" fails to compile: {error}"
-                        )),
-                    )
-                }
-            };
-        }
-        variables
+pub(super) fn variables_of<'a>(
+    policy: &'a Policy,
+    request: &Request<'a>,
+    param: &'a Json,
+    asked: &'a Json,
+    namespace: &'a Json,
+) -> Variables<'a> {
+    let mut variables = known(request, param, asked, namespace);
+    for (name, compiled) in &policy.variables {
+        variables = match &compiled.program {
+            Ok(program) => variables.computed(name, program),
+            Err(error) => {
+                let short = name.trim_start_matches("variables.");
+                variables.broken(
+                    name,
+                    EvalError::Failed(format!("composited variable \"{short}\" fails to compile: {error}")),
+                )
+            }
+        };
     }
+    variables
+}
 
-    /// A validation does not hold, or cannot be decided: each action of the binding does its part.
-    fn refuse(&self, binding: &Binding, index: usize, message: &str, reason: &str, findings: &mut Findings) {
-        let actions = binding.spec["validationActions"].as_array().map(Vec::as_slice).unwrap_or_default();
-        for action in actions.iter().filter_map(Json::as_str) {
-            match action {
-                "Deny" => findings.deny(self, Some(binding), message, reason),
-                "Warn" => findings.warnings.push(format!(
-                    "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}': {message}",
-                    self.name, binding.name
-                )),
-                "Audit" => {
-                    let failure = json!([{
-                        "message": message, "policy": self.name, "binding": binding.name, "expressionIndex": index, "validationActions": actions,
-                    }]);
-                    let key = "validation.policy.admission.k8s.io/validation_failure";
-                    findings.audit_annotations.entry(key.to_owned()).or_insert_with(|| failure.to_string());
-                }
-                _ => {}
+/// A validation does not hold, or cannot be decided: each action of the binding does its part.
+fn refuse(
+    policy: &Policy,
+    binding: &Binding,
+    index: usize,
+    message: &str,
+    reason: &str,
+    findings: &mut Findings,
+) {
+    let actions = binding.spec["validationActions"].as_array().map(Vec::as_slice).unwrap_or_default();
+    for action in actions.iter().filter_map(Json::as_str) {
+        match action {
+            "Deny" => findings.deny(policy, Some(binding), message, reason),
+            "Warn" => findings.warnings.push(format!(
+                "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}': {message}",
+                policy.name, binding.name
+            )),
+            "Audit" => {
+                let failure = json!([{
+                    "message": message, "policy": policy.name, "binding": binding.name, "expressionIndex": index, "validationActions": actions,
+                }]);
+                let key = "validation.policy.admission.k8s.io/validation_failure";
+                findings.audit_annotations.entry(key.to_owned()).or_insert_with(|| failure.to_string());
             }
+            _ => {}
         }
     }
+}
 
-    fn annotate<'a>(
-        &'a self,
-        binding: &Binding,
-        variables: &Variables<'a>,
-        findings: &mut Findings,
-        annotations: &mut BTreeMap<String, Vec<String>>,
-    ) {
-        let mut budget = Cost::new(limits::PER_OBJECT_COST);
-        for (key, expression) in &self.audit_annotations {
-            let text = match run_text(expression, variables, &mut budget) {
-                Ok(text) => text,
-                Err(error) => {
-                    if self.fails {
-                        findings.deny(self, Some(binding), &error, "Invalid");
-                    }
-                    continue;
+fn annotate<'a>(
+    policy: &'a Policy,
+    binding: &Binding,
+    variables: &Variables<'a>,
+    findings: &mut Findings,
+    annotations: &mut BTreeMap<String, Vec<String>>,
+) {
+    let mut budget = Cost::new(limits::PER_OBJECT_COST);
+    for (key, expression) in &policy.audit_annotations {
+        let text = match run_text(expression, variables, &mut budget) {
+            Ok(text) => text,
+            Err(error) => {
+                if policy.fails {
+                    findings.deny(policy, Some(binding), &error, "Invalid");
                 }
-            };
-            let text = text.trim();
-            let mut end = text.len().min(ANNOTATION_BYTES);
-            while !text.is_char_boundary(end) {
-                end -= 1;
+                continue;
             }
-            let values = annotations.entry(format!("{}/{key}", self.name)).or_default();
-            if end > 0 && !values.iter().any(|known| *known == text[..end]) {
-                values.push(text[..end].to_owned());
-            }
+        };
+        let text = text.trim();
+        let mut end = text.len().min(ANNOTATION_BYTES);
+        while !text.is_char_boundary(end) {
+            end -= 1;
         }
-        annotations.retain(|_, values| !values.is_empty());
+        let values = annotations.entry(format!("{}/{key}", policy.name)).or_default();
+        if end > 0 && !values.iter().any(|known| *known == text[..end]) {
+            values.push(text[..end].to_owned());
+        }
     }
+    annotations.retain(|_, values| !values.is_empty());
 }
 
 /// What every expression can name.

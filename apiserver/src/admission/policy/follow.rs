@@ -7,6 +7,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use balsa_cel as cel;
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::{ApiError, StatusCause};
 use futures::FutureExt;
 use serde_json::Value;
 
@@ -16,9 +19,6 @@ use crate::admission::request::{Asked, Shown, Write};
 use crate::admission::{AdmissionContext, versions};
 use crate::authz::Authorizer;
 use crate::cache::Reader;
-use crate::cel;
-use crate::error::{ApiError, StatusCause};
-use crate::kinds::Kind;
 use crate::registry::Registry;
 
 const FOLLOWED: [&str; 2] = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];

@@ -6,7 +6,6 @@
 //! Only the conversion does I/O.
 //! Source: k8s.io/apiserver 0.36 pkg/admission/plugin/policy (behaviour and texts).
 
-mod compile;
 mod evaluate;
 mod follow;
 mod mutate;
@@ -17,18 +16,17 @@ mod policy_test;
 
 use std::collections::BTreeMap;
 
+use balsa_kinds::policy::Policy;
+use balsa_kinds::walk::text;
 use serde_json::Value;
 
-pub use compile::{Compiled, complaints, condition_complaints};
+use super::matching::version_for;
+use super::request::Request;
+
 pub use evaluate::conditions_of_webhook;
 pub use follow::FollowedPolicies;
 pub use mutate::FollowedMutations;
 pub use params::Params;
-
-use super::matching::version_for;
-use super::request::Request;
-use crate::kinds::walk::text;
-use compile::Policy;
 
 /// All policies with their bindings.
 #[derive(Default)]
@@ -144,7 +142,7 @@ fn judge<'r>(choices: &[Choice<'_>], request: impl Fn(usize) -> Request<'r>) -> 
     for choice in choices {
         match choice {
             Ok(Chosen { policy, binding, version, param }) => {
-                policy.judge(binding, &request(*version), param, &mut findings, &mut annotations);
+                evaluate::judge(policy, binding, &request(*version), param, &mut findings, &mut annotations);
             }
             Err(Misfit { policy, binding, why }) => findings.misconfigured(policy, *binding, why),
         }

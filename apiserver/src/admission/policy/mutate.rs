@@ -3,10 +3,15 @@
 //! Each mutation sees what the ones before it made. An apply configuration is merged like a server-side apply, without owning anything;
 //! a JSON patch whose test fails changes nothing.
 
+use balsa_cel::{self as cel, Cost, limits};
+use balsa_kinds::kinds::Kind;
+use balsa_kinds::policy::{Mutation, PatchType};
+use balsa_kinds::walk::text;
+use balsa_schema::error::{ApiError, StatusCause};
+use balsa_schema::{FieldValidation, managed_fields, patch};
 use serde_json::Value;
 
-use super::compile::{Mutation, PatchType};
-use super::evaluate::{Failure, OUT_OF_BUDGET, match_conditions, namespace_of, run};
+use super::evaluate::{Failure, OUT_OF_BUDGET, match_conditions, namespace_of, run, variables_of};
 use super::follow::{Cluster, without_waiting};
 use super::{Chosen, Misfit, Policies};
 use crate::admission::followed::Followed;
@@ -14,12 +19,7 @@ use crate::admission::passes::Passes;
 use crate::admission::request::{Asked, Shown, Write};
 use crate::admission::{AdmissionContext, versions};
 use crate::authz::Authorizer;
-use crate::cel::{self, Cost, limits};
-use crate::error::{ApiError, StatusCause};
-use crate::kinds::Kind;
-use crate::kinds::walk::text;
 use crate::registry::Registry;
-use crate::schema::{FieldValidation, managed_fields, patch};
 
 const FOLLOWED: [&str; 2] = ["mutatingadmissionpolicies", "mutatingadmissionpolicybindings"];
 
@@ -167,7 +167,7 @@ impl Change<'_> {
         }
         let request = self.asked.in_form(shown, &[]);
         let (asked, namespace) = (request.describe(), namespace_of(&request));
-        let variables = policy.variables(&request, &chosen.param, &asked, &namespace);
+        let variables = variables_of(policy, &request, &chosen.param, &asked, &namespace);
         cel::aside(|| match_conditions(&policy.match_conditions, &variables))
     }
 
@@ -195,7 +195,7 @@ impl Change<'_> {
         let shown = Shown::as_is(kind, self.ctx.subresource, write);
         let request = self.asked.in_form(&shown, &[]);
         let (asked, namespace) = (request.describe(), namespace_of(&request));
-        let variables = chosen.policy.variables(&request, &chosen.param, &asked, &namespace);
+        let variables = variables_of(chosen.policy, &request, &chosen.param, &asked, &namespace);
         let mut budget = Cost::new(limits::PER_OBJECT_COST);
         let made = run(&mutation.expression, &variables, &mut budget).map_err(|failure| match failure {
             Failure::Expression(why) => why,

@@ -1,11 +1,11 @@
 //! The objects that a binding gives to its policy as parameters.
 
+use balsa_kinds::kinds::selector::selects;
+use balsa_kinds::policy::Policy;
 use serde_json::Value;
 
-use super::compile::Policy;
 use super::text;
 use crate::admission::request::Request;
-use crate::kinds::selector::selects;
 
 /// Looks objects up by the kind that policies name.
 pub trait Params {

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use balsa_cel::{Answer, Authorizer, Question};
 use serde_json::{Value, json};
 
 use super::{Findings, Params, Policies};
 use crate::admission::request::{Form, KindName, Request};
-use crate::cel::{Answer, Authorizer, Question};
 use crate::request::User;
 
 struct Cluster;

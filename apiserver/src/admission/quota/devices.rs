@@ -1,13 +1,13 @@
 //! Extended resources of device classes, which pods and ResourceClaims draw from the same entry of a quota.
 
+use balsa_kinds::kinds::{self, Kind};
+use balsa_kinds::walk::{entries, items};
 use balsa_machinery::quota::{Amounts, ExtendedResources, RESOURCE_CLAIMS, add, amount_of};
+use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::Write;
 use super::plan::{Cluster, Memory, resource_of};
-use crate::error::ApiError;
-use crate::kinds::walk::{entries, items};
-use crate::kinds::{self, Kind};
 
 /// What a write and the rest of the namespace use of such entries, beyond what measuring the written kind finds.
 #[derive(Default)]

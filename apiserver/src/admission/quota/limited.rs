@@ -1,13 +1,13 @@
 //! `limitedResources`: resources and scopes that a namespace may use only if one of its quotas covers them.
 
+use balsa_kinds::walk::items;
 use balsa_machinery::quota::{Amounts, Measured, amount_of, measure};
+use balsa_schema::error::{ApiError, GroupResource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::Write;
 use super::plan::{Cluster, quotas, resource_of};
-use crate::error::{ApiError, GroupResource};
-use crate::kinds::walk::items;
 
 /// The content of a `ResourceQuotaConfiguration`.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -21,21 +21,22 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use balsa_kinds::kinds::{self, Kind};
 use balsa_machinery::quota::is_terminating;
+use balsa_schema::canonicalize;
+use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-pub(super) use self::limited::Limited;
 use self::plan::{Cluster, Memory, plan, quotas};
 use super::AdmissionConfig;
 use crate::cache::{Cache, Reader, encode};
-use crate::error::ApiError;
-use crate::kinds::{self, Kind};
 use crate::limits;
-use crate::schema::canonicalize;
 use crate::storage::{Renewal, Store};
+
+pub(super) use self::limited::Limited;
 
 /// A write that may add to what quotas count.
 pub struct Write<'a> {

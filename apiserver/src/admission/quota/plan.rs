@@ -6,10 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use balsa_kinds::kinds::{self, Kind};
+use balsa_kinds::walk::{child, entries, items, set, text};
 use balsa_machinery::Quantity;
 use balsa_machinery::quota::{
     Amounts, GroupResource, Measured, Side, add, amount_of, amounts, is_pod_level, measure, of_container,
 };
+use balsa_schema::error::{self, ApiError};
 use jiff::Timestamp;
 use serde_json::Value;
 use smol_str::SmolStr;
@@ -17,9 +20,6 @@ use smol_str::SmolStr;
 use super::Write;
 use super::devices::Shared;
 use crate::cache::{CachedObject, Reader};
-use crate::error::{self, ApiError};
-use crate::kinds::walk::{child, entries, items, set, text};
-use crate::kinds::{self, Kind};
 
 /// A quota as it must be written with the object.
 #[derive(Debug)]

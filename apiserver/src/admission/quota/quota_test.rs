@@ -1,13 +1,13 @@
 //! In which words a quota refuses, what it says of what it lets through, and that no number of servers and requests gets beyond
 //! it. What counts is tested beside `balsa_machinery::quota`.
 
+use balsa_kinds::kinds::lookup_resource;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::admission::admission_test::FakeReader;
 use crate::cache::Reflector;
-use crate::kinds::lookup_resource;
 use crate::storage::fake::FakeEtcd;
 use crate::storage::{Claims, Guard, StoreError};
 

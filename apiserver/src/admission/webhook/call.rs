@@ -3,6 +3,11 @@
 use std::borrow::Cow;
 use std::time::Instant;
 
+use balsa_cel as cel;
+use balsa_kinds::kinds::Kind;
+use balsa_machinery::names;
+use balsa_schema::error::{ApiError, GroupResource};
+use balsa_schema::{FieldValidation, patch};
 use serde_json::Value;
 
 use super::hook::Hook;
@@ -12,12 +17,9 @@ use crate::admission::policy::conditions_of_webhook;
 use crate::admission::request::{Asked, Shown, Write};
 use crate::admission::{AdmissionContext, versions};
 use crate::audit::Level;
-use crate::cel;
-use crate::error::{ApiError, GroupResource};
-use crate::kinds::{Kind, names};
 use crate::metrics::{AdmissionMetrics, Rejection, WebhookCall};
 use crate::registry::Registry;
-use crate::schema::{FieldValidation, patch};
+use crate::serving;
 
 /// One request, as it is put to several webhooks.
 pub(super) struct Asking<'a> {
@@ -93,6 +95,7 @@ impl<'a> Asking<'a> {
             Err(Failure::Call(_)) => (500, hook.fails.then_some(Rejection::CallFailed)),
         };
         let (operation, took) = (self.ctx.operation.word(), started.elapsed());
+        serving::spent_elsewhere(took);
         self.metrics.webhook(&WebhookCall { name: &hook.name, changes, operation, took, code, rejection });
         if let (Err(Failure::Call(_)), false) = (&outcome, hook.fails) {
             self.metrics.failed_open(&hook.name, changes);

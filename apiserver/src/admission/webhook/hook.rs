@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use balsa_cel::Type;
+use balsa_cel::admission::environment;
+use balsa_kinds::policy::Compiled;
+use balsa_kinds::walk::{int, items, text};
 use serde_json::{Value, json};
 
-use crate::admission::policy::{Compiled, condition_complaints};
-use crate::cel::Type;
-use crate::cel::admission::environment;
-use crate::error::FieldError;
-use crate::kinds::walk::{int, items, text};
 use crate::remote::Logins;
 use crate::webhook::Webhook;
 
@@ -70,9 +69,4 @@ impl Hook {
     pub fn key(&self) -> String {
         format!("{}/{}", self.configuration, self.name)
     }
-}
-
-/// What is wrong with the match conditions of a webhook, which is at `path` in its configuration.
-pub fn complaints(hook: &Value, path: &str) -> Vec<FieldError> {
-    condition_complaints(items(hook, "/matchConditions"), &format!("{path}.matchConditions"), false)
 }

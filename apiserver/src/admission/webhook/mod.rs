@@ -13,6 +13,7 @@ mod review;
 #[cfg(test)]
 mod review_test;
 
+use balsa_schema::error::ApiError;
 use futures::future::join_all;
 use serde_json::Value;
 
@@ -21,14 +22,11 @@ use super::passes::Passes;
 use super::request::{Asked, Write};
 use super::{AdmissionConfig, AdmissionContext};
 use crate::authz::Authorizer;
-use crate::error::ApiError;
 use crate::metrics::AdmissionMetrics;
 use crate::registry::Registry;
 use crate::remote::Logins;
 use call::{Asking, Failure};
 use hook::Hook;
-
-pub use hook::complaints;
 
 pub struct Webhooks {
     changing: Followed<Vec<Hook>, 1>,

@@ -1,12 +1,12 @@
 //! `AdmissionReview`: what a webhook is told, and what of its answer counts.
 
+use balsa_kinds::walk::{entries, flag, items, text};
+use balsa_schema::error::{ApiError, StatusDetails};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
 use crate::admission::request::Request;
-use crate::error::{ApiError, StatusDetails};
-use crate::kinds::walk::{entries, flag, items, text};
 
 const GROUP: &str = "admission.k8s.io";
 

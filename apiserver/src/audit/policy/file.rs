@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use balsa_machinery::names::dns_subdomain;
+use balsa_schema::error::FieldError;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{GroupResources, Level, Policy, Recording, Rule, Stage};
-use crate::error::FieldError;
-use crate::kinds::names::dns_subdomain;
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

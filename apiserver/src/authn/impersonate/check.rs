@@ -3,10 +3,10 @@
 use std::time::Instant;
 
 use balsa_machinery::names;
+use balsa_schema::error::{ApiError, FieldError};
 
 use super::mode::{Mode, node_name, service_account};
 use crate::authz::Authorizer;
-use crate::error::{ApiError, FieldError};
 use crate::metrics::ImpersonationMetrics;
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use balsa_machinery::names;
 
-use crate::authn::{add_authenticated, service_account_groups};
-use crate::request::{ANONYMOUS, GROUP_UNAUTHENTICATED, User};
+use crate::authn::add_authenticated;
+use crate::request::{ANONYMOUS, GROUP_UNAUTHENTICATED, User, service_account_groups};
 
 const NODE_NAME: &str = "authentication.kubernetes.io/node-name";
 const ASSOCIATED_NODE_KEYS: &str = "authentication.kubernetes.io/associated-node-keys";

@@ -1,8 +1,8 @@
 //! Reads the user that the `Impersonate-*` headers name.
 
+use balsa_schema::error::ApiError;
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-use crate::error::ApiError;
 use crate::request::User;
 
 const PREFIX: &str = "impersonate-";

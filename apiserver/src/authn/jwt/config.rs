@@ -6,6 +6,9 @@
 use std::collections::BTreeSet;
 
 use balsa_base::server_cert;
+use balsa_cel::Type;
+use balsa_machinery::names;
+use balsa_schema::error::FieldError;
 use http::Uri;
 use jsonwebtoken::Algorithm;
 use rustls::ClientConfig;
@@ -15,9 +18,6 @@ use super::file::{
     UserRuleSection,
 };
 use super::mapping::{About, Expression, Mapping, Rule, Source};
-use crate::cel::Type;
-use crate::error::FieldError;
-use crate::kinds::names;
 use crate::remote::{HttpsClient, roots, with_causes};
 
 const WELL_KNOWN: &str = "/.well-known/openid-configuration";

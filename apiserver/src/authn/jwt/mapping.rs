@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use balsa_cel::{self as cel, Cost, Environment, Program, Shape, Type, Variable, Variables};
 use serde_json::{Value, json};
 
 use super::Payload;
 use crate::authn::CREDENTIAL_ID;
-use crate::cel::{self, Cost, Environment, Program, Shape, Type, Variable, Variables};
 use crate::request::User;
 
 /// The type of `user`.

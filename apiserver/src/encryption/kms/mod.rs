@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use balsa_machinery::names::dns_subdomain;
 use balsa_wire::kms::{DecryptRequest, EncryptResponse, EncryptedDekSourceType, EncryptedObject};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -26,7 +27,6 @@ use tokio_util::sync::CancellationToken;
 use self::client::Plugin;
 use self::seed::Seed;
 use super::{EncryptionError, Opened};
-use crate::kinds::names::dns_subdomain;
 use crate::limits;
 
 pub struct Kms {

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use balsa_wire::resources as pb;
 use balsa_wire::resources::watch_response::Response as Told;
 use bytes::Bytes;
@@ -15,8 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-use crate::error::ApiError;
-use crate::http::front::log_error;
+use crate::http::logging::log_error;
 use crate::limits;
 use crate::sharing::Share;
 

@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
+use balsa_schema::error::ApiError;
 use tokio::sync::{Notify, watch};
 
-use crate::error::ApiError;
 use crate::flowcontrol::Listing;
 use crate::grpc::{Selected, placed};
 use crate::limits;

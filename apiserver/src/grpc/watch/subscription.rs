@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use balsa_kinds::kinds::Kind;
+use balsa_schema::error::ApiError;
 use balsa_wire::resources as pb;
 use balsa_wire::resources::watch_response::Response as Told;
 use tokio::sync::watch;
@@ -11,20 +13,17 @@ use tokio_util::sync::CancellationToken;
 use super::outbox::{Closed, Outbox};
 use super::progress::Progress;
 use crate::cache::EventKind;
-use crate::error::ApiError;
 use crate::flowcontrol::Listing;
 use crate::grpc::call::Call;
 use crate::grpc::{Selected, Selectors, placed, pod_addresses, selected, to_status};
-use crate::http::negotiate::META_V1;
 use crate::http::render;
 use crate::http::resource::note_deprecation;
-use crate::kinds::Kind;
-use crate::limits;
 use crate::metrics::{Manner, Sent, Subject};
+use crate::negotiate::META_V1;
 use crate::pipeline::SharedApi;
-use crate::serving;
 use crate::verbs::select::Selection;
 use crate::verbs::watch::{Given, Start, Watcher, watch as open};
+use crate::{limits, serving};
 
 pub struct Subscription {
     api: SharedApi,

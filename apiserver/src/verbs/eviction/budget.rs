@@ -6,14 +6,14 @@
 
 use std::collections::BTreeMap;
 
+use balsa_kinds::meta::{format_time, is_deleting};
+use balsa_kinds::walk::{child, entries, int, items, set, text};
 use balsa_machinery::selector::Selector;
+use balsa_schema::error::{ApiError, GroupResource, StatusCause, StatusDetails};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::error::{ApiError, GroupResource, StatusCause, StatusDetails};
-use crate::kinds::walk::{child, entries, int, items, set, text};
 use crate::limits;
-use crate::pipeline::meta::{format_time, is_deleting};
 
 const REFUSED: &str = "Cannot evict pod as it would violate the pod's disruption budget.";
 const CONDITION: &str = "DisruptionAllowed";

@@ -23,7 +23,7 @@ pub(super) fn check(input: &[u8]) {
 
 /// One object of each kind with every field set, as kube-apiserver encodes it. Each follows its length.
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let packed = include_bytes!("../../../../apiserver/src/protobuf/testdata/every_field.gz");
+    let packed = include_bytes!("../../../../apiserver/schema/src/protobuf/testdata/every_field.gz");
     let mut bytes = Vec::new();
     flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut bytes).expect("a gzip file");
     let (mut rest, mut objects) = (bytes.as_slice(), Vec::new());

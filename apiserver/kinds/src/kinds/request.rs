@@ -1,0 +1,63 @@
+//! Rules that depend on the request as well as on the object: its verb, its API version, its time and the feature gates.
+
+use balsa_base::flags::kubernetes::{Feature, Features};
+use balsa_schema::error::FieldErrorKind;
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::cursor::judge;
+use super::{Kind, address, event, ingress, job, pod, storage};
+use crate::check::Errors;
+use crate::walk::{child, remove};
+
+impl Kind {
+    /// Whether a new object, before its defaults, is a Job that will take the labels of its template.
+    pub fn borrows_labels(&self, object: &Value) -> bool {
+        self.is("batch", "jobs") && object["metadata"]["labels"].is_null()
+    }
+
+    /// Lets the defaults fill in borrowed labels again. Upstream shares one map, so the Job gets the generated labels too.
+    pub fn return_labels(job: &mut Value) {
+        if job["metadata"]["labels"] == job["spec"]["template"]["metadata"]["labels"] {
+            remove(child(job, "metadata"), "labels");
+        }
+    }
+
+    /// Derives fields from what mutating admission has left. Unlike `prepare_create`, it runs exactly once.
+    pub fn finish_create(&self, object: &mut Value) {
+        match (&*self.group, &*self.plural) {
+            ("", "pods") => pod::finish_create(object),
+            ("batch", "jobs") => job::generate_selector(object),
+            _ => {}
+        }
+    }
+
+    /// Sets the times in a status that the server maintains.
+    pub fn stamp_status(&self, new: &mut Value, old: &Value, now: Timestamp) {
+        if self.is("", "persistentvolumes") {
+            storage::volume::stamp_phase(new, old, now);
+        }
+    }
+
+    /// Completes the errors that the working kind has found. `self` is the requested version; `old` is absent on create.
+    pub fn refine_errors(&self, errors: &mut Errors, new: &Value, old: Option<&Value>, features: Features) {
+        match (&*self.group, &*self.plural, old) {
+            ("", "pods", None) => errors.extend(judge(new, pod::validate_create)),
+            ("networking.k8s.io", "ingresses", None) => errors.extend(judge(new, ingress::class_annotation)),
+            // A change of these fields is refused as a whole, so their content is not checked again.
+            ("apps", "statefulsets", Some(_)) => errors.retain(|error| {
+                error.field != "spec.serviceName" && !error.field.starts_with("spec.volumeClaimTemplates")
+            }),
+            ("apps", "controllerrevisions", Some(_)) => {
+                errors.retain(|error| error.field != "data" || error.kind != FieldErrorKind::Required);
+            }
+            ("events.k8s.io", "events", _) => event::validate_grouped(new, old, errors),
+            _ => {}
+        }
+        let is_always_strict =
+            ["ipaddresses", "servicecidrs"].iter().any(|plural| self.is("networking.k8s.io", plural));
+        if !features.has(Feature::StrictIpCidrValidation) && !is_always_strict {
+            errors.retain(|error| !address::is_strict_only(error));
+        }
+    }
+}

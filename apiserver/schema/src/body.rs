@@ -1,0 +1,49 @@
+//! Bytes of a request to a [`Node`]: JSON, or YAML by the 1.1 rules that Kubernetes clients expect.
+
+use serde::de::DeserializeOwned;
+use serde_saphyr::DuplicateKeyPolicy;
+
+use super::json_syntax;
+use super::node::Node;
+
+/// What the body is written in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    Json,
+    Yaml,
+}
+
+impl Format {
+    /// From a Content-Type; parameters are ignored. None for anything else: CBOR, and protobuf, which has become JSON before.
+    pub fn of(content_type: &str) -> Option<Format> {
+        let media = content_type.split(';').next().unwrap_or_default().trim();
+        let is_one_of = |names: &[&str]| names.iter().any(|name| media.eq_ignore_ascii_case(name));
+        if is_one_of(&["", "json", "application/json"]) {
+            Some(Format::Json)
+        } else if is_one_of(&["yaml", "application/yaml"]) {
+            Some(Format::Yaml)
+        } else {
+            None
+        }
+    }
+}
+
+/// Errors are the stock server's words.
+pub fn parse(body: &[u8], format: Format) -> Result<Node, String> {
+    match format {
+        Format::Json => serde_json::from_slice(body)
+            .map_err(|error| json_syntax::first_error(body).unwrap_or_else(|| error.to_string())),
+        // JSON is YAML, and kubectl sends JSON under the YAML type of server-side apply.
+        Format::Yaml => serde_json::from_slice(body).or_else(|_| read_yaml(body)),
+    }
+}
+
+/// Repeated keys reach the result, which reports them; the last one wins, as in the stock server.
+pub(crate) fn read_yaml<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+    let options = serde_saphyr::options! {
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        legacy_octal_numbers: true,
+        with_snippet: false,
+    };
+    serde_saphyr::from_slice_with_options(body, options).map_err(|error| format!("yaml: {error}"))
+}

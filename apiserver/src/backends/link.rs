@@ -1,0 +1,213 @@
+//! HTTPS to one API server behind this one: connections are kept and shared, HTTP/2 where it is spoken.
+//!
+//! In: requests to `https://ADDRESS:PORT/…`. Its certificate is checked for the name of its Service, whatever the address. Ours is
+//! that of the front proxy, so that it believes whom we name. A request that changes the protocol has a connection of its own.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use balsa_base::unverified::AnyServer;
+use futures::future::BoxFuture;
+use http::header::HOST;
+use http::uri::{PathAndQuery, Uri};
+use http::{HeaderValue, Request, Response};
+use hyper::body::Incoming;
+use hyper::client::conn::http1;
+use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::{Connected, Connection};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
+use rustls::ClientConfig;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::client::{ResolvesClientCert, Resumption};
+use rustls::pki_types::ServerName;
+use rustls::sign::CertifiedKey;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use crate::body::Body;
+use crate::{limits, trust};
+
+/// Whom a server must be.
+pub struct Expected<'a> {
+    /// `NAME.NAMESPACE.svc`
+    pub name: &'a str,
+    /// As the object has it: PEM in base64. Empty: those that the machine trusts.
+    pub ca_bundle: &'a str,
+    /// Anybody will do.
+    pub is_unverified: bool,
+}
+
+pub struct Link {
+    shared: Connector,
+    pool: Mutex<Pool>,
+    /// Speaks HTTP/1.1 only: HTTP/2 has no upgrades.
+    alone: Connector,
+}
+
+/// Shared connections, and the client certificate that they were made with.
+struct Pool {
+    client: Client<Connector, Body>,
+    shown: Option<Arc<CertifiedKey>>,
+}
+
+impl Pool {
+    fn new(connector: &Connector) -> Pool {
+        let client = Client::builder(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(limits::BACKEND_IDLE)
+            .pool_max_idle_per_host(limits::BACKEND_IDLE_CONNECTIONS)
+            // A server that has gone without a word is noticed, and requests go to another connection.
+            .http2_keep_alive_interval(limits::BACKEND_SIGN_INTERVAL)
+            .http2_keep_alive_timeout(limits::BACKEND_SIGN_PATIENCE)
+            .build(connector.clone());
+        Pool { client, shown: connector.shown() }
+    }
+}
+
+impl Link {
+    /// The error says what is wrong with the bundle.
+    pub fn new(
+        expected: &Expected<'_>,
+        identity: Option<Arc<dyn ResolvesClientCert>>,
+    ) -> Result<Link, String> {
+        let builder = ClientConfig::builder();
+        let verifier: Arc<dyn ServerCertVerifier> = match expected.is_unverified {
+            true => Arc::new(AnyServer::new(builder.crypto_provider())),
+            false => trust::verifier(expected.ca_bundle)?,
+        };
+        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+        let mut tls = match identity {
+            Some(identity) => builder.with_client_cert_resolver(identity),
+            None => builder.with_no_client_auth(),
+        };
+        // A resumed session would go on with the previous certificate.
+        tls.resumption = Resumption::disabled();
+        let name = ServerName::try_from(expected.name.to_owned()).map_err(|error| error.to_string())?;
+        let alone = Connector { tls: TlsConnector::from(Arc::new(tls.clone())), name: name.clone() };
+        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        let shared = Connector { tls: TlsConnector::from(Arc::new(tls)), name };
+        Ok(Link { pool: Mutex::new(Pool::new(&shared)), shared, alone })
+    }
+
+    /// Servers check the certificate of a connection at every request, so a renewal needs new connections.
+    fn client(&self) -> Client<Connector, Body> {
+        let shown = self.shared.shown();
+        let mut pool = self.pool.lock();
+        if shown.as_ref().map(|pair| &pair.cert) != pool.shown.as_ref().map(|pair| &pair.cert) {
+            *pool = Pool::new(&self.shared);
+        }
+        pool.client.clone()
+    }
+
+    /// The head of the answer; the error says why there is none.
+    pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, String> {
+        self.client().request(request).await.map_err(|error| {
+            let mut cause: &dyn std::error::Error = &error;
+            while let Some(deeper) = cause.source() {
+                cause = deeper;
+            }
+            cause.to_string()
+        })
+    }
+
+    /// As `send`, for a request that asks for another protocol.
+    pub async fn upgrade(&self, mut request: Request<Body>) -> Result<Response<Incoming>, String> {
+        let uri = std::mem::take(request.uri_mut());
+        let stream = self.alone.clone().connect(uri.clone()).await.map_err(|error| error.to_string())?;
+        let host = uri.authority().and_then(|authority| HeaderValue::from_str(authority.as_str()).ok());
+        request.headers_mut().extend(host.map(|host| (HOST, host)));
+        let path = uri.into_parts().path_and_query.unwrap_or(PathAndQuery::from_static("/"));
+        *request.uri_mut() = Uri::from(path);
+        let (mut sender, connection) = http1::handshake(stream).await.map_err(|error| error.to_string())?;
+        // Ends with the sender and what becomes of the connection.
+        tokio::spawn(connection.with_upgrades());
+        sender.send_request(request).await.map_err(|error| error.to_string())
+    }
+}
+
+#[derive(Clone)]
+struct Connector {
+    tls: TlsConnector,
+    name: ServerName<'static>,
+}
+
+impl Connector {
+    fn shown(&self) -> Option<Arc<CertifiedKey>> {
+        self.tls.config().client_auth_cert_resolver.resolve(&[], &[])
+    }
+
+    async fn connect(self, uri: Uri) -> io::Result<Stream> {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let port = uri.port_u16().unwrap_or(443);
+        let made = async {
+            let stream = TcpStream::connect((host, port)).await.map_err(|error| {
+                let why = match error.kind() {
+                    io::ErrorKind::ConnectionRefused => "connect: connection refused".to_owned(),
+                    _ => error.to_string(),
+                };
+                io::Error::new(error.kind(), format!("dial tcp {host}:{port}: {why}"))
+            })?;
+            stream.set_nodelay(true)?;
+            self.tls.connect(self.name, stream).await
+        };
+        let late = || io::Error::new(io::ErrorKind::TimedOut, format!("dial tcp {host}:{port}: i/o timeout"));
+        let stream =
+            tokio::time::timeout(limits::UPSTREAM_CONNECT_TIMEOUT, made).await.map_err(|_| late())??;
+        Ok(Stream(TokioIo::new(stream)))
+    }
+}
+
+impl tower::Service<Uri> for Connector {
+    type Response = Stream;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Stream>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        Box::pin(self.clone().connect(uri))
+    }
+}
+
+/// Tells the client which HTTP was agreed on.
+struct Stream(TokioIo<TlsStream<TcpStream>>);
+
+impl Connection for Stream {
+    fn connected(&self) -> Connected {
+        let (_, session) = self.0.inner().get_ref();
+        let connected = Connected::new();
+        if session.alpn_protocol() == Some(b"h2") { connected.negotiated_h2() } else { connected }
+    }
+}
+
+impl Read for Stream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        into: ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(cx, into)
+    }
+}
+
+impl Write for Stream {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, from: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, from)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}

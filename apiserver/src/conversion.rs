@@ -1,0 +1,120 @@
+//! Objects of custom kinds, between the version in which they are stored and the one that a request is about.
+//!
+//! The whole pipeline works in the version of the request: defaults, admission and validation are those of its schema.
+//! `services` is where the Services of webhooks are found.
+//! An object is converted when it has been read and right before it is written: by renaming its version and leaving out what
+//! the other schema does not know, or by the webhook of the definition, which gets many objects at once.
+//! Built-in kinds have a hub instead ([`Kind::to_hub`]), and nothing is done for them here.
+
+mod review;
+
+#[cfg(test)]
+mod versions_test;
+
+use std::sync::Arc;
+
+use balsa_kinds::kinds::Kind;
+use balsa_schema::drop_zero_fractions;
+use balsa_schema::error::ApiError;
+use serde_json::Value;
+
+use crate::cache::{CachedObject, Reader, encode};
+use crate::limits;
+use crate::webhook::Webhook;
+use review::Review;
+
+/// The object in the version of `kind`.
+pub async fn shown(
+    services: &dyn Reader,
+    kind: &Kind,
+    object: Arc<CachedObject>,
+) -> Result<Arc<CachedObject>, ApiError> {
+    if !kind.is_converted() {
+        return Ok(object);
+    }
+    let mut objects = all_shown(services, kind, vec![object]).await?;
+    Ok(objects.remove(0))
+}
+
+/// The objects in the version of `kind`.
+pub async fn all_shown(
+    services: &dyn Reader,
+    kind: &Kind,
+    mut objects: Vec<Arc<CachedObject>>,
+) -> Result<Vec<Arc<CachedObject>>, ApiError> {
+    if !kind.is_converted() {
+        return Ok(objects);
+    }
+    let api_version = kind.api_version();
+    let others: Vec<usize> =
+        (0..objects.len()).filter(|at| !objects[*at].says_version(&api_version)).collect();
+    let mut rest = others.as_slice();
+    while !rest.is_empty() {
+        let (batch, later) = rest.split_at(batch_length(&objects, rest));
+        rest = later;
+        let values = batch.iter().map(|at| objects[*at].value()).collect();
+        for (at, value) in batch.iter().zip(Box::pin(converted(services, kind, values)).await?) {
+            let revision = objects[*at].revision;
+            let object = CachedObject::with_value(kind, &value, encode::stored(&value), revision);
+            objects[*at] = object.map(Arc::new).map_err(ApiError::internal)?;
+        }
+    }
+    Ok(objects)
+}
+
+/// How many of the objects at `places` go together; at least one.
+fn batch_length(objects: &[Arc<CachedObject>], places: &[usize]) -> usize {
+    let mut bytes = 0;
+    let fits = |at: &&usize| {
+        bytes += objects[**at].bytes.len();
+        bytes <= limits::CONVERTED_BYTES
+    };
+    places.iter().take_while(fits).count().max(1)
+}
+
+/// An object of `kind` as it is stored.
+pub async fn stored(services: &dyn Reader, kind: &Kind, mut object: Value) -> Result<Value, ApiError> {
+    if kind.custom.is_some() {
+        drop_zero_fractions(&mut object);
+    }
+    let storage = kind.custom.as_ref().and_then(|custom| custom.storage.as_ref());
+    let Some(storage) = storage else { return Ok(object) };
+    Ok(Box::pin(converted(services, storage, vec![object])).await?.remove(0))
+}
+
+/// Values of other versions as objects of `kind`, in the same order.
+pub(crate) async fn converted(
+    services: &dyn Reader,
+    kind: &Kind,
+    mut values: Vec<Value>,
+) -> Result<Vec<Value>, ApiError> {
+    if let Some(webhook) = kind.custom.as_ref().and_then(|custom| custom.webhook.as_ref()) {
+        let webhook = webhook.downcast_ref().expect("the webhook of a custom kind is a ConversionWebhook");
+        values = ask(services, kind, webhook, &values).await?;
+    }
+    values.iter_mut().for_each(|value| kind.adopt(value));
+    Ok(values)
+}
+
+async fn ask(
+    services: &dyn Reader,
+    kind: &Kind,
+    webhook: &ConversionWebhook,
+    objects: &[Value],
+) -> Result<Vec<Value>, ApiError> {
+    let uid = uuid::Uuid::new_v4().to_string();
+    let review = Review { version: webhook.review_version, uid, kind, objects };
+    let answer = webhook.server.ask(services, &review.request(), limits::CONVERSION_TIMEOUT).await;
+    let converted =
+        answer.map_err(|why| format!("failed: {why}")).and_then(|answer| review.converted(answer));
+    converted.map_err(|why| {
+        let from = objects.first().and_then(|object| object["apiVersion"].as_str()).unwrap_or_default();
+        ApiError::internal(format!("conversion webhook for {from}, Kind={} {why}", kind.kind))
+    })
+}
+
+pub struct ConversionWebhook {
+    pub server: Webhook,
+    /// Of `ConversionReview`: `v1` or `v1beta1`.
+    pub review_version: &'static str,
+}
