@@ -7,14 +7,14 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use balsa_base::http_client::{self, SendRequest};
+use balsa_base::tls_client;
 use balsa_kinds::walk::{int, text};
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -204,11 +204,7 @@ impl Webhook {
         // Questions are small, and each waits for its answer.
         stream.set_nodelay(true).map_err(|error| error.to_string())?;
         let stream = tls.connect(server_name, stream).await.map_err(|error| error.to_string())?;
-        let (sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-        // Ends with the sender.
-        tokio::spawn(connection);
-        Ok(sender)
+        http_client::handshake(stream).await.map_err(|error| error.to_string())
     }
 }
 
@@ -225,8 +221,7 @@ fn refused(status: http::StatusCode, body: &[u8]) -> String {
 
 /// Trusts the certificates of the bundle; without one, those that the machine trusts.
 fn tls(bundle: &str) -> Result<Arc<ClientConfig>, String> {
-    let builder = ClientConfig::builder().dangerous();
-    Ok(Arc::new(builder.with_custom_certificate_verifier(trust::verifier(bundle)?).with_no_client_auth()))
+    Ok(Arc::new(tls_client::anonymous(trust::verifier(bundle)?)))
 }
 
 #[cfg(test)]

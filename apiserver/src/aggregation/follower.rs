@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
 use balsa_kinds::kinds;
 use balsa_kinds::walk::items;
 use balsa_schema::error::ApiError;
@@ -21,6 +22,8 @@ use crate::cache::CachedObject;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{SharedApi, Target, Writer};
+
+const RETRY: Backoff = Backoff { first: limits::BACKEND_PAUSE, longest: limits::BACKEND_INTERVAL };
 
 /// What a follower has found out.
 pub struct News {
@@ -62,7 +65,7 @@ impl Follower {
             }
             let is_well = finding.is_available && documents.is_current;
             let next = Instant::now() + if is_well { limits::BACKEND_INTERVAL } else { retry };
-            retry = if is_well { limits::BACKEND_PAUSE } else { (retry * 2).min(limits::BACKEND_INTERVAL) };
+            retry = if is_well { RETRY.first } else { RETRY.after(retry) };
             self.wait(next, seen, &mut places).await;
         }
     }

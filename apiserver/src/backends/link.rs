@@ -9,20 +9,20 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use balsa_base::unverified::AnyServer;
+use balsa_base::{http_client, tls_client};
 use futures::future::BoxFuture;
 use http::header::HOST;
 use http::uri::{PathAndQuery, Uri};
 use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
-use rustls::ClientConfig;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{ResolvesClientCert, Resumption};
+use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
 use rustls::sign::CertifiedKey;
 use tokio::net::TcpStream;
@@ -76,16 +76,14 @@ impl Link {
         expected: &Expected<'_>,
         identity: Option<Arc<dyn ResolvesClientCert>>,
     ) -> Result<Link, String> {
-        let builder = ClientConfig::builder();
         let verifier: Arc<dyn ServerCertVerifier> = match expected.is_unverified {
-            true => Arc::new(AnyServer::new(builder.crypto_provider())),
+            true => Arc::new(AnyServer::new(&aws_lc_rs::default_provider())),
             false => trust::verifier(expected.ca_bundle)?,
         };
-        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
-        let mut tls = match identity {
-            Some(identity) => builder.with_client_cert_resolver(identity),
-            None => builder.with_no_client_auth(),
-        };
+        let mut tls = tls_client::anonymous(verifier);
+        if let Some(identity) = identity {
+            tls.client_auth_cert_resolver = identity;
+        }
         // A resumed session would go on with the previous certificate.
         tls.resumption = Resumption::disabled();
         let name = ServerName::try_from(expected.name.to_owned()).map_err(|error| error.to_string())?;
@@ -124,9 +122,8 @@ impl Link {
         request.headers_mut().extend(host.map(|host| (HOST, host)));
         let path = uri.into_parts().path_and_query.unwrap_or(PathAndQuery::from_static("/"));
         *request.uri_mut() = Uri::from(path);
-        let (mut sender, connection) = http1::handshake(stream).await.map_err(|error| error.to_string())?;
-        // Ends with the sender and what becomes of the connection.
-        tokio::spawn(connection.with_upgrades());
+        let mut sender =
+            http_client::handshake(stream.0.into_inner()).await.map_err(|error| error.to_string())?;
         sender.send_request(request).await.map_err(|error| error.to_string())
     }
 }

@@ -74,11 +74,11 @@ impl Levels {
             if made_up.plural == objects::LEVELS
                 && !levels.iter().any(|level| has(level.metadata.name.as_ref()))
             {
-                levels.push(serde_json::from_value(made_up.object).expect(parsed));
+                levels.push(serde_json::from_slice(made_up.object.to_string().as_bytes()).expect(parsed));
             } else if made_up.plural == objects::SCHEMAS
                 && !schemas.iter().any(|schema| has(schema.metadata.name.as_ref()))
             {
-                schemas.push(serde_json::from_value(made_up.object).expect(parsed));
+                schemas.push(serde_json::from_slice(made_up.object.to_string().as_bytes()).expect(parsed));
             }
         }
         self.replace_levels(&levels);

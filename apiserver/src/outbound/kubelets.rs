@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use balsa_base::certified_key::certified_key;
 use balsa_base::reloading_cert::{CertError, ReloadingCert};
-use balsa_base::server_cert;
+use balsa_base::{server_cert, tls_client};
 use rustls::client::Resumption;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -44,19 +44,14 @@ impl Kubelets {
         for certificate in CertificateDer::pem_slice_iter(ca_pem) {
             roots.add(certificate.map_err(KubeletsError::Authority)?).map_err(KubeletsError::Root)?;
         }
-        let builder = ClientConfig::builder()
-            .dangerous()
-            .with_custom_certificate_verifier(server_cert::verifier(roots));
-        let tls = match client_pem {
-            None => builder.with_no_client_auth(),
-            Some((cert, key)) => {
-                let chain = CertificateDer::pem_slice_iter(cert).collect::<Result<Vec<_>, _>>();
-                let key = PrivateKeyDer::from_pem_slice(key).map_err(KubeletsError::Client)?;
-                let chain = chain.map_err(KubeletsError::Client)?;
-                let pair = certified_key(chain, key).map_err(KubeletsError::Pair)?;
-                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)))
-            }
-        };
+        let mut tls = tls_client::anonymous(server_cert::verifier(roots));
+        if let Some((cert, key)) = client_pem {
+            let chain = CertificateDer::pem_slice_iter(cert).collect::<Result<Vec<_>, _>>();
+            let key = PrivateKeyDer::from_pem_slice(key).map_err(KubeletsError::Client)?;
+            let chain = chain.map_err(KubeletsError::Client)?;
+            let pair = certified_key(chain, key).map_err(KubeletsError::Pair)?;
+            tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(pair));
+        }
         Ok(Kubelets { tls: Arc::new(tls), preferred_addresses: preferred_addresses.into() })
     }
 

@@ -6,12 +6,10 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use balsa_base::unverified;
+use balsa_base::{http_client, unverified};
 use bytes::Bytes;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Empty, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
@@ -39,15 +37,12 @@ async fn ask(address: SocketAddr) -> Result<(StatusCode, String), String> {
     let tls =
         TlsConnector::from(Arc::new(unverified::client_config(Arc::new(aws_lc_rs::default_provider()))));
     let stream = tls.connect(name, stream).await.map_err(|error| error.to_string())?;
-    let (mut sender, connection) =
-        http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-    let connection = tokio::spawn(connection);
+    let mut sender = http_client::handshake(stream).await.map_err(|error| error.to_string())?;
     let request = Request::get("/healthz").header(http::header::HOST, address.to_string());
     let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
     let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
     let status = response.status();
     let body = Limited::new(response.into_body(), limits::PROBE_BODY_BYTES).collect().await;
-    connection.abort();
     let body = body.map_err(|error| error.to_string())?.to_bytes();
     Ok((status, String::from_utf8_lossy(&body).trim_end().to_owned()))
 }

@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use balsa_base::atomic_file;
 use jiff::Timestamp;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType, ExtendedKeyUsagePurpose,
@@ -180,8 +181,8 @@ impl Authority {
         let usage = &self.keeping_names(usage, found_cert.as_deref());
         let Some(key_pem) = found_key else {
             let issued = self.issue(usage)?;
-            files::write_atomically(&key_path, issued.key_pem.as_bytes(), files::PRIVATE_MODE)?;
-            files::write_atomically(&cert_path, issued.cert_pem.as_bytes(), files::PUBLIC_MODE)?;
+            files::write_atomically(&key_path, issued.key_pem.as_bytes(), atomic_file::PRIVATE)?;
+            files::write_atomically(&cert_path, issued.cert_pem.as_bytes(), atomic_file::PUBLIC)?;
             return Ok(issued);
         };
         let key = read_key(&key_path, &key_pem)?;
@@ -191,7 +192,7 @@ impl Authority {
             return Ok(CertKey { cert_pem, key_pem });
         }
         let cert_pem = self.certify(&key, usage)?;
-        files::write_atomically(&cert_path, cert_pem.as_bytes(), files::PUBLIC_MODE)?;
+        files::write_atomically(&cert_path, cert_pem.as_bytes(), atomic_file::PUBLIC)?;
         Ok(CertKey { cert_pem, key_pem })
     }
 

@@ -22,9 +22,11 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use balsa_base::atomic_file;
 use rcgen::KeyPair;
 
 use self::authority::Ownership;
+
 pub use self::authority::{Authority, CertKey, DEFAULT_LIFETIME, Usage};
 pub use self::cert_info::CertInfo;
 pub use self::files::{write_private, write_public};
@@ -298,7 +300,7 @@ fn ensure_token_key(directory: &Path, ownership: &Ownership) -> Result<TokenKey,
         // In a shared directory the file may list earlier keys too, whose tokens are still in use.
         let is_outdated = |found: String| matches!(ownership, Ownership::Exclusive) && found != public_pem;
         if files::read_if_there(&public_path)?.is_none_or(is_outdated) {
-            files::write_atomically(&public_path, public_pem.as_bytes(), files::PUBLIC_MODE)?;
+            files::write_atomically(&public_path, public_pem.as_bytes(), atomic_file::PUBLIC)?;
         }
         return Ok(TokenKey { private_pem, public_pem });
     }
@@ -307,7 +309,7 @@ fn ensure_token_key(directory: &Path, ownership: &Ownership) -> Result<TokenKey,
     }
     let key = authority::new_key("service accounts")?;
     let token_key = TokenKey { private_pem: key.serialize_pem(), public_pem: key.public_key_pem() };
-    files::write_atomically(&private_path, token_key.private_pem.as_bytes(), files::PRIVATE_MODE)?;
-    files::write_atomically(&public_path, token_key.public_pem.as_bytes(), files::PUBLIC_MODE)?;
+    files::write_atomically(&private_path, token_key.private_pem.as_bytes(), atomic_file::PRIVATE)?;
+    files::write_atomically(&public_path, token_key.public_pem.as_bytes(), atomic_file::PUBLIC)?;
     Ok(token_key)
 }

@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use balsa_base::unverified;
+use balsa_base::{http_client, unverified};
 use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use http::header::{HeaderName, HeaderValue, UPGRADE};
 use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -112,9 +110,7 @@ where
         .await
         .map_err(|_| "timed out".to_owned())?
         .map_err(|error| error.to_string())?;
-    let (mut sender, connection) =
-        http1::handshake(TokioIo::new(io)).await.map_err(|error| error.to_string())?;
-    tokio::spawn(connection.with_upgrades());
+    let mut sender = http_client::handshake(io).await.map_err(|error| error.to_string())?;
     sender.send_request(request).await.map_err(|error| error.to_string())
 }
 

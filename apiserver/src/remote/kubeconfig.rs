@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use balsa_base::certified_key::client_identity;
 use balsa_base::reloading_cert::{CertError, ReloadingCert};
-use balsa_base::server_cert;
 use balsa_base::unverified::AnyServer;
+use balsa_base::{server_cert, tls_client};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderValue, Uri};
@@ -257,23 +257,19 @@ impl File<'_> {
     }
 
     fn tls(&self, cluster: &Cluster, user: &User) -> Result<ClientConfig, KubeconfigError> {
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider.clone())
-            .with_safe_default_protocol_versions()
-            .expect("the provider has the default protocol versions");
-        let builder = if cluster.insecure_skip_tls_verify {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer::new(&provider)))
+        let mut tls = if cluster.insecure_skip_tls_verify {
+            tls_client::anonymous(Arc::new(AnyServer::new(&aws_lc_rs::default_provider())))
         } else {
             let (data, file) = (&cluster.certificate_authority_data, &cluster.certificate_authority);
             let pem = self.bytes(data, file, "certificate-authority")?;
             let roots = roots(pem.as_deref())
                 .map_err(|source| KubeconfigError::Authority { path: self.path.to_owned(), source })?;
-            builder.dangerous().with_custom_certificate_verifier(server_cert::verifier(roots))
+            tls_client::anonymous(server_cert::verifier(roots))
         };
-        Ok(match self.certificate(user)? {
-            Some(shown) => builder.with_client_cert_resolver(shown),
-            None => builder.with_no_client_auth(),
-        })
+        if let Some(shown) = self.certificate(user)? {
+            tls.client_auth_cert_resolver = shown;
+        }
+        Ok(tls)
     }
 
     fn certificate(&self, user: &User) -> Result<Option<Arc<dyn ResolvesClientCert>>, KubeconfigError> {

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use balsa_kinds::check::not_negative;
 use balsa_kinds::custom::columns::Scale;
-use balsa_kinds::kinds::validate_metadata;
+use balsa_kinds::kinds::{selector, validate_metadata};
 use balsa_kinds::meta;
-use balsa_machinery::selector::Selector;
 use balsa_schema::error::{ApiError, GroupKind};
 use balsa_schema::managed_fields::{self, Manager};
 use balsa_schema::{Gvk, decode, patch as patches};
@@ -207,10 +206,7 @@ fn selector_text(selector: &Value) -> String {
     let Some(members) = selector.as_object() else { return String::new() };
     let is_label_selector = members.contains_key("matchLabels") || members.contains_key("matchExpressions");
     if is_label_selector {
-        let parsed = serde_json::from_value(selector.clone()).ok();
-        return parsed
-            .and_then(|s| Selector::from_label_selector(&s).ok())
-            .map_or_else(String::new, |s| s.to_string());
+        return selector::parse(selector).map_or_else(String::new, |s| s.to_string());
     }
     let pairs = members.iter().map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default()));
     pairs.collect::<Vec<_>>().join(",")

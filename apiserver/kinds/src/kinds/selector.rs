@@ -54,11 +54,14 @@ pub(super) fn is_empty(selector: Option<&Value>) -> bool {
     })
 }
 
+/// Returns None for an invalid selector.
+pub fn parse(selector: &Value) -> Option<Selector> {
+    Selector::from_label_selector(&serde_json::from_value(selector.clone()).ok()?).ok()
+}
+
 /// False also for a selector that does not parse.
 pub fn selects(selector: &Value, labels: Option<&Value>) -> bool {
-    let Ok(parsed) = serde_json::from_value(selector.clone()) else { return false };
-    let Ok(selector) = Selector::from_label_selector(&parsed) else { return false };
-    selector.matches(&label_map(labels))
+    parse(selector).is_some_and(|selector| selector.matches(&label_map(labels)))
 }
 
 /// A JSON label map with only its string values.

@@ -5,13 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use balsa_base::server_cert;
+use balsa_base::{server_cert, tls_client};
 use balsa_cel::Type;
 use balsa_machinery::names;
 use balsa_schema::error::FieldError;
 use http::Uri;
 use jsonwebtoken::Algorithm;
-use rustls::ClientConfig;
 
 use super::file::{
     AuthenticationFile, ClaimRuleSection, ExtraSection, IssuerSection, JwtSection, SourceSection,
@@ -143,10 +142,7 @@ fn issuer(
     if errors.len() > before {
         return None;
     }
-    let tls = ClientConfig::builder()
-        .dangerous()
-        .with_custom_certificate_verifier(server_cert::verifier(roots.ok()?))
-        .with_no_client_auth();
+    let tls = tls_client::anonymous(server_cert::verifier(roots.ok()?));
     let discovery = if discovery.is_empty() { discovery_of(url) } else { discovery.parse().ok() };
     Some(IssuerConfig {
         url: url.to_owned(),

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use balsa_kinds::kinds::selector;
 use balsa_kinds::meta::{format_time, is_deleting};
 use balsa_kinds::walk::{child, entries, int, items, set, text};
-use balsa_machinery::selector::Selector;
 use balsa_schema::error::{ApiError, GroupResource, StatusCause, StatusDetails};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -43,8 +43,7 @@ pub(super) fn need(pod: &Value) -> Need {
 /// A budget without a selector selects nothing; one with an empty selector selects every pod of its namespace.
 pub(super) fn selects(budget: &Value, labels: &BTreeMap<String, String>) -> bool {
     let selector = budget.pointer("/spec/selector").filter(|selector| !selector.is_null());
-    let selector = selector.and_then(|selector| serde_json::from_value(selector.clone()).ok());
-    selector.and_then(|s| Selector::from_label_selector(&s).ok()).is_some_and(|s| s.matches(labels))
+    selector.and_then(selector::parse).is_some_and(|s| s.matches(labels))
 }
 
 /// Whether the pod can go without using up a disruption: it is not healthy, and counts for nothing.
