@@ -1,4 +1,4 @@
-//! Bodies and responses: one body type for all answers, and the request body with its limit.
+//! Reads request bodies within their limits and builds responses.
 
 use std::io::Write;
 use std::marker::PhantomData;

@@ -1,4 +1,4 @@
-//! From flags to values: files read, ranges parsed, certificates made; every complaint is one sentence.
+//! Turns the flags into a validated configuration.
 
 use std::cell::OnceCell;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};

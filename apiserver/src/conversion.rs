@@ -1,4 +1,4 @@
-//! Objects of custom kinds, between the version in which they are stored and the one that a request is about.
+//! Converts custom resources between their stored and requested versions.
 //!
 //! The whole pipeline works in the version of the request: defaults, admission and validation are those of its schema.
 //! `services` is where the Services of webhooks are found.

@@ -1,4 +1,4 @@
-//! Files that are read again when they change: certificates that are renewed, keys in rotation, configurations.
+//! Detects changes to certificate, key and configuration files.
 //!
 //! One task looks at their stamps, so that no request has to.
 

@@ -1,8 +1,8 @@
-//! The Kubernetes API, generic over kinds, on any etcd.
+//! Serves the Kubernetes API on top of any etcd.
 //!
 //! The life of a request, one step and one module each:
-//! [`http`] (or [`grpc`]) → [`authn`] → [`authz`] → [`pipeline`] (decode, default, admit, validate) →
-//! [`verbs`] → [`storage`] (one etcd Txn). Reads never touch etcd's values: they come from [`cache`], which
+//! `server` → [`authn`] → [`authz`] → [`http`] or [`grpc`] → [`verbs`] → [`pipeline`] (default, admit, validate) →
+//! [`storage`] (one etcd Txn). Reads never touch etcd's values: they come from [`cache`], which
 //! only the store's watch feeds. What differs per kind is a row in [`balsa_kinds`].
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]

@@ -1,4 +1,4 @@
-//! Every bound of the apiserver, with its unit and reason.
+//! Lists the server's limits, each with its unit and reason.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the client accepts: encoding (JSON, YAML, protobuf) and view (the object, a Table, or metadata alone).
+//! Chooses the encoding and view of a response from the request's headers.
 //!
 //! The clauses of Accept are tried by preference, and for each of them the encodings in the server's order. Source:
 //! k8s.io/apiserver `endpoints/handlers/negotiation` and munnerz/goautoneg (behaviour).

@@ -1,4 +1,4 @@
-//! Query parameters, percent-decoded.
+//! Parses and encodes query parameters.
 
 use balsa_schema::error::ApiError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};

@@ -1,4 +1,4 @@
-//! Who asks, and for what: the two values that authentication, authorization, admission and the verbs share.
+//! Describes a request: its user, verb, resource and options.
 //!
 //! `RequestInfo::parse` turns a method, path and query into the words that RBAC rules use.
 //! Source: k8s.io/apiserver `endpoints/request` (behaviour).

@@ -1,4 +1,4 @@
-//! Wires the parts and owns their tasks: cache reflector, compactor, aggregator, keeper of the registry, bootstrap, accept loop.
+//! Starts the server and owns its background tasks.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

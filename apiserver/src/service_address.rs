@@ -1,4 +1,4 @@
-//! Where a Service is reached: at its own address, or at that of one of its ready endpoints.
+//! Resolves a Service to its cluster IP or to a ready endpoint.
 //!
 //! Source: k8s.io/apiserver `util/proxy` (choice and texts).
 

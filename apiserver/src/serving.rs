@@ -1,4 +1,4 @@
-//! What is known of the request that a task serves, for code that it is not passed to.
+//! Holds the task-local state of the current request.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;

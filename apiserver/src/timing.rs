@@ -1,4 +1,4 @@
-//! The flags that say how long the server waits, and how long it keeps events and history. The defaults are stock's.
+//! Defines the flags for timeouts and retention, with upstream's defaults.
 
 use std::time::Duration;
 
@@ -11,28 +11,28 @@ const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Timing {
-    /// How long a request may take, unless it is a watch or a stream
+    /// Time limit for a request, except for watches and streams such as logs and exec
     #[arg(long, default_value = "1m0s", value_parser = positive)]
     pub request_timeout: Duration,
-    /// A watch without timeoutSeconds ends after one to two times this many seconds
+    /// A watch without timeoutSeconds is closed after a random time between this many seconds and twice as many
     #[arg(long, default_value_t = limits::WATCH_MIN_TIMEOUT.as_secs() as u32, value_parser = clap::value_parser!(u32).range(1..))]
     pub min_request_timeout: u32,
-    /// How long requests are still served after the signal to end, while /readyz already fails
+    /// How long to keep serving after a shutdown signal. /readyz fails during this time
     #[arg(long, default_value = "0s", value_parser = bounded)]
     pub shutdown_delay_duration: Duration,
-    /// How long events are kept; 0 keeps them until they are deleted
+    /// How long to keep Events. 0 keeps them until they are deleted
     #[arg(long, default_value = "1h0m0s", value_parser = off_or_seconds)]
     pub event_ttl: Duration,
-    /// How many seconds new events share one etcd lease; at most a twentieth of --event-ttl
+    /// Seconds during which new Events share one etcd lease. Capped at 5% of --event-ttl
     #[arg(long, default_value_t = 60)]
     pub lease_reuse_duration_seconds: u32,
-    /// How often etcd's history is compacted; 0 leaves that to etcd
+    /// How often to compact etcd's history. 0 leaves compaction to etcd
     #[arg(long, default_value = "5m0s", value_parser = off_or_seconds)]
     pub etcd_compaction_interval: Duration,
-    /// How long the health check "etcd" waits for an answer
+    /// Time limit for the "etcd" health check
     #[arg(long, default_value = "2s", value_parser = positive)]
     pub etcd_healthcheck_timeout: Duration,
-    /// How long the health check "etcd-readiness" waits for an answer
+    /// Time limit for the "etcd-readiness" health check
     #[arg(long, default_value = "2s", value_parser = positive)]
     pub etcd_readycheck_timeout: Duration,
 }

@@ -1,4 +1,4 @@
-//! Which servers are believed that a `caBundle` speaks for: webhooks, and API servers behind this one.
+//! Verifies webhooks and aggregated API servers against a `caBundle`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What this server says it is, for `/version` and for `kubernetes_build_info`.
+//! Reports the version for `/version` and `kubernetes_build_info`.
 
 use serde_json::Value;
 

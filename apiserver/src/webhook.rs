@@ -1,4 +1,4 @@
-//! A server that this one asks, as a `clientConfig` names it: by URL or by Service, always over TLS.
+//! Calls the webhook that a `clientConfig` names, over TLS.
 //!
 //! In: a JSON value. Out: the JSON value of the answer, or a text that says which server failed and why. Connections are kept for a
 //! while: a handshake costs more than most questions.

@@ -1,4 +1,4 @@
-//! A server for tests whose store never answers, so that its cache stays empty.
+//! Builds a test server whose store never responds, so its cache stays empty.
 
 use balsa_kinds::kinds;
 use clap::Parser;

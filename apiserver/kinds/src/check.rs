@@ -1,4 +1,4 @@
-//! Validation vocabulary: common checks that append the stock complaint to a list of field errors.
+//! Provides common validation checks with upstream's error messages.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! How a webhook is reached: by URL or by Service, with the stock complaints.
+//! Validates the `clientConfig` of a webhook.
 
 use balsa_cel::is_request_uri;
 use balsa_machinery::names;

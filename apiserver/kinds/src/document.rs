@@ -1,4 +1,4 @@
-//! A finished document: compressed bytes and the hash of what they say.
+//! Holds a compressed document and the hash of its content.
 
 use std::io::{Read as _, Write as _};
 

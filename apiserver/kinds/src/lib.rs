@@ -1,4 +1,4 @@
-//! The rules of each Kubernetes kind: defaults, validation, update rules and table columns. Nothing here does I/O.
+//! Holds the defaults, validation and table columns of each kind, without I/O.
 //!
 //! Start at [`kinds::Kind`]. Built-in kinds are the rows of [`kinds::table`]; [`custom`] compiles CustomResourceDefinitions.
 

@@ -1,4 +1,4 @@
-//! Object metadata on the write path: small readers and writers over the JSON value.
+//! Reads and writes the metadata of a JSON object.
 
 use std::collections::HashSet;
 

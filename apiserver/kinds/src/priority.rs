@@ -1,4 +1,6 @@
-//! Which groups and versions come first in discovery: kubectl takes the first resource of a name.
+//! Orders groups and versions for discovery.
+//!
+//! The order matters because kubectl takes the first resource of a name.
 
 use std::cmp::Reverse;
 

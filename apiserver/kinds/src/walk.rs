@@ -1,4 +1,4 @@
-//! Reading and addressing JSON objects: pointers for one place, patterns for many.
+//! Reads and edits JSON objects by pointer or pattern.
 //!
 //! A pattern is a dotted path whose segments may end in `[]`: `spec.containers[].ports[]` addresses every port
 //! object. A segment that ends in `{}` addresses every value of a map.

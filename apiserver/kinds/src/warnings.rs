@@ -1,4 +1,4 @@
-//! What a client is told beside the answer to its request: `Warning: 299` over HTTP, a list over gRPC.
+//! Collects the warnings that are returned with a response.
 
 use std::sync::Arc;
 

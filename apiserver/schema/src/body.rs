@@ -1,4 +1,4 @@
-//! Bytes of a request to a [`Node`]: JSON, or YAML by the 1.1 rules that Kubernetes clients expect.
+//! Parses a request body as JSON or YAML 1.1.
 
 use serde::de::DeserializeOwned;
 use serde_saphyr::DuplicateKeyPolicy;

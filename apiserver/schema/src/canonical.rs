@@ -1,4 +1,4 @@
-//! The canonical form of an object: what it would be after a round through the stock server's typed objects.
+//! Normalizes an object as a round trip through upstream's Go types would.
 //!
 //! Go leaves out the zero value of an `omitempty` field unless the field is a pointer, and always writes a struct that is
 //! no pointer. So `readOnly: false` and no `readOnly` are the same object, and so are `resources: {}` and none. Were

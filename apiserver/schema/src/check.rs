@@ -1,4 +1,4 @@
-//! A body against its type: the object as it will be stored, and every complaint the stock decoder would have.
+//! Checks a body against its type, with the errors of upstream's decoder.
 //!
 //! In: a [`Node`] and its type. Out: the value without unknown members and nulls,
 //! the strict complaints (unknown and repeated members, in document order, as many as anybody reads), and the

@@ -1,4 +1,4 @@
-//! The types of a custom kind, read from the schema of its definition: what server-side apply merges by.
+//! Derives the types for server-side apply from a custom kind's schema.
 //!
 //! The schema has been found structural. What it does not say is free: its objects are merged key by key, all other
 //! values are replaced as a whole, as the stock server deduces it.

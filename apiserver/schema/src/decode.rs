@@ -1,4 +1,4 @@
-//! Request bodies to objects, with the field validation and the error texts of the stock server.
+//! Decodes request bodies, with upstream's field validation and error messages.
 //!
 //! In: the bytes, their media type, the kind that the path names. Out: an object that has `apiVersion` and `kind`, only known
 //! members, no nulls, in [canonical form](super::canonical). Unknown and repeated members are dropped, reported as warnings, or refused, as asked.

@@ -1,4 +1,4 @@
-//! Every failure that a client of the API can see: a `metav1.Status` with the texts of the stock API server.
+//! Defines the API's errors as `metav1.Status` values with upstream's messages.
 //!
 //! kubectl, client-go and the e2e suite match on `reason` and on message texts, so this file is the one table
 //! of them. Source: k8s.io/apimachinery `api/errors` and `util/validation/field` (behaviour, not code).

@@ -1,4 +1,6 @@
-//! Base64 as Go's `StdEncoding` reads it: padded, with line breaks anywhere, and with any value in the unused last bits.
+//! Decodes base64 as Go's `StdEncoding` does.
+//!
+//! It requires padding, and allows line breaks anywhere and any value in the unused last bits.
 
 use base64::Engine as _;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};

@@ -1,4 +1,4 @@
-//! Names of types as Go prints them in decoding errors: `v1.PodSpec`, `[]v1.Container`, `map[string]string`.
+//! Prints type names as Go does in decoding errors, such as `[]v1.Container`.
 
 use super::types::{Scalar, Type, Typed};
 

@@ -1,4 +1,4 @@
-//! Says what is wrong with malformed JSON in the words of Go's decoder, which clients and tests match on.
+//! Describes malformed JSON with Go's error messages, which clients match on.
 //!
 //! A scanner over the JSON grammar that only looks for the first error; it runs after parsing has failed.
 //! Like the parser it goes no deeper than [`limits::NESTING`]: a body of nothing but brackets must not use up the stack.

@@ -1,4 +1,4 @@
-//! How deep and how large a JSON value is.
+//! Measures the depth and size of a JSON value.
 //!
 //! The walks recurse: values are at most [`limits::NESTING`] deep, by the decoder and by the patches.
 

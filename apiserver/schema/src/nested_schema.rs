@@ -1,4 +1,4 @@
-//! The members of a definition's schema that hold a schema or something else: `items`, `additionalProperties`.
+//! Identifies the schema members, such as `items`, that hold either a schema or another value.
 //!
 //! OpenAPI cannot say "a schema or a boolean", so the table of types has them as free JSON. Go and protobuf have types for them,
 //! and cannot carry anything else.

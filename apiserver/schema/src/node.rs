@@ -1,4 +1,4 @@
-//! A request body as it was written: order and duplicates of members are kept.
+//! Represents a parsed body with its member order and duplicates intact.
 //!
 //! `serde_json::Value` loses both, and field validation has to report duplicates.
 

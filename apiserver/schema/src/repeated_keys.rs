@@ -1,4 +1,4 @@
-//! Which keys a YAML document repeats, and where: what the stock server says of an apply.
+//! Finds duplicate keys in a YAML document.
 //!
 //! Only read again when a body is known to repeat some, so that no other one pays for places.
 

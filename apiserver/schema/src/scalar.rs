@@ -1,4 +1,4 @@
-//! One scalar of a body: checks it and gives it the form in which the stock server would write it back.
+//! Checks and normalizes one scalar value as upstream does.
 //!
 //! Times become UTC, quantities canonical (`1000m` → `1`), as they do after a round through the stock types.
 

@@ -1,4 +1,6 @@
-//! Test scripts: what is done, and what came of it, in one file that `UPDATE_EXPECT=1` rewrites.
+//! Runs the test scripts of this crate and those above it.
+//!
+//! Commands and their output share one file, which `UPDATE_EXPECT=1` rewrites.
 //!
 //! ```text
 //! # What this file is about.

@@ -1,4 +1,4 @@
-//! The shape of every kind: structs, maps and lists in one arena, with what merging needs to know of each.
+//! Describes the structs, maps and lists of every kind, and how they merge.
 //!
 //! One engine reads it: decoding, strategic merge, server-side apply and the published OpenAPI documents.
 //! Types are small copyable handles into the arena; names of built-in types point into the embedded tables, so

@@ -1,4 +1,4 @@
-//! Admission: what the cluster adds to an object, and what it refuses, in the stock order.
+//! Runs admission plugins, policies and webhooks in upstream's order.
 //!
 //! [`admit`] runs after authorization and before validation and may change the object; [`validate`] looks at what became
 //! of it. In: the request's words, the object in stored form, and the cache. Out: the object, or one error. Nothing here

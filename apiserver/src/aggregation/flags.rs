@@ -11,34 +11,34 @@ use crate::pki::{FRONT_PROXY_CLIENT, Pki, ServingFiles};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct AggregationArgs {
-    /// Client certificate that is shown to API servers behind this one
+    /// Client certificate file for connections to aggregated API servers, such as metrics-server
     #[arg(long, requires = "proxy_client_key_file")]
     pub proxy_client_cert_file: Option<PathBuf>,
-    /// Key of the client certificate for API servers behind this one
+    /// Private key file for --proxy-client-cert-file
     #[arg(long, requires = "proxy_client_cert_file")]
     pub proxy_client_key_file: Option<PathBuf>,
-    /// CAs of proxies in front of this server, which say in headers who asks
+    /// CA file used to verify authenticating proxies, which pass the user's identity in request headers
     #[arg(long)]
     pub requestheader_client_ca_file: Option<PathBuf>,
-    /// Names that the certificate of such a proxy may have; any if unset
+    /// Common names accepted in an authenticating proxy's certificate. Any name is accepted if unset
     #[arg(long, value_delimiter = ',', requires = "requestheader_client_ca_file")]
     pub requestheader_allowed_names: Vec<String>,
-    /// Headers that say the user's name; the first one with a value counts
+    /// Headers in which an authenticating proxy passes the user name. The first non-empty one is used
     #[arg(long, value_delimiter = ',', requires = "requestheader_client_ca_file")]
     pub requestheader_username_headers: Vec<String>,
-    /// Headers that say the user's UID; the first one with a value counts
+    /// Headers in which an authenticating proxy passes the user's UID. The first non-empty one is used
     #[arg(long, value_delimiter = ',', requires = "requestheader_client_ca_file")]
     pub requestheader_uid_headers: Vec<String>,
-    /// Headers that say the user's groups
+    /// Headers in which an authenticating proxy passes the user's groups
     #[arg(long, value_delimiter = ',', requires = "requestheader_client_ca_file")]
     pub requestheader_group_headers: Vec<String>,
-    /// What the names of headers with more about the user begin with
+    /// Prefixes of the headers in which an authenticating proxy passes extra user attributes
     #[arg(long, value_delimiter = ',', requires = "requestheader_client_ca_file")]
     pub requestheader_extra_headers_prefix: Vec<String>,
-    /// Whether webhooks and API servers behind this one are reached at the addresses of their pods, not at that of their Service
+    /// Connect to webhooks and aggregated API servers at a pod IP instead of their Service's cluster IP
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     pub enable_aggregator_routing: bool,
-    /// Whether redirects of API servers behind this one are kept from clients
+    /// Return an error to the client when an aggregated API server responds with a redirect
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = true)]
     pub aggregator_reject_forwarding_redirect: bool,
 }

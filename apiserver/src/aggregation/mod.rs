@@ -1,4 +1,4 @@
-//! Other API servers behind this one: their groups appear as if they were served here.
+//! Monitors aggregated API servers and forwards requests to them.
 //!
 //! ```text
 //! APIService ──► aggregator ──► follower (one each): available? what does it serve? ──► status, and the registry

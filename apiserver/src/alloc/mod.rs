@@ -1,4 +1,4 @@
-//! Addresses and ports of services: who gets which, so that none is ever given twice.
+//! Allocates unique cluster IPs and node ports to Services.
 //!
 //! In: a service about to be stored, in stored form. Out: the service with its cluster addresses and node ports,
 //! and the [`Claims`] to put into the same etcd Txn: keys that must not exist yet. The cache only guides the

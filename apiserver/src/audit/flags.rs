@@ -19,99 +19,102 @@ const ONLY_VERSION: &str = "audit.k8s.io/v1";
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Auditing")]
 pub struct AuditArgs {
-    /// Which requests are recorded, and how much of them (Policy of audit.k8s.io/v1); without it none are
+    /// Audit Policy file (audit.k8s.io/v1) that selects the requests to record and the level of detail. Nothing is recorded
+    /// without it
     #[arg(long)]
     audit_policy_file: Option<PathBuf>,
 
-    /// File that audit events are appended to; - is standard output
+    /// File to append audit events to, or - for standard output
     #[arg(long)]
     audit_log_path: Option<PathBuf>,
-    /// Days until an old audit log is removed; 0: never for its age
+    /// Days to keep rotated audit logs. 0 means no limit
     #[arg(long, default_value_t = 366)]
     audit_log_maxage: u32,
-    /// Old audit logs that are kept; 0: all
+    /// Number of rotated audit logs to keep. 0 means no limit
     #[arg(long, default_value_t = 100)]
     audit_log_maxbackup: usize,
-    /// Megabytes until a new audit log is begun; 0: never
+    /// Size in megabytes at which the audit log is rotated. 0 turns rotation off
     #[arg(long, default_value_t = 100)]
     audit_log_maxsize: u64,
-    /// Compress old audit logs
+    /// Compress rotated audit logs with gzip
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     audit_log_compress: bool,
-    /// json, or legacy for a line of text
+    /// Audit log format: json, or legacy for one line of plain text per event
     #[arg(long, value_parser = ["json", "legacy"], default_value = "json")]
     audit_log_format: String,
-    /// Version of events in the log
+    /// API version of the events sent to the audit log
     #[arg(long, value_parser = [ONLY_VERSION], default_value = ONLY_VERSION)]
     audit_log_version: String,
-    /// blocking: requests wait for the log; blocking-strict: and fail without it; batch: they do not wait
+    /// "blocking" makes requests wait for the audit log, "blocking-strict" also fails them if it fails, and "batch" sends events
+    /// in the background
     #[arg(long, value_parser = mode, default_value = "blocking")]
     audit_log_mode: Mode,
-    /// Events that may wait for the log
+    /// Maximum number of events queued for the audit log
     #[arg(long, default_value_t = 10_000)]
     audit_log_batch_buffer_size: usize,
-    /// Events that are written to the log at once, in mode batch
+    /// Maximum number of events per audit log batch, in batch mode
     #[arg(long, default_value_t = 1)]
     audit_log_batch_max_size: usize,
-    /// How long a batch for the log may take to fill, in mode batch
+    /// How long to wait for an audit log batch to fill, in batch mode
     #[arg(long, value_parser = duration::parse, default_value = "0")]
     audit_log_batch_max_wait: Duration,
-    /// Limit the batches to the log, in mode batch
+    /// Rate-limit audit log batches, in batch mode
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     audit_log_batch_throttle_enable: bool,
-    /// Batches to the log per second, on average
+    /// Rate limit for audit log batches, per second
     #[arg(long, default_value_t = 0.0)]
     audit_log_batch_throttle_qps: f64,
-    /// Batches to the log at once
+    /// Number of audit log batches that the rate limit allows in a burst
     #[arg(long, default_value_t = 0)]
     audit_log_batch_throttle_burst: u32,
-    /// Leave out objects that make an event for the log too large
+    /// Drop the request and response objects from events that are too large for the audit log
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     audit_log_truncate_enabled: bool,
-    /// Bytes of a batch for the log
+    /// Size limit in bytes for an audit log batch, if truncation is enabled
     #[arg(long, default_value_t = 10 << 20)]
     audit_log_truncate_max_batch_size: usize,
-    /// Bytes of an event for the log
+    /// Size limit in bytes for an audit log event, if truncation is enabled
     #[arg(long, default_value_t = 100 << 10)]
     audit_log_truncate_max_event_size: usize,
 
-    /// Kubeconfig of a server that is sent audit events
+    /// Kubeconfig file of a webhook that receives audit events
     #[arg(long)]
     audit_webhook_config_file: Option<PathBuf>,
-    /// Wait until events that could not be sent are sent again; longer each time
+    /// Delay before the first retry of a failed audit webhook call. Later retries wait longer
     #[arg(long, alias = "audit-webhook-batch-initial-backoff", value_parser = duration::parse, default_value = "10s")]
     audit_webhook_initial_backoff: Duration,
-    /// Version of events for the webhook
+    /// API version of the events sent to the audit webhook
     #[arg(long, value_parser = [ONLY_VERSION], default_value = ONLY_VERSION)]
     audit_webhook_version: String,
-    /// As --audit-log-mode
+    /// "blocking" makes requests wait for the audit webhook, "blocking-strict" also fails them if it fails, and "batch" sends
+    /// events in the background
     #[arg(long, value_parser = mode, default_value = "batch")]
     audit_webhook_mode: Mode,
-    /// Events that may wait for the webhook
+    /// Maximum number of events queued for the audit webhook
     #[arg(long, default_value_t = 10_000)]
     audit_webhook_batch_buffer_size: usize,
-    /// Events that are sent at once, in mode batch
+    /// Maximum number of events per audit webhook batch, in batch mode
     #[arg(long, default_value_t = 400)]
     audit_webhook_batch_max_size: usize,
-    /// How long a batch may take to fill, in mode batch
+    /// How long to wait for an audit webhook batch to fill, in batch mode
     #[arg(long, value_parser = duration::parse, default_value = "30s")]
     audit_webhook_batch_max_wait: Duration,
-    /// Limit the batches, in mode batch
+    /// Rate-limit audit webhook batches, in batch mode
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = true)]
     audit_webhook_batch_throttle_enable: bool,
-    /// Batches per second, on average
+    /// Rate limit for audit webhook batches, per second
     #[arg(long, default_value_t = 10.0)]
     audit_webhook_batch_throttle_qps: f64,
-    /// Batches at once
+    /// Number of audit webhook batches that the rate limit allows in a burst
     #[arg(long, default_value_t = 15)]
     audit_webhook_batch_throttle_burst: u32,
-    /// Leave out objects that make an event too large
+    /// Drop the request and response objects from events that are too large for the audit webhook
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     audit_webhook_truncate_enabled: bool,
-    /// Bytes of a batch
+    /// Size limit in bytes for an audit webhook batch, if truncation is enabled
     #[arg(long, default_value_t = 10 << 20)]
     audit_webhook_truncate_max_batch_size: usize,
-    /// Bytes of an event
+    /// Size limit in bytes for an audit webhook event, if truncation is enabled
     #[arg(long, default_value_t = 100 << 10)]
     audit_webhook_truncate_max_event_size: usize,
 }

@@ -1,4 +1,4 @@
-//! Audit events: who asked for what, and what came of it.
+//! Records audit events in a log or sends them to a webhook.
 //!
 //! Every request carries an [`AuditContext`], from either door. All that works on it may add annotations there; they end up in its
 //! events, which go to the backends of the [`Auditor`]. A request that no rule of the [`Policy`] records carries an empty context,

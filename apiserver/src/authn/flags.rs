@@ -18,48 +18,48 @@ use crate::remote::{Answers, RemoteWebhook, with_causes};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct AuthnArgs {
-    /// CAs of client certificates; that of --cert-dir if unset
+    /// CA file used to verify client certificates. Defaults to the CA in --cert-dir
     #[arg(long)]
     pub client_ca_file: Option<PathBuf>,
-    /// Whether requests without credentials are those of system:anonymous; true if unset
+    /// Treat requests without credentials as the user system:anonymous. Defaults to true
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub anonymous_auth: Option<bool>,
-    /// Issuer of service account tokens. Of several the first issues them, and those of all count
+    /// Issuer name in service account tokens. If repeated, new tokens use the first and all are accepted
     #[arg(long, default_value = "https://kubernetes.default.svc.cluster.local")]
     pub service_account_issuer: Vec<String>,
-    /// Keys that verify service account tokens, besides the signing key
+    /// File of keys that verify service account tokens, in addition to the signing key. Can be repeated
     #[arg(long)]
     pub service_account_key_file: Vec<PathBuf>,
-    /// Key that signs service account tokens; that of --cert-dir if unset
+    /// Private key file that signs service account tokens. Defaults to the key in --cert-dir
     #[arg(long)]
     pub service_account_signing_key_file: Option<PathBuf>,
-    /// Longest life of a service account token; a request for more gets this much. 0 sets no limit
+    /// Maximum lifetime of a service account token; longer requests are shortened to it. 0 means no limit
     #[arg(long, default_value = "0s", value_parser = token_life)]
     pub service_account_max_token_expiration: Duration,
-    /// Where the issuer's configuration says that its keys are; at this server if unset
+    /// URL of the service account keys (JWKS) to publish in OIDC discovery. Defaults to a URL on this server
     #[arg(long, value_parser = https_url)]
     pub service_account_jwks_uri: Option<String>,
-    /// Audiences of the API; the issuers of service account tokens if unset
+    /// Token audiences that this server accepts. Defaults to --service-account-issuer
     #[arg(long, value_delimiter = ',')]
     pub api_audiences: Vec<String>,
-    /// CSV file of tokens: token,user,uid,"group1,group2"
+    /// CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"
     #[arg(long)]
     pub token_auth_file: Option<PathBuf>,
-    /// Whether Secrets of type bootstrap.kubernetes.io/token in kube-system are tokens
+    /// Accept bootstrap tokens, which are stored in kube-system as Secrets of type bootstrap.kubernetes.io/token
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     pub enable_bootstrap_token_auth: bool,
-    /// AuthenticationConfiguration: issuers of JSON Web Tokens and anonymous requests; read again when it changes
+    /// AuthenticationConfiguration file for JWT issuers and anonymous access. Reloaded when it changes
     #[arg(long)]
     pub authentication_config: Option<PathBuf>,
     #[command(flatten)]
     pub oidc: OidcArgs,
-    /// kubeconfig of a webhook that knows tokens
+    /// Kubeconfig file of a webhook that verifies bearer tokens
     #[arg(long)]
     pub authentication_token_webhook_config_file: Option<PathBuf>,
-    /// Version of the TokenReviews that it is sent: v1 or v1beta1
+    /// TokenReview version sent to the authentication webhook: v1 or v1beta1
     #[arg(long, default_value = "v1beta1")]
     pub authentication_token_webhook_version: String,
-    /// How long its answers count
+    /// How long to cache responses from the authentication webhook
     #[arg(long, default_value = "2m0s", value_parser = duration::parse)]
     pub authentication_token_webhook_cache_ttl: Duration,
 }

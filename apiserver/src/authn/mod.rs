@@ -1,4 +1,4 @@
-//! Who is asking: client certificates, tokens of many sorts, or nobody.
+//! Authenticates requests by client certificate, token or proxy header.
 //!
 //! In: the certificates of the TLS peer and the request's headers. Out: a [`User`], or the stock 401.
 //! Order, as in stock: what a proxy in front says wins; then a certificate that verifies; else a bearer token, which those who know tokens are asked about in

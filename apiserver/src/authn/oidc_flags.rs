@@ -12,31 +12,31 @@ use super::jwt::{
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct OidcArgs {
-    /// URL of an OpenID Connect issuer whose tokens count, https://…
+    /// HTTPS URL of the OpenID Connect (OIDC) issuer whose tokens are accepted
     #[arg(long)]
     pub oidc_issuer_url: Option<String>,
-    /// Audience that its tokens must be for
+    /// Client ID that OIDC tokens must have as an audience
     #[arg(long)]
     pub oidc_client_id: Option<String>,
-    /// CAs of the issuer's certificate; those that this machine trusts if unset
+    /// CA file used to verify the OIDC issuer. Defaults to the system's trusted CAs
     #[arg(long)]
     pub oidc_ca_file: Option<PathBuf>,
-    /// Claim with the user name; sub if unset
+    /// OIDC claim that holds the user name. Defaults to sub
     #[arg(long)]
     pub oidc_username_claim: Option<String>,
-    /// What stands before user names; the issuer's URL and # if unset, nothing if -
+    /// Prefix for OIDC user names, or - for none. Defaults to the issuer URL followed by #, except for the email claim
     #[arg(long)]
     pub oidc_username_prefix: Option<String>,
-    /// Claim with the groups
+    /// OIDC claim that holds the user's groups
     #[arg(long)]
     pub oidc_groups_claim: Option<String>,
-    /// What stands before groups
+    /// Prefix for OIDC group names
     #[arg(long)]
     pub oidc_groups_prefix: Option<String>,
-    /// Algorithms that tokens may be signed with; RS256 if unset
+    /// Signature algorithms accepted for OIDC tokens. Defaults to RS256
     #[arg(long, value_delimiter = ',')]
     pub oidc_signing_algs: Vec<String>,
-    /// key=value that tokens must claim
+    /// Claim that every OIDC token must contain, as KEY=VALUE. Can be repeated
     #[arg(long)]
     pub oidc_required_claim: Vec<String>,
 }

@@ -17,24 +17,24 @@ use crate::remote::{Answers, RemoteWebhook, with_causes};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct AuthzArgs {
-    /// Authorizers, in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny; Node,RBAC if unset
+    /// Authorizers to consult, in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny. Defaults to Node,RBAC
     #[arg(long, value_delimiter = ',')]
     pub authorization_mode: Vec<String>,
-    /// AuthorizationConfiguration: authorizers in order, with any number of webhooks; read again when it changes
+    /// AuthorizationConfiguration file that lists the authorizers, with any number of webhooks. Reloaded when it changes
     #[arg(long, conflicts_with_all = ["authorization_mode", "authorization_webhook_config_file",
         "authorization_webhook_version", "authorization_webhook_cache_authorized_ttl",
         "authorization_webhook_cache_unauthorized_ttl"])]
     pub authorization_config: Option<PathBuf>,
-    /// kubeconfig of the webhook of mode Webhook
+    /// Kubeconfig file of the webhook for --authorization-mode=Webhook
     #[arg(long)]
     pub authorization_webhook_config_file: Option<PathBuf>,
-    /// Version of the SubjectAccessReviews that it is sent: v1 or v1beta1
+    /// SubjectAccessReview version sent to the authorization webhook: v1 or v1beta1
     #[arg(long, default_value = "v1beta1")]
     pub authorization_webhook_version: String,
-    /// How long its yes counts
+    /// How long to cache "allowed" responses from the authorization webhook
     #[arg(long, default_value = "5m0s", value_parser = duration::parse)]
     pub authorization_webhook_cache_authorized_ttl: Duration,
-    /// How long its no counts
+    /// How long to cache "not allowed" responses from the authorization webhook
     #[arg(long, default_value = "30s", value_parser = duration::parse)]
     pub authorization_webhook_cache_unauthorized_ttl: Duration,
 }

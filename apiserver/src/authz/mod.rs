@@ -1,4 +1,6 @@
-//! Who may do what: superusers, then the authorizers of `--authorization-mode` in their order; the first yes or no decides.
+//! Authorizes requests with the Node, RBAC and webhook authorizers.
+//!
+//! Superusers are always allowed. For other users, the first authorizer that allows or denies decides.
 //!
 //! In: a [`User`] and a [`RequestInfo`]. Out: a [`Decision`], or ([`Authorizer::require`]) the stock 403.
 //! Rules come from the cache. Before each check the versions of roles, bindings and pods there

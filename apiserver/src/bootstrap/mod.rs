@@ -1,5 +1,4 @@
-//! What a new cluster needs before anybody asks: namespaces, API services, the `kubernetes` Service, RBAC, priority
-//! classes, flow control.
+//! Creates the objects that every cluster needs, such as namespaces and RBAC roles.
 //!
 //! Each object is made only when it is missing; losing a race against another apiserver is fine. RBAC objects that
 //! exist are given back what was taken from them, as the stock server does at start.

@@ -1,4 +1,4 @@
-//! The watch cache: every object of every resource in memory, fed only by the store's watch.
+//! Keeps every object in memory, fed only by the store's watch.
 //!
 //! Contract
 //! - Guaranteed: a resource's snapshot and its window of events change together and in etcd's order. When

@@ -1,4 +1,4 @@
-//! Discovery: what the server serves, for clients that look before they ask.
+//! Builds the discovery documents under `/api` and `/apis`.
 //!
 //! `/api` and `/apis` answer with the aggregated lists (v2, v2beta1) when asked to, else with the plain ones;
 //! `/api/v1` and `/apis/<group>[/<version>]` are always plain. Everything is computed once for a set of kinds, with its ETag.

@@ -11,10 +11,10 @@ use super::reload::Reloader;
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Encryption at rest")]
 pub struct EncryptionArgs {
-    /// How resources are encrypted in etcd (EncryptionConfiguration of apiserver.config.k8s.io/v1)
+    /// EncryptionConfiguration file (apiserver.config.k8s.io/v1) that sets how resources are encrypted in etcd
     #[arg(long)]
     encryption_provider_config: Option<PathBuf>,
-    /// Read that file again when it changes
+    /// Reload --encryption-provider-config when the file changes
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     encryption_provider_config_automatic_reload: bool,
 }

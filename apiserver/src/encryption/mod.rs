@@ -1,4 +1,4 @@
-//! Encryption at rest: what values look like in the store.
+//! Encrypts and decrypts stored values.
 //!
 //! In: an object's bytes and its key in the store. Out: the value that is stored, or an object read again. Byte-compatible with the
 //! stock server given the same file (`EncryptionConfiguration` of apiserver.config.k8s.io/v1): a value begins with

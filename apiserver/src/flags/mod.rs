@@ -1,4 +1,4 @@
-//! kube-apiserver's flags: those that act are in [`crate::args`] and in groups here, those that do not in [`refused`].
+//! Rejects unsupported flags and parses `--runtime-config`.
 //!
 //! A flag acts, or is refused with a reason; none is taken and ignored. `testdata/stock-flags.txt` has all of stock's.
 

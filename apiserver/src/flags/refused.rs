@@ -14,26 +14,27 @@ impl refused::Table for KubeApiserver {
 const OFF: &[&str] = &["false", ""];
 const ON: &[&str] = &["true"];
 
-const CACHE: &str = "every resource is cached, and its history for watches sizes itself; leave the flag out";
-const BROWSERS: &str = "no headers for browsers are sent; set them in a proxy in front of this server";
-const COUNTS: &str = "what /metrics counts is always up to date";
-const ELECTIONS: &str = "candidates decide among themselves by their lease";
-const PEERS: &str = "all servers serve the same kinds, so that none has to ask another";
-const PORTS: &str = "the port that a node reports is used";
+const CACHE: &str = "every resource is cached and the watch history is sized automatically; remove the flag";
+const BROWSERS: &str = "Balsa sends no CORS or HSTS headers; set them in a reverse proxy";
+const COUNTS: &str = "these metrics are updated without polling; remove the flag";
+const ELECTIONS: &str =
+    "coordinated leader election is not implemented; components compete for their Lease directly";
+const PEERS: &str = "all API servers serve the same kinds, so requests are never proxied to a peer";
+const PORTS: &str = "the kubelet's port is read from the status of its Node";
 
 /// Further flags that are refused belong here; those that all programs have in common are in `balsa_base::flags::kubernetes`.
 const REFUSALS: &[Refusal] = &[
     no(
         "authorization-policy-file",
         &[""],
-        "there is no authorizer ABAC: write its policies as RBAC roles and bindings, or put them behind a webhook",
+        "ABAC is not implemented; use RBAC roles and bindings, or an authorization webhook",
     ),
     no(
         "admission-control",
         &[""],
         "plugins run in a fixed order; use --enable-admission-plugins and --disable-admission-plugins",
     ),
-    no("apiserver-count", &["1"], "servers find each other by their leases"),
+    no("apiserver-count", &["1"], "API servers discover each other through leases; remove the flag"),
     no("coordinated-leadership-lease-duration", &["15s"], ELECTIONS),
     no("coordinated-leadership-renew-deadline", &["10s"], ELECTIONS),
     no("coordinated-leadership-retry-period", &["2s"], ELECTIONS),
@@ -43,74 +44,98 @@ const REFUSALS: &[Refusal] = &[
     no(
         "delete-collection-workers",
         &["1"],
-        "one request deletes its objects one by one; send several with label selectors",
+        "a request deletes its objects one at a time; for more speed, send several with different label selectors",
     ),
-    no("egress-selector-config-file", &[""], "nodes are called directly; give this machine a route to them"),
-    no("emulation-forward-compatible", OFF, "there is one API level, 1.36"),
-    no("enable-garbage-collector", ON, "owners always decide what happens to their dependents"),
-    no("enable-logs-handler", OFF, "files of the machine are not served; the log goes to stderr"),
+    no(
+        "egress-selector-config-file",
+        &[""],
+        "the API server connects to nodes directly; give this machine a route to them",
+    ),
+    no(
+        "emulation-forward-compatible",
+        OFF,
+        "Balsa serves the Kubernetes 1.36 API and cannot emulate other versions",
+    ),
+    no("enable-garbage-collector", ON, "deletions always honour owner references and propagation policies"),
+    no(
+        "enable-logs-handler",
+        OFF,
+        "the /logs endpoint is not implemented; the server logs to standard error",
+    ),
     no("etcd-count-metric-poll-period", &["1m", "1m0s"], COUNTS),
     no("etcd-db-metric-poll-interval", &["30s"], COUNTS),
     no(
         "etcd-servers-overrides",
         &[""],
-        "all objects are in one etcd, whose revisions order them; name it with --etcd-servers",
+        "all resources must be stored in one etcd cluster; set it with --etcd-servers",
     ),
     no(
         "goaway-chance",
         &["0", "0.0"],
-        "connections are not ended at random; limit their lifetime in the load balancer",
+        "the server does not send GOAWAY at random; limit connection lifetime in your load balancer",
     ),
     no("kubelet-port", &["10250"], PORTS),
     no("kubelet-read-only-port", &["10255"], PORTS),
-    no("kubelet-timeout", &["10s"], "a node has 10s to accept a connection; leave the flag out"),
+    no(
+        "kubelet-timeout",
+        &["10s"],
+        "the timeout for connecting to a kubelet is fixed at 10s; remove the flag",
+    ),
     no(
         "kubernetes-service-node-port",
         &["0"],
-        "the Service kubernetes has a cluster address; make a Service of type NodePort beside it",
+        "the kubernetes Service is always of type ClusterIP; create a separate NodePort Service",
     ),
     no(
         "livez-grace-period",
         &["0s", "0"],
-        "/livez passes from the start, and only /readyz waits; leave the flag out",
+        "only /readyz waits for start-up, so /livez needs no grace period; remove the flag",
     ),
     no("max-connection-bytes-per-sec", &["0"], "streams are not throttled; shape the port's traffic with tc"),
     no("peer-advertise-ip", &[""], PEERS),
     no("peer-advertise-port", &[""], PEERS),
     no("peer-ca-file", &[""], PEERS),
-    no("runtime-config-emulation-forward-compatible", OFF, "there is one API level, 1.36"),
+    no(
+        "runtime-config-emulation-forward-compatible",
+        OFF,
+        "Balsa serves the Kubernetes 1.36 API and cannot emulate other versions",
+    ),
     no(
         "service-account-extend-token-expiration",
         OFF,
-        "a token lasts as long as was asked for; raise expirationSeconds of the projected volume",
+        "tokens expire at the requested time; raise expirationSeconds in the projected volume",
     ),
     no(
         "service-account-lookup",
         ON,
-        "a token ends with its account and with what it is bound to; there is no switch for that",
+        "a token always becomes invalid when its service account or bound object is deleted",
     ),
     no(
         "service-account-signing-endpoint",
         &[""],
-        "tokens are signed here; give the key with --service-account-signing-key-file",
+        "external token signers are not implemented; use --service-account-signing-key-file",
     ),
     no(
         "shutdown-send-retry-after",
         OFF,
-        "a server that ends closes its port; --shutdown-delay-duration gives clients time to go",
+        "the server closes its port at shutdown; use --shutdown-delay-duration to give clients time to move",
     ),
     no(
         "shutdown-watch-termination-grace-period",
         &["0s", "0"],
-        "watches end first, and clients go on at another server",
+        "watches are closed at the start of shutdown, and clients resume them on another server",
     ),
-    no("storage-backend", &["etcd3", ""], "the storage is an etcd, ours or a stock one"),
+    no(
+        "storage-backend",
+        &["etcd3", ""],
+        "the only backend is the etcd v3 API, served by Balsa's store or by etcd",
+    ),
     no(
         "storage-initialization-timeout",
         &["1m", "1m0s"],
-        "/readyz fails until the storage answers, however long it takes",
+        "/readyz fails until etcd responds, without a time limit",
     ),
-    no("storage-media-type", &["application/json", ""], "objects are stored as JSON, as they are served"),
+    no("storage-media-type", &["application/json", ""], "objects are always stored as JSON"),
     no("strict-transport-security-directives", &[""], BROWSERS),
     no("watch-cache", ON, "lists and watches are always served from the cache"),
     no("watch-cache-sizes", &[""], CACHE),

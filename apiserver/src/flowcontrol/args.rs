@@ -4,14 +4,14 @@ use clap::ArgAction;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct FlowControlArgs {
-    /// Whether FlowSchemas and PriorityLevelConfigurations share out the server's capacity
+    /// Queue requests under load as FlowSchemas and PriorityLevelConfigurations specify (API Priority and Fairness)
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = true)]
     pub enable_priority_and_fairness: bool,
-    /// Requests that read, served at a time; with priority and fairness, its sum with --max-mutating-requests-inflight is
-    /// what priority levels share
+    /// Limit on concurrent read requests. With API Priority and Fairness, the priority levels share the sum of this and
+    /// --max-mutating-requests-inflight
     #[arg(long, default_value_t = 400)]
     pub max_requests_inflight: u32,
-    /// Requests that write, served at a time; see --max-requests-inflight
+    /// Limit on concurrent write requests. See also --max-requests-inflight
     #[arg(long, default_value_t = 200)]
     pub max_mutating_requests_inflight: u32,
 }

@@ -1,4 +1,4 @@
-//! API Priority and Fairness: what waits when more is asked than the server does at a time.
+//! Queues requests under load (API Priority and Fairness).
 //!
 //! The first FlowSchema that matches a request names its priority level ([`class`], `matching`). A level has seats ([`level`],
 //! `room`); requests that find none wait in fair queues (`queues`, `hand`), or are refused. The keeper follows the objects and

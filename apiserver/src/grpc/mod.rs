@@ -1,4 +1,4 @@
-//! The gRPC door: `balsa.resources.v1.Resources`, for our own components, on the same port as REST.
+//! Serves `balsa.resources.v1.Resources`, the gRPC API of Balsa's own components.
 //!
 //! The same authentication, admission and verbs as REST. Impersonation, authorization and audit events are per message.
 //! Errors carry the `metav1.Status` as JSON in the gRPC status details.

@@ -1,4 +1,4 @@
-//! `/metrics` and `/metrics/slis`, under stock's names and with its labels, so that its dashboards and rules work.
+//! Defines the metrics, with upstream's names and labels.
 //!
 //! Series are looked up once per request, or once per configuration, never per label.
 

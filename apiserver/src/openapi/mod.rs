@@ -1,4 +1,4 @@
-//! The published description of the API: `/openapi/v2` and `/openapi/v3`.
+//! Builds the documents under `/openapi/v2` and `/openapi/v3`.
 //!
 //! kubectl builds patches, explains fields and checks which query parameters a server knows from these documents, so
 //! they carry list and patch keys, group-version-kinds and every parameter of every verb. Sources: structure and texts

@@ -1,4 +1,4 @@
-//! What lies between a decoded request and the store, the same for every kind and both doors.
+//! Admits, validates and stores a written object of any kind.
 //!
 //! decode (`body`) → default → managed fields → to stored version → prepare → admit → claims → validate →
 //! canonical form → encode → one Txn. The steps of a new object are in [`new_object`], those of a changed one in [`change`];

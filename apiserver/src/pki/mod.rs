@@ -1,4 +1,4 @@
-//! The cluster's own certificates: created on the first start, reused on every later one.
+//! Creates the cluster's certificates at the first start and reuses them later.
 //!
 //! In: a directory and the names under which the API server is reached. Out: a [`Pki`] that serves, signs
 //! and writes kubeconfig files. Files carry kubeadm's names (`ca.crt`, `apiserver.crt`, `sa.key`, …), so a

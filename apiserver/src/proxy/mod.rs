@@ -1,4 +1,4 @@
-//! Requests that go on to a node: logs, exec, attach, port-forward, and the proxy subresources.
+//! Forwards logs, exec, attach, port-forward and proxy requests to nodes and pods.
 //!
 //! After a 101 the bytes of both sides are copied as they come, so SPDY and WebSocket work alike. `target` finds the kubelet
 //! of a pod, `options` puts the connection before admission, `place` finds the address that a proxy subresource names, `upstream` speaks to it. `links` leads

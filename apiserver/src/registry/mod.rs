@@ -1,4 +1,4 @@
-//! What is served at a moment: kinds and the documents about them. Immutable; a change makes a new one.
+//! Holds an immutable snapshot of the served kinds and their documents.
 //!
 //! A request loads it once, and everything that it does follows from that. [`crate::definitions`] is the one task that replaces it, from the
 //! table of built-in kinds, the definitions in the cache, and what [`crate::aggregation`] knows of other API servers.

@@ -1,4 +1,4 @@
-//! Servers outside of the cluster's API that this one asks, over HTTPS: webhooks of a kubeconfig file, issuers of tokens.
+//! Calls token issuers and the webhooks that kubeconfig files name.
 //!
 //! Promised: every call ends within its time limit, reads at most as much as it is told to, and keeps its connection for the next.
 

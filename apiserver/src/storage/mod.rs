@@ -1,4 +1,4 @@
-//! The apiserver's storage: an etcd v3 cluster, ours or stock, spoken to over gRPC alone.
+//! Reads and writes an etcd v3 cluster over gRPC.
 //!
 //! Each write is one Txn guarded by the key's mod revision (`txn`), which is the object's resourceVersion.
 //! Claims (allocated addresses and ports) are keys made and removed in the same Txn as their owner, so that two

@@ -7,7 +7,7 @@ use tonic::transport::Endpoint;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct TracingArgs {
-    /// TracingConfiguration: the collector that is sent spans over OTLP, and for how many requests
+    /// TracingConfiguration file that sets the OTLP collector and the sampling rate
     #[arg(long)]
     pub tracing_config_file: Option<PathBuf>,
 }

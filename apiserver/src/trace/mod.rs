@@ -1,4 +1,4 @@
-//! One span per request to an OpenTelemetry collector, for those that are sampled (`--tracing-config-file`).
+//! Sends a span for each sampled request to an OpenTelemetry collector.
 //!
 //! As in stock servers, administrators and monitoring may continue a trace of their own, sampled as they say. What others send is
 //! only linked: nobody else decides what is recorded. What a request asks of the store, of webhooks and of kubelets carries its

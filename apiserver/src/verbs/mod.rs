@@ -1,4 +1,4 @@
-//! One verb per file, generic over kinds. Both doors (REST and gRPC) call these.
+//! Implements the API verbs for all kinds, for both REST and gRPC.
 
 pub mod apply;
 pub mod binding;

@@ -1,5 +1,6 @@
-//! Kinds that come with a CustomResourceDefinition: everything about them that is a pure function. Nothing here does I/O
-//! or knows what is served. Source: k8s.io/apiextensions-apiserver 0.36 (behaviour and texts).
+//! Validates and compiles CustomResourceDefinitions, and checks their objects.
+//!
+//! Source: k8s.io/apiextensions-apiserver 0.36 (behaviour and texts).
 //!
 //! In: a definition (`apiextensions.k8s.io/v1`) as a JSON object, decoded and in canonical form.
 //!

@@ -1,6 +1,6 @@
 //! Extensions of the API: definitions of custom resources, and API services.
 //!
-//! Definitions are served by `balsa_apiserver::registry`, API services by `balsa_apiserver::aggregation`; these also write their status. Only that
+//! Definitions are served by the server's `definitions`, API services by `aggregation`; these also write their status. Only that
 //! of what this server answers itself (`Local`) is known from the start.
 //! Source: k8s.io/apiextensions-apiserver and k8s.io/kube-aggregator, `validation` (texts).
 

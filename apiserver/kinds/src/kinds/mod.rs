@@ -1,5 +1,6 @@
-//! Kinds: what the API serves, as data. One [`Kind`] is one row of [`table`]; what differs per kind beyond
-//! the row is a handful of small pure functions, its [`Hooks`].
+//! Lists the built-in kinds with their defaults, validation and update rules.
+//!
+//! A [`Kind`] is one row of [`table`] plus a few pure functions, its [`Hooks`].
 //!
 //! In: an object as a JSON value. Out: the same value with defaults, prepared for storage, or a list of field errors.
 //! The order on the write path is `default` → (`to_hub`) → `prepare_*` → admission → `validate*` → store → (`from_hub`).

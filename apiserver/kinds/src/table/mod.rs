@@ -1,4 +1,4 @@
-//! Tables: `kubectl get` prints what the server puts in these rows, so columns and words are the stock ones.
+//! Defines the columns that `kubectl get` prints, as upstream does.
 //!
 //! In: an object as JSON and the time. Out: `meta.k8s.io/v1` Table parts. A kind without columns of its own
 //! prints its name and its age. Wide columns have priority 1.

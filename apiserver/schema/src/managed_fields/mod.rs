@@ -1,4 +1,4 @@
-//! Who set which field: server-side apply and the bookkeeping of all other writers.
+//! Implements server-side apply and tracks which manager owns each field.
 //!
 //! `metadata.managedFields` holds one entry per manager, operation, API version and subresource. [`apply`] merges a
 //! configuration by schema, takes out what this manager applied before and no longer does, and refuses to take

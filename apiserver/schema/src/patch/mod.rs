@@ -1,4 +1,4 @@
-//! The patch types that compute a new object from the old one and a patch: [`json`], [`merge`], [`strategic`].
+//! Applies JSON, merge and strategic merge patches.
 //!
 //! All three take the object as it is served and give the object as the patch leaves it, *unchecked*: the caller
 //! passes the result through [`super::decode::patched`], which reports unknown members and wrong types.

@@ -1,5 +1,6 @@
-//! Objects in protobuf and the JSON that they stand for, both ways: what typed Go clients send and ask for, and what a stock
-//! kube-apiserver has stored. This server stores JSON.
+//! Converts objects between protobuf and JSON.
+//!
+//! Typed Go clients use protobuf, and kube-apiserver stores it. This server stores JSON.
 //!
 //! The envelope is `k8s\0` and a `runtime.Unknown { typeMeta = 1 { apiVersion = 1, kind = 2 }, raw = 2 }`. What is in it
 //! is read and written by a [`table`] of messages, which covers every built-in kind.
