@@ -12,4 +12,4 @@ pub mod ttl_after_finished;
 
 mod claim;
 mod revision;
-mod template;
+pub(crate) mod template;

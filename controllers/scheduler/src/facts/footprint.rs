@@ -1,6 +1,5 @@
 //! The effect of a pod on the placement of others. The scheduler keeps nothing else of a bound pod.
 
-use std::hash::Hash;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
@@ -12,7 +11,7 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 
 use super::disk::Disk;
 use super::pod_facts::spec_of;
-use super::{Footprint, Term};
+use super::term::Term;
 use crate::index::Anchors;
 use crate::interner::Interner;
 use crate::resources::{Resources, compared_requests, is_sidecar, requests};

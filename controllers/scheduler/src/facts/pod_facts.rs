@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodResourceClaimStatus, PodSpec, Toleration};
 
-use super::{Footprint, Footprints};
+use super::Footprint;
 
 #[derive(Debug)]
 pub struct PodFacts {
@@ -14,10 +14,6 @@ pub struct PodFacts {
 }
 
 impl PodFacts {
-    pub fn new(pod: Arc<Pod>) -> Self {
-        Self { footprint: Arc::new(Footprints::default().of(&pod)), pod }
-    }
-
     pub fn spec(&self) -> &PodSpec {
         spec_of(&self.pod)
     }
