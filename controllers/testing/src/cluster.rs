@@ -6,17 +6,14 @@ use std::sync::Arc;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::target::{Deletion, KindRef, Target};
 use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Question};
 use balsa_controller_runtime::world::graph::{FOREGROUND_FINALIZER, GraphChange, ORPHAN_FINALIZER, Vertex};
 use balsa_controller_runtime::world::settings::Settings;
 use balsa_controller_runtime::world::{Change, World};
-use futures::FutureExt;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
 use crate::merge::merge;
-use crate::outside::FakeOutside;
 
 pub struct Cluster {
     pub world: Arc<World>,
@@ -313,11 +310,6 @@ impl Cluster {
             self.world.graph.apply(vertex.clone())
         };
         self.changes.push(Change::Graph(GraphChange { vertex, old, removed }));
-    }
-
-    pub fn ask(&mut self, question: Box<dyn Question>) -> Answer {
-        let (world, now) = (self.world.clone(), self.now);
-        question.ask(&FakeOutside(self.into()), &world, now).now_or_never().expect("the fake never waits")
     }
 }
 

@@ -8,8 +8,9 @@ use balsa_client::{
 };
 use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::target::Deletion;
-use balsa_controller_runtime::world::ask::Outside;
+use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use balsa_machinery::Selector;
+use futures::FutureExt;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
@@ -19,6 +20,13 @@ use serde_json::{Value, from_value, json};
 use crate::cluster::{CLUSTER_SCOPED, Cluster, id_of, plural_of};
 
 pub struct FakeOutside<'a>(pub Mutex<&'a mut Cluster>);
+
+impl Cluster {
+    pub fn ask(&mut self, question: Box<dyn Question>) -> Answer {
+        let (world, now) = (self.world.clone(), self.now);
+        question.ask(&FakeOutside(self.into()), &world, now).now_or_never().expect("the fake never waits")
+    }
+}
 
 impl FakeOutside<'_> {
     fn write(&self, resource: &str, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
