@@ -115,5 +115,8 @@ async fn a_folder_that_cannot_be_read_is_not_taken_for_an_empty_one() {
     assert!(
         mounts::is_mount_point(&paths.pod("u1")).is_err() && mounts::unmount_below(&paths.pod("u1")).is_err()
     );
-    assert!(crate::cgroup::root::claim(&config).is_err());
+    assert!(
+        crate::cgroup::root::claim(&config.paths(), config.cgroup_driver, &config.resources.cgroups.root)
+            .is_err()
+    );
 }

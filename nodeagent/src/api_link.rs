@@ -1,4 +1,4 @@
-//! The only file that talks to the API server.
+//! Reads and writes API objects for the kubelet.
 //!
 //! In: the component client. Out: [`Change`]s of what this node must run, cached reads of what pods refer to, and the
 //! few writes of a node. The trait has a fake in tests, so that pods can be run without a control plane.

@@ -1,4 +1,4 @@
-//! kubelet's flags. What is accepted acts; clap refuses the rest.
+//! Defines the kubelet's flags and turns them into a `Config`.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -18,88 +18,90 @@ use crate::{cgroup, kubelet_config};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// File with a KubeletConfiguration, a KubeProxyConfiguration or both; flags win over it
+    /// File with a KubeletConfiguration, a KubeProxyConfiguration or both. Flags override its fields
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// How to reach the API server; without it only static pods run
+    /// Kubeconfig for the API server. Without it, the node runs only static pods
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Name of this node instead of the host's
+    /// Node name [default: the hostname]
     #[arg(long)]
     pub hostname_override: Option<String>,
-    /// Addresses of this node, at most one per family
+    /// IP addresses to advertise for this node, at most one IPv4 and one IPv6
     #[arg(long, value_delimiter = ',')]
     pub node_ip: Vec<IpAddr>,
-    /// Labels of this node when it registers, key=value
+    /// Labels to register the node with, as key=value
     #[arg(long, value_delimiter = ',')]
     pub node_labels: Vec<String>,
-    /// Taints of this node when it registers, key=value:effect
+    /// Taints to register the node with, as key=value:effect
     #[arg(long, value_delimiter = ',')]
     pub register_with_taints: Vec<String>,
     #[command(flatten)]
     pub cloud: CloudFlags,
     #[command(flatten)]
     pub placement: crate::placement::settings::PlacementFlags,
-    /// Whether to create the Node object
+    /// Create the Node object, and keep its status and Lease up to date
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub register_node: bool,
-    /// Folder of volumes and pod files
+    /// Directory for volumes, pod files and plugin sockets
     #[arg(long, default_value = "/var/lib/kubelet")]
     pub root_dir: PathBuf,
-    /// CRI socket; without it containerd is started as a child with its data below <root-dir>/runtime
+    /// CRI socket of an existing container runtime. Without it, the agent starts its own containerd in <root-dir>/runtime
     #[arg(long, value_name = "SOCKET")]
     pub container_runtime_endpoint: Option<PathBuf>,
-    /// Addresses of the cluster's DNS
+    /// Nameserver addresses for pods that use cluster DNS
     #[arg(long, value_delimiter = ',')]
     pub cluster_dns: Vec<IpAddr>,
-    /// Domain of the cluster
+    /// DNS domain of the cluster [default: cluster.local]
     #[arg(long)]
     pub cluster_domain: Option<String>,
-    /// The node's resolver configuration
+    /// File that lists the upstream nameservers [default: /etc/resolv.conf]
     #[arg(long, value_name = "FILE")]
     pub resolv_conf: Option<PathBuf>,
-    /// Folder of static pods
+    /// Directory of static pod manifests
     #[arg(long, value_name = "DIR")]
     pub pod_manifest_path: Option<PathBuf>,
-    /// Address that the agent's own API listens on
+    /// IP address that the kubelet API (logs, exec, metrics) listens on [default: all addresses]
     #[arg(long)]
     pub address: Option<IpAddr>,
-    /// Port of the agent's own API
+    /// Port of the kubelet API [default: 10250]
     #[arg(long)]
     pub port: Option<u16>,
-    /// Clients of the agent's own API must have a certificate of this CA
+    /// CA bundle that verifies client certificates on the kubelet API
     #[arg(long, value_name = "FILE")]
     pub client_ca_file: Option<PathBuf>,
+    /// Serving certificate of the kubelet API [default: a self-signed one in <root-dir>/pki]
     #[arg(long, value_name = "FILE", requires = "tls_private_key_file")]
     pub tls_cert_file: Option<PathBuf>,
+    /// Private key for --tls-cert-file
     #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
     pub tls_private_key_file: Option<PathBuf>,
-    /// Most pods on this node
+    /// Maximum number of pods on this node [default: 110]
     #[arg(long)]
     pub max_pods: Option<u32>,
-    /// Below which pods are evicted, such as memory.available<100Mi,nodefs.available<10%
+    /// Thresholds that evict pods immediately, such as memory.available<100Mi,nodefs.available<10%. Replaces all default thresholds
     #[arg(long, value_name = "THRESHOLDS", value_parser = Thresholds::parse)]
     pub eviction_hard: Option<Thresholds>,
     #[command(flatten)]
     pub resources: crate::resources::Flags,
-    /// The driver that makes the cgroups of pods; the container runtime must use the same
+    /// Driver that creates pod cgroups. It must match the container runtime's [default: cgroupfs]
     #[arg(long)]
     pub cgroup_driver: Option<cgroup::Driver>,
-    /// Loopback port of /healthz in plain HTTP; 0 for none
+    /// Port that serves /healthz over plain HTTP on localhost; 0 disables it [default: 0]
     #[arg(long)]
     pub healthz_port: Option<u16>,
     #[command(flatten)]
     pub pods: crate::worker::settings::PodFlags,
-    /// Pull one image at a time
+    /// Pull images one after another instead of in parallel [default: false]
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub serialize_image_pulls: Option<bool>,
-    /// Renew the client certificate of --kubeconfig by a CertificateSigningRequest
+    /// Renew the client certificate in --kubeconfig through a CertificateSigningRequest before it expires
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub rotate_certificates: Option<bool>,
-    /// Enforce CPU limits by CFS quota
+    /// Throttle containers at their CPU limits [default: true]
     #[arg(long)]
     pub cpu_cfs_quota: Option<bool>,
-    /// Sysctls beyond the safe ones that pods may set, such as kernel.msg*,net.core.somaxconn
+    /// Sysctls that pods may set in addition to the safe ones, such as kernel.msg*,net.core.somaxconn
     #[arg(long, value_name = "PATTERNS", value_delimiter = ',')]
     pub allowed_unsafe_sysctls: Vec<String>,
     #[command(flatten)]

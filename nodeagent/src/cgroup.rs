@@ -1,4 +1,4 @@
-//! The kubepods cgroup tree, in both of the kernel's hierarchies.
+//! Manages the kubepods cgroup tree on cgroup v1 and v2.
 //!
 //! `/kubepods/pod<uid>` (Guaranteed), `/kubepods/burstable/pod<uid>`, `/kubepods/besteffort/pod<uid>`. The runtime makes
 //! the containers' own groups below a pod's; here the pod's group gets the sum of its containers, so that one pod

@@ -1,4 +1,4 @@
-//! What one node agent is started with.
+//! Holds the settings of one node agent.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

@@ -1,4 +1,4 @@
-//! Why a node agent does not start, or stops.
+//! Defines the errors that stop the node agent.
 
 pub(crate) mod runtime;
 pub(crate) mod serve;
@@ -32,7 +32,7 @@ pub enum Error {
         source: std::io::Error,
     },
     #[error(
-        "pods of this node run under the other cgroupDriver: change it back, or end them first (balsa down, or a reboot)"
+        "pods of this node run under the other cgroupDriver: change it back, or stop them first (balsa down, or a reboot)"
     )]
     CgroupDriverChanged,
     #[error("kubeconfig")]

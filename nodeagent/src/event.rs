@@ -1,4 +1,4 @@
-//! Events: what `kubectl describe` shows of what the agent did.
+//! Records the Events that `kubectl describe` shows.
 //!
 //! One task posts them. A repeat of the same event raises its count instead of making a new one, as client-go's
 //! recorder does. A pod never waits for its events: when the queue is full they are dropped and counted.

@@ -1,4 +1,4 @@
-//! The hidden verb that packs one static program into an image archive, so that examples and tests need no registry.
+//! Packs a static binary into an image archive, so that examples and tests need no registry.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,13 +10,13 @@ use crate::runtime::archive::{self, ImageSource};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct ImageArchiveArgs {
-    /// A statically linked program, such as /bin/busybox of Debian's busybox-static
+    /// Statically linked binary to pack, such as /bin/busybox from Debian's busybox-static
     #[arg(long, value_name = "FILE")]
     pub program: PathBuf,
-    /// Full name with tag; may be given more than once
+    /// Full image name with its tag. Repeat the flag for several names
     #[arg(long = "name", required = true)]
     pub names: Vec<String>,
-    /// Where to write the archive; `*.tar` in <data-dir>/images is imported at start
+    /// Path of the archive to write. A node imports `*.tar` from <data-dir>/images when it starts
     #[arg(long, value_name = "FILE")]
     pub output: PathBuf,
 }

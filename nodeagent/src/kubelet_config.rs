@@ -1,4 +1,4 @@
-//! `KubeletConfiguration` (kubelet.config.k8s.io/v1beta1): the fields that act here.
+//! Applies a `KubeletConfiguration` (kubelet.config.k8s.io/v1beta1).
 //!
 //! A field that asks for what we do anyway, or is set to "default" (zero, empty), passes. Any other field is an error
 //! that names it: an operator must not believe in a setting that does nothing.
@@ -114,9 +114,8 @@ fn non_empty(text: String) -> Option<String> {
 /// Certificates of the client CA are the one way in; anonymous access stays off and bearer tokens are refused.
 fn apply_authentication(value: &Value, config: &mut Config) -> Result<(), String> {
     if value["anonymous"]["enabled"] == true {
-        return Err(
-            "authentication.anonymous.enabled: anonymous access to the node agent is not offered".to_owned()
-        );
+        return Err("authentication.anonymous.enabled: anonymous access to the node agent is not supported"
+            .to_owned());
     }
     if let Some(path) = value["x509"]["clientCAFile"].as_str().filter(|path| !path.is_empty()) {
         if config.client_ca_pem.is_some() {
@@ -131,7 +130,7 @@ fn apply_authentication(value: &Value, config: &mut Config) -> Result<(), String
 fn apply_authorization(value: &Value) -> Result<(), String> {
     match value["mode"].as_str() {
         None | Some("" | "Webhook") => Ok(()),
-        Some(other) => Err(format!("authorization.mode {other} is not offered: only Webhook")),
+        Some(other) => Err(format!("authorization.mode {other} is not supported: use Webhook")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Every bound of the node agent, with its unit and its reason.
+//! Lists the kubelet's timeouts and size limits, each with its reason.
 
 use std::time::Duration;
 

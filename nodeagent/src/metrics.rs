@@ -1,4 +1,5 @@
-//! The page `/metrics`, with the names of the kubelet, kube-proxy and cAdvisor. The registry belongs to the process.
+//! Records the series of `/metrics` under upstream's names.
+//! The registry belongs to the process.
 
 use std::sync::LazyLock;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1), by the rules of [`crate::kubelet_config`].
+//! Applies a `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1).
+//! The rules of [`crate::kubelet_config`] hold here too.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,5 @@
-//! Reads and writes files that a container can replace, enlarge or lock. Every function blocks.
+//! Reads and writes files that a container can replace, enlarge or lock.
+//! Every function blocks.
 //!
 //! Promised: only a regular file is opened, so never a FIFO, a device or the target of a symbolic link. No call waits for
 //! a lease that a container holds on the file (`fcntl(2)`), and no call reads more than its caller asks for.

@@ -1,4 +1,4 @@
-//! Wiring: starts the parts of the node agent in their order, and stops them in reverse.
+//! Starts the node agent's tasks in order, and stops them in reverse.
 //!
 //! | task | owns | ends with |
 //! |---|---|---|

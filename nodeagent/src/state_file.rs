@@ -1,4 +1,5 @@
-//! A JSON file that is either the old or the new one after a power cut. Every function blocks.
+//! Reads and atomically replaces JSON state files.
+//! Every function blocks.
 
 #![expect(clippy::disallowed_methods, reason = "its functions run on blocking threads")]
 

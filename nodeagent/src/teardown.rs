@@ -1,5 +1,5 @@
-//! Takes a node away: its pods, its container runtime, its rules and mounts. For `balsa down`; an agent that merely
-//! stops leaves all of these alone.
+//! Removes a node's pods, container runtime, rules and mounts for `balsa down`.
+//! An agent that only stops leaves them in place.
 
 use futures::future::join_all;
 use tracing::warn;

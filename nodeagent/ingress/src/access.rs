@@ -1,4 +1,4 @@
-//! The conditions under which a client may use a route.
+//! Defines the conditions under which a client may use a route.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The flags of `balsa ingress`.
+//! Defines the flags of `balsa ingress`.
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -13,43 +13,43 @@ use crate::limits::LONGEST_TIMEOUT;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// The API server, and an identity with the roles balsa:ingress.
+    /// Kubeconfig for the API server. Its user needs the balsa:ingress roles
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeconfig: PathBuf,
 
-    /// The name of this instance. Each instance in a cluster needs its own.
+    /// Name of this instance, which must be unique in the cluster
     #[arg(long)]
     pub(crate) name: String,
 
-    /// The addresses at which clients reach this instance, for the status of Ingresses and Gateways.
+    /// Addresses at which clients reach this instance. They are written to the status of Ingresses and Gateways
     #[arg(long, value_name = "IPS", value_delimiter = ',', required = true)]
     pub(crate) publish_address: Vec<IpAddr>,
 
-    /// The address to listen on [default: all, of IPv4 and IPv6]
+    /// IP address to listen on [default: all IPv4 and IPv6 addresses]
     #[arg(long, value_name = "IP")]
     pub(crate) bind_address: Option<IpAddr>,
 
-    /// The port of Ingresses.
+    /// Port that serves Ingresses over HTTP
     #[arg(long, value_name = "PORT", default_value_t = 80, value_parser = value_parser!(u16).range(1..))]
     pub(crate) http_port: u16,
 
-    /// The port of Ingresses with TLS.
+    /// Port that serves Ingresses over HTTPS
     #[arg(long, value_name = "PORT", default_value_t = 443, value_parser = value_parser!(u16).range(1..))]
     pub(crate) https_port: u16,
 
-    /// Ports that are never opened, beside the usual ones of a cluster: PORT or FIRST-LAST.
+    /// Ports that are never opened, in addition to the standard ports of cluster components: PORT or FIRST-LAST
     #[arg(long, value_name = "PORTS", value_delimiter = ',', value_parser = port_range)]
     pub(crate) reserved_ports: Vec<RangeInclusive<u16>>,
 
-    /// The most connections of clients, and the most requests in flight. One client address gets at most half.
+    /// Maximum number of client connections, and of requests in flight. One client address can use at most half
     #[arg(long, value_name = "COUNT", default_value_t = 4096, value_parser = value_parser!(u32).range(1..=1_000_000))]
     pub(crate) max_connections: u32,
 
-    /// How long a backend may take to begin its response, unless its HTTPRoute has timeouts.
+    /// How long to wait for a backend's response to begin. The timeouts of an HTTPRoute override this
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = timeout)]
     pub(crate) response_timeout: Duration,
 
-    /// A connection or websocket that carries no byte for this long is closed.
+    /// Close a connection or WebSocket after this long without traffic
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = timeout)]
     pub(crate) idle_timeout: Duration,
 

@@ -1,4 +1,5 @@
-//! The watches. Three always run: IngressClasses, Ingresses and the names of CRDs. Each other runs while it is needed.
+//! Watches the objects that a plan needs.
+//! IngressClasses, Ingresses and the names of CRDs are always watched, other kinds only while needed.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The fields of the Gateway API that are read. The CRDs validate them and fill in their defaults.
+//! Defines the Gateway API fields that the controller reads.
+//! The CRDs validate them and fill in their defaults.
 //!
 //! A field of the type `Value` is only compared, or refused. Source: `sigs.k8s.io/gateway-api` v1.6.
 

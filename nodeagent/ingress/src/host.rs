@@ -1,4 +1,5 @@
-//! Host patterns: a name, `*.suffix` (a Gateway's: one label or more), `?.suffix` (an Ingress's: one label), or empty (all).
+//! Matches host patterns.
+//! A pattern is a name, `*.suffix` (a Gateway's: one label or more), `?.suffix` (an Ingress's: one label), or empty (all).
 
 /// The patterns that cover `host`, the most specific first.
 pub fn patterns(host: &str) -> Vec<String> {

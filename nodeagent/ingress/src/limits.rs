@@ -1,4 +1,4 @@
-//! The bounds that no flag sets.
+//! Lists the limits that no flag sets.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

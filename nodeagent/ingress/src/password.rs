@@ -1,4 +1,5 @@
-//! The password hashes of htpasswd files. Source: Apache httpd's "Password Formats", and crypt(5).
+//! Verifies the password hashes of htpasswd files.
+//! Source: Apache httpd's "Password Formats", and crypt(5).
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};

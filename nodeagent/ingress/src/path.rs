@@ -1,5 +1,5 @@
-//! The spellings of a path. Routes match the canonical one, a backend gets the one that was sent, and access rules also
-//! apply to the loose ones.
+//! Normalizes request paths.
+//! Routes match the canonical spelling, a backend gets the one that was sent, and access rules also apply to the loose ones.
 
 use percent_encoding::percent_decode_str;
 

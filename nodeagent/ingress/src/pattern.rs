@@ -1,4 +1,4 @@
-//! Paths that are regular expressions, and the `rewrite-target` that uses their groups. Both follow ingress-nginx.
+//! Matches regular expression paths and applies `rewrite-target`, as ingress-nginx does.
 
 use regex::bytes::{Regex, RegexBuilder};
 

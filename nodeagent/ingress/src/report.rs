@@ -1,4 +1,5 @@
-//! Writes the statuses and events of a plan. It runs beside the planning, so that a slow API does not delay routes.
+//! Writes the statuses and events of a plan.
+//! It runs beside the planning, so that a slow API does not delay routes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

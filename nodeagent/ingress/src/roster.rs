@@ -1,4 +1,4 @@
-//! The roster of serving machines: one Lease, with an annotation for each that names its addresses and ports.
+//! Lists the serving machines, with their addresses and ports, in the annotations of one Lease.
 //!
 //! The first member writes all statuses, and derives them from the roster, so machines never undo each other's writes.
 //! Members renew their entries only while there are several. An entry that stops changing is removed by the others, who

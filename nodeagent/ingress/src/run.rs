@@ -1,4 +1,4 @@
-//! The controller's loop: after each change it plans anew, and hands the result to the proxy, the roster and the writer.
+//! Plans after each change, and hands the result to the proxy, the roster and the status writer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

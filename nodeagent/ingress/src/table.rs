@@ -1,4 +1,5 @@
-//! The routing table: all that the proxy knows. A plan makes a whole new one, and requests keep the one they began with.
+//! Defines the routing table that the proxy reads.
+//! A plan makes a whole new one, and requests keep the one they began with.
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;

@@ -1,4 +1,4 @@
-//! The users of basic authentication, as a Secret lists them.
+//! Reads the users of basic authentication from a Secret.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

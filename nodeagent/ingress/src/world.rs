@@ -1,4 +1,4 @@
-//! The objects that a plan reads, and the choice of those that belong to this controller.
+//! Holds the objects that a plan reads, and selects those that belong to this controller.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

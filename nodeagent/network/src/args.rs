@@ -10,30 +10,30 @@ use crate::proxy::{self, ProxyMode};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// nftables, iptables, ipvs, or none where another proxy runs; auto is the mode in --config, or else nftables
+    /// Service proxy backend: nftables, iptables, ipvs, or none if you run another proxy. auto uses the mode in --config, or else nftables
     #[arg(long, default_value = "auto", value_name = "MODE")]
     pub proxy_mode: ProxyMode,
     #[command(flatten)]
     pub proxy: proxy::ProxySettings,
-    /// Range of all pods, one per family; other sources are masqueraded on their way to a ClusterIP
+    /// Pod CIDR of the cluster, one for each IP family. Traffic to a ClusterIP from outside it is masqueraded
     #[arg(long, value_name = "CIDR[,CIDR]")]
     pub cluster_cidr: Option<PerFamily<IpNet>>,
-    /// Answer DNS on the first IPv4 address of --cluster-dns, or else on its first IPv6 address
+    /// Serve cluster DNS on the first IPv4 address in --cluster-dns, or on the first IPv6 address if there is none
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub serve_dns: bool,
-    /// Enforce NetworkPolicy; by default only with Balsa's own pod network
+    /// Enforce NetworkPolicy [default: true with the built-in pod network, otherwise false]
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub network_policy: Option<bool>,
     /// False where the pod network is not the agent's own; `into_config` derives it from `--pod-network`.
     #[arg(skip = true)]
     pub pod_network: bool,
-    /// How pods reach those of other nodes
+    /// Backend for pod traffic between nodes
     #[arg(long = "pod-network", value_name = "KIND", default_value_t, num_args = 0..=1, default_missing_value = "auto")]
     pub pod_network_kind: Mode,
-    /// Folders of CNI plugins; by default /usr/lib/cni or /opt/cni/bin, and both for an external network
+    /// Directories of CNI plugins [default: /usr/lib/cni or /opt/cni/bin; both with --pod-network=external]
     #[arg(long, value_name = "DIRS", value_delimiter = ',')]
     pub cni_bin_dir: Vec<PathBuf>,
-    /// Folder of CNI configuration; by default /etc/cni/net.d, but a private one if network and containerd are ours
+    /// Directory of CNI configuration [default: a private one if the agent runs both the pod network and containerd, otherwise /etc/cni/net.d]
     #[arg(long, value_name = "DIR")]
     pub cni_conf_dir: Option<PathBuf>,
 }

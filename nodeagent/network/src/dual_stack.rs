@@ -1,4 +1,4 @@
-//! Settings that have one value for each address family, written as `10.244.0.0/16,fd00:10:244::/56`.
+//! Parses settings that have one value for each IP family, such as `10.244.0.0/16,fd00:10:244::/56`.
 
 use std::fmt::{self, Display};
 use std::net::IpAddr;

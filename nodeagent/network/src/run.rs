@@ -1,4 +1,4 @@
-//! What a node does for services: the proxy, cluster DNS and the pod network, started together.
+//! Starts the service proxy, cluster DNS, the pod network and NetworkPolicy enforcement.
 //!
 //! They share three reflectors (services, endpoint slices, nodes) on the node's one client. What the host lacks
 //! is said at once by [`start`]; after that each part is a task that ends with `shutdown` and leaves its kernel

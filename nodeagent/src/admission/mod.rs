@@ -1,4 +1,5 @@
-//! Node admission: whether this node runs a pod that was bound to it. Source: stock kubelet, `lifecycle` and `preemption`.
+//! Decides whether this node runs a pod that was bound to it.
+//! Source: the kubelet's `lifecycle` and `preemption`.
 //!
 //! In: each pod once, from its worker. Out: a share of the node's ports and resources, or a [`Refusal`].
 //! Promised: a pod that was started before keeps its share unchecked. New pods are checked oldest first, after all running

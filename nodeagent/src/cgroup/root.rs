@@ -31,7 +31,7 @@ pub fn claim(paths: &Paths, driver: Driver, root: &str) -> Result<(), Error> {
             return Err(Error::CgroupDriverChanged);
         }
         if used.root != new.root {
-            let advice = "change it back, or end them first (balsa down, or a reboot)";
+            let advice = "change it back, or stop them first (balsa down, or a reboot)";
             return Err(Error::Flag(format!(
                 "pods of this node run under cgroupRoot {}/: {advice}",
                 used.root

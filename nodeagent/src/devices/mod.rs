@@ -1,4 +1,4 @@
-//! Hardware that pods have for themselves: devices of plugins, resource claims, CPUs and NUMA memory.
+//! Assigns devices, resource claims, exclusive CPUs and NUMA memory to pods.
 //!
 //! | a pod's step | call | file |
 //! |---|---|---|

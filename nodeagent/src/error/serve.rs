@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use balsa_base::reloading_cert::CertError;
+
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     #[error("listen on {address} for the node agent's own API (is the port taken by another kubelet?)")]

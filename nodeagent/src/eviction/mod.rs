@@ -1,4 +1,4 @@
-//! Eviction: the node ends pods while memory, disk or process ids are below a threshold, and pods above their storage limits.
+//! Evicts pods when the node is short of memory, disk or process ids, or when they exceed their storage limits.
 //!
 //! In: the machine's free resources and the pods' usage. Out: the node's [`Pressure`], and at most one victim in each round.
 //! Promised: static and critical pods are never evicted, and garbage is deleted before a pod is evicted for disk.

@@ -10,10 +10,10 @@ const PROVIDED_IPS: &str = "alpha.kubernetes.io/provided-node-ip";
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct CloudFlags {
-    /// With `external`, a new node takes no pods until a cloud controller manager has initialized it
+    /// Set to `external` to taint a new node until a cloud controller manager has initialized it
     #[arg(long, default_value = "", value_parser = provider)]
     pub cloud_provider: String,
-    /// The provider's name for this machine, set when the Node is created
+    /// The cloud provider's ID for this machine, written to spec.providerID when the Node is created
     #[arg(long, default_value = "")]
     pub provider_id: String,
 }
@@ -49,7 +49,7 @@ fn provider(name: &str) -> Result<String, &'static str> {
     match name {
         "" | "external" => Ok(name.to_owned()),
         _ => Err(
-            "no provider is built in: say external, and run balsa cloud-controllers or your provider's manager",
+            "no provider is built in: use external, and run balsa cloud-controllers or your provider's cloud controller manager",
         ),
     }
 }

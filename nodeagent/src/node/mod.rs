@@ -1,4 +1,4 @@
-//! The node's own object: registered once, kept alive by a Lease, its status written when it changes.
+//! Registers the Node, renews its Lease and updates its status.
 
 pub mod cloud;
 pub mod conditions;

@@ -1,4 +1,4 @@
-//! Looking at what runs: the runtime's lists, probes, usage.
+//! Watches containers through the runtime's lists and through probes.
 
 pub mod grpc;
 pub mod http;

@@ -1,4 +1,5 @@
-//! Places containers on CPUs, memory and NUMA nodes: stock's CPU, memory and topology managers (KEP-3570, 1769, 693).
+//! Places containers on CPUs, memory and NUMA nodes.
+//! Source: the CPU, memory and topology managers (KEP-3570, 1769, 693).
 //!
 //! In: the settings, the machine's layout, and the seats that are taken. Out: a container's [`Seat`], or a refusal.
 //! Only `Machine::read` does I/O; `devices` stores the seats and puts them in force.

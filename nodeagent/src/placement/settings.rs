@@ -30,31 +30,31 @@ pub struct Settings {
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct PlacementFlags {
-    /// With static, containers of Guaranteed pods get their whole CPUs for themselves
+    /// With static, containers of Guaranteed pods that request whole CPUs get exclusive CPUs [default: none]
     #[arg(long, value_name = "POLICY")]
     cpu_manager_policy: Option<CpuPolicy>,
-    /// Such as full-pcpus-only=true,strict-cpu-reservation=true
+    /// Options of the static CPU policy, such as full-pcpus-only=true,strict-cpu-reservation=true
     #[arg(long, value_name = "OPTIONS", value_parser = |text: &str| CpuOptions::parse(pairs(text)))]
     cpu_manager_policy_options: Option<CpuOptions>,
-    /// Pause before a failed change of a container's CPUs is tried again
+    /// How long to wait before retrying a failed update of a container's CPU set [default: 10s]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     cpu_manager_reconcile_period: Option<Duration>,
-    /// CPUs of the system, such as 0-1; they replace the cpu of kubeReserved and systemReserved
+    /// CPUs reserved for the system, such as 0-1. Overrides cpu in --kube-reserved and --system-reserved
     #[arg(long, value_name = "CPUS")]
     reserved_cpus: Option<CpuSet>,
-    /// With Static, the memory of Guaranteed pods is bound to NUMA nodes
+    /// With Static, the memory of Guaranteed pods is pinned to NUMA nodes [default: None]
     #[arg(long, value_name = "POLICY")]
     memory_manager_policy: Option<MemoryPolicy>,
-    /// Memory of the system by NUMA node, such as 0:memory=1Gi;1:memory=2Gi
+    /// Memory reserved for the system on each NUMA node, such as 0:memory=1Gi;1:memory=2Gi
     #[arg(long, value_name = "AMOUNTS", value_delimiter = ';', value_parser = Reservation::parse)]
     reserved_memory: Vec<Reservation>,
-    /// How strictly CPUs, memory and devices must be on the same NUMA nodes
+    /// How strictly to align CPUs, memory and devices on the same NUMA nodes [default: none]
     #[arg(long, value_name = "POLICY")]
     topology_manager_policy: Option<TopologyPolicy>,
-    /// Such as prefer-closest-numa-nodes=true
+    /// Options of the topology policy, such as prefer-closest-numa-nodes=true
     #[arg(long, value_name = "OPTIONS", value_parser = |text: &str| TopologyOptions::parse(pairs(text)))]
     topology_manager_policy_options: Option<TopologyOptions>,
-    /// Whether each container or each pod is aligned
+    /// Whether NUMA alignment applies to each container or to the whole pod [default: container]
     #[arg(long, value_name = "SCOPE")]
     topology_manager_scope: Option<Scope>,
 }

@@ -1,4 +1,4 @@
-//! The sockets over which the agent and its plugins (CSI, DRA, devices) find each other.
+//! Discovers and registers CSI, DRA and device plugins through their sockets.
 
 mod authority;
 pub mod registry;

@@ -17,40 +17,40 @@ type Pairs = BTreeMap<String, String>;
 #[derive(Debug, Clone, Default, clap::Args)]
 #[group(id = "resources")]
 pub struct Flags {
-    /// Thresholds that evict pods after their grace period, such as memory.available<500Mi
+    /// Thresholds that evict pods after --eviction-soft-grace-period, such as memory.available<500Mi
     #[arg(long, value_name = "THRESHOLDS", value_parser = Thresholds::parse)]
     eviction_soft: Option<Thresholds>,
-    /// How long each soft threshold must be missed, such as memory.available=1m30s
+    /// How long a resource must stay below its soft threshold before pods are evicted, such as memory.available=1m30s
     #[arg(long, value_name = "PAIRS", value_parser = pairs)]
     eviction_soft_grace_period: Option<Pairs>,
-    /// Longest grace period of a pod in a soft eviction; negative for the pod's own
+    /// Upper limit on a pod's termination grace period in a soft eviction; a negative value sets no limit
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
     eviction_max_pod_grace_period: Option<i32>,
-    /// How far beyond its threshold an eviction frees a resource, such as nodefs.available=1Gi
+    /// Amount to free beyond the threshold once eviction has started, such as nodefs.available=1Gi
     #[arg(long, value_name = "PAIRS", value_parser = pairs)]
     eviction_minimum_reclaim: Option<Pairs>,
-    /// How long a pressure condition outlasts its shortage [default: 5m]
+    /// How long the node keeps a pressure condition after the resource has recovered [default: 5m]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     eviction_pressure_transition_period: Option<Duration>,
-    /// Disk use at which unused images are removed; 100 for never [default: 85]
+    /// Disk usage at which unused images are deleted; 100 disables this [default: 85]
     #[arg(long, value_name = "PERCENT")]
     image_gc_high_threshold: Option<NonZeroU8>,
-    /// Disk use down to which they are removed [default: 80]
+    /// Disk usage at which the deletion of unused images stops [default: 80]
     #[arg(long, value_name = "PERCENT")]
     image_gc_low_threshold: Option<u8>,
-    /// How long an image stays after its last use [default: 2m]
+    /// How long an image must be unused before it can be deleted [default: 2m]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     minimum_image_ttl_duration: Option<Duration>,
     /// Size at which a container's log is rotated [default: 10Mi]
     #[arg(long, value_name = "QUANTITY")]
     container_log_max_size: Option<String>,
-    /// Most log files of a container [default: 5]
+    /// Maximum number of log files kept for each container [default: 5]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(2..))]
     container_log_max_files: Option<u32>,
-    /// Resources kept for Kubernetes' daemons, such as cpu=200m,memory=500Mi,ephemeral-storage=1Gi,pid=1000
+    /// Resources reserved for Kubernetes components, such as cpu=200m,memory=500Mi,ephemeral-storage=1Gi,pid=1000
     #[arg(long, value_name = "PAIRS", value_parser = pairs)]
     kube_reserved: Option<Pairs>,
-    /// Resources kept for the rest of the system
+    /// Resources reserved for the operating system, in the format of --kube-reserved
     #[arg(long, value_name = "PAIRS", value_parser = pairs)]
     system_reserved: Option<Pairs>,
     /// Existing cgroup on which --kube-reserved can be enforced
@@ -59,13 +59,13 @@ pub struct Flags {
     /// Existing cgroup on which --system-reserved can be enforced
     #[arg(long, value_name = "CGROUP")]
     system_reserved_cgroup: Option<String>,
-    /// The cgroups that get limits: pods, kube-reserved, system-reserved, or none [default: pods]
+    /// Cgroups to apply resource limits to: pods, kube-reserved, system-reserved, or none [default: pods]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     enforce_node_allocatable: Option<Vec<String>>,
-    /// The cgroup that holds kubepods [default: /]
+    /// Parent of the kubepods cgroup [default: /]
     #[arg(long, value_name = "CGROUP")]
     cgroup_root: Option<String>,
-    /// Most processes and threads in one pod; -1 for no limit
+    /// Maximum number of processes and threads in each pod; -1 sets no limit
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     pod_max_pids: Option<i64>,
 }

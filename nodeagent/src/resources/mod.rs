@@ -1,4 +1,4 @@
-//! The settings and the start of the tasks that guard the node's resources: [`eviction`], `image_gc`, [`cgroup`] and `shutdown`.
+//! Configures eviction, image collection, cgroup limits and graceful shutdown.
 
 mod allocatable;
 pub(crate) mod cgroup_driver;

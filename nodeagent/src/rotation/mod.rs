@@ -1,4 +1,5 @@
-//! `rotateCertificates`: renews the agent's client certificate at two thirds of its life, by a CertificateSigningRequest.
+//! Renews the agent's client certificate through a CertificateSigningRequest.
+//! With `rotateCertificates`, this happens at two thirds of its life.
 //!
 //! The new key is made here and is saved only together with its certificate. The client re-reads the files by itself.
 

@@ -26,7 +26,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use super::carried::{self, Importer};
+use super::carried::Importer;
 use super::cri::Cri;
 use super::{Runtime, configuration};
 pub use crate::error::runtime::ContainerdError as Error;

@@ -49,7 +49,7 @@ impl Cri {
     }
 
     /// `None`: the runtime does not tell.
-    pub(super) async fn cgroup_driver(&self) -> Result<Option<Driver>> {
+    pub(crate) async fn cgroup_driver(&self) -> Result<Option<Driver>> {
         match self.runtime.clone().runtime_config(request(api::RuntimeConfigRequest {}, CALL)).await {
             Ok(answer) => Ok(answer.into_inner().linux.map(|linux| match linux.cgroup_driver() {
                 api::CgroupDriver::Systemd => Driver::Systemd,

@@ -1,4 +1,4 @@
-//! The container runtime: the CRI verbs that the agent uses, as a trait with a fake for tests.
+//! Calls the container runtime over CRI, and supervises containerd.
 //!
 //! | file | what |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The agent's own port (10250): logs, exec, attach, port-forward, and what it knows, for the API server.
+//! Serves the kubelet API: logs, exec, attach, port-forward and metrics.
 //!
 //! HTTPS; who asks is told by a client certificate of the cluster's CA. The API server itself and `system:masters` may do
 //! everything; everyone else is asked about with a SubjectAccessReview, as the stock kubelet does with webhook mode.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use balsa_base::client_cert::Authority;
-use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::reloading_cert::ReloadingCert;
 use rcgen::{CertificateParams, DnType, KeyPair, SanType};
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;

@@ -1,4 +1,4 @@
-//! Graceful node shutdown: logind delays a poweroff or reboot while the pods end, the lowest priority first.
+//! Delays a poweroff or reboot through logind while the pods stop, the lowest priority first.
 //!
 //! ```text
 //! holds logind's delay lock ──PrepareForShutdown(true)──► not ready, admits no pod, ends pods ──► drops the lock

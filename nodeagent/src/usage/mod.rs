@@ -1,7 +1,7 @@
-//! The usage of the node, its pods and their volumes, for `/stats/summary` and `/metrics/cadvisor`.
+//! Reports the resource usage of the node, its pods and their volumes.
 //!
 //! Everything is measured when a request asks for it. `snapshot` asks the runtime, `kernel` adds to that, and `summary`
-//! and `cadvisor` are two formats of the result.
+//! and `cadvisor` are two formats of the result, for `/stats/summary` and `/metrics/cadvisor`.
 
 mod cadvisor;
 mod cgroup;

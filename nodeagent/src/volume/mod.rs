@@ -1,4 +1,4 @@
-//! A pod's volumes: set up before its sandbox, kept current while it runs, torn down when nothing of it runs any more.
+//! Sets up, refreshes and tears down the volumes of pods.
 //!
 //! | type | set-up | refresh | tear-down |
 //! |---|---|---|---|

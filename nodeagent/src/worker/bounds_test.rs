@@ -104,7 +104,7 @@ async fn no_source_of_variables_or_arguments_multiplies_without_bound() {
         }
     }
     let probe = from_value(json!({ "command": ["$(V)".repeat(25)] })).unwrap();
-    assert!(env::probe_command(&probe, &from_value(json!({ "env": one })).unwrap()).is_err());
+    assert!(expand::probe_command(&probe, &from_value(json!({ "env": one })).unwrap()).is_err());
 }
 
 #[tokio::test]

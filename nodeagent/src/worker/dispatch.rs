@@ -7,7 +7,7 @@
 //! Invariant: pods that only the runtime knows are ended only after every source has told all pods of this node, and only if
 //! they have a folder here or had one a moment ago: others may use the runtime, too.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;

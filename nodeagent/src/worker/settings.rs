@@ -15,13 +15,13 @@ use crate::limits::{self, Backoff};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct PodFlags {
-    /// Give the runtime's default seccomp profile to containers that name none
+    /// Apply the RuntimeDefault seccomp profile to containers that do not set a profile
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     seccomp_default: Option<bool>,
-    /// File with a CredentialProviderConfig, or a folder of such files
+    /// CredentialProviderConfig file, or a directory of such files
     #[arg(long, value_name = "PATH", requires = "image_credential_provider_bin_dir")]
     image_credential_provider_config: Option<PathBuf>,
-    /// Folder of the credential providers' programs
+    /// Directory that contains the credential provider binaries
     #[arg(long, value_name = "DIR", requires = "image_credential_provider_config")]
     image_credential_provider_bin_dir: Option<PathBuf>,
 }

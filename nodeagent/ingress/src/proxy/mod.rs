@@ -1,4 +1,5 @@
-//! The data path. hyper speaks HTTP on both sides and rustls TLS; bodies are streamed and never collected.
+//! Forwards HTTP requests to backends.
+//! hyper speaks HTTP on both sides and rustls TLS; bodies are streamed and never collected.
 
 #[cfg(test)]
 mod annotation_test;

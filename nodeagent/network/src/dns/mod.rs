@@ -1,4 +1,4 @@
-//! Cluster DNS: names of services and pods from the reflectors, everything else from the host's servers.
+//! Serves the DNS names of Services and pods, and forwards other queries to the host's nameservers.
 //!
 //! [`Zone`] answers from memory and is pure; [`server`] speaks UDP and TCP on the cluster DNS address and forwards
 //! what is not ours. Every node answers for itself: a query never leaves the node unless it is for a foreign name.

@@ -1,4 +1,5 @@
-//! The pod network of one node: CNI configuration, masquerading, and the paths to other nodes (`docs/network.md`).
+//! Sets up CNI configuration, masquerading and the routes to other nodes.
+//! The manual is `docs/network.md`.
 //!
 //! ```text
 //!  Node objects ──► Peer ──► plan (pure) ──► Host: rules, CNI file, tunnels, routes, MTU of pods

@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Mode {
-    /// Direct routes to nodes on the same link, vxlan to the others
+    /// Direct routes to nodes on the same layer 2 network, and VXLAN to the others
     #[default]
     #[value(alias = "true")]
     Auto,
-    /// vxlan to all nodes, for links that drop packets from pod addresses
+    /// VXLAN to all nodes, for networks that drop packets from pod addresses
     Vxlan,
-    /// Encrypted to all nodes
+    /// Encrypted WireGuard tunnels to all nodes
     Wireguard,
-    /// A network that you install, such as Flannel, Calico or Cilium
+    /// A CNI plugin that you install, such as Flannel, Calico or Cilium
     External,
-    /// No network is set up or looked after, and the runtime keeps its own folders
+    /// The agent does not manage a pod network, and the runtime keeps its own CNI directories
     #[value(name = "false", hide = true)]
     Off,
 }

@@ -1,4 +1,5 @@
-//! The service proxy: ClusterIPs, NodePorts, external and load balancer addresses, in nftables, iptables or IPVS.
+//! Forwards Service traffic with nftables, iptables or IPVS.
+//! It covers ClusterIPs, NodePorts, and external and load balancer addresses.
 //!
 //! ```text
 //!  events ──► dirty Services ──► plan (pure) ──► Ledger ──Change──► Dataplane ──► nft, iptables-restore, ipvsadm
@@ -50,7 +51,7 @@ pub(crate) use self::tally::content_name;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("proxy mode {0:?} is none of nftables, iptables, ipvs and none")]
+    #[error("unknown proxy mode {0:?}: use nftables, iptables, ipvs or none")]
     Mode(String),
     #[error("nft is not installed: the service proxy needs the nftables package")]
     NftMissing,

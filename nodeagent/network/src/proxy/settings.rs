@@ -41,13 +41,13 @@ impl FromStr for ProxyMode {
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ProxySettings {
-    /// Serve NodePorts only on the node's primary addresses, or on those in these ranges; by default on all but loopback
+    /// Serve NodePorts only on the node's primary addresses, or on its addresses in these CIDRs [default: all except loopback]
     #[arg(long, value_name = "primary|CIDRS")]
     pub nodeport_addresses: Option<NodePortAddresses>,
-    /// Masquerade all traffic to ClusterIPs, also that of pods
+    /// Masquerade all traffic to ClusterIPs, including traffic from pods
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub masquerade_all: Option<bool>,
-    /// How IPVS chooses an endpoint; rr by default
+    /// Load balancing algorithm in IPVS mode [default: rr]
     #[arg(long, value_name = "NAME", value_parser = ipvs_scheduler)]
     pub ipvs_scheduler: Option<String>,
     #[arg(skip)]
@@ -86,7 +86,7 @@ impl FromStr for NodePortAddresses {
 
 pub fn ipvs_scheduler(name: &str) -> Result<String, String> {
     let known = SCHEDULERS.contains(&name).then(|| name.to_owned());
-    known.ok_or_else(|| format!("{name:?} is none of {}", SCHEDULERS.join(", ")))
+    known.ok_or_else(|| format!("unknown scheduler {name:?}: use one of {}", SCHEDULERS.join(", ")))
 }
 
 /// All that the rules of one family depend on, apart from the Services.
