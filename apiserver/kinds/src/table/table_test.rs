@@ -1,4 +1,4 @@
-//! Data-driven tests of tables: every case is a file below `apiserver/testdata/table`.
+//! Data-driven tests of tables: every case is a file below `testdata/table`.
 //!
 //! A case is an object in YAML and, as a comment at its end, each column with its cell. `UPDATE_EXPECT=1` rewrites
 //! the cells. The time of every case is 2026-01-01T00:10:00Z.
