@@ -1,4 +1,4 @@
-//! The duty that takes backups on a schedule.
+//! Takes backups on a schedule.
 //!
 //! The destination is the schedule's only memory: a backup is due one period after the newest one there, or at once if
 //! that one is damaged. Restarts therefore neither delay nor repeat a backup, and machines can share a destination.
@@ -9,7 +9,7 @@ use anyhow::Result;
 use jiff::Timestamp;
 
 use crate::backup::Destination;
-use crate::backup::limits::{FIRST_RETRY, LAST_RETRY, LONGEST_PAUSE};
+use crate::backup::limits::{LONGEST_PAUSE, RETRY};
 use crate::backup::name::Name;
 use crate::backup::take::{read_back, take};
 use crate::duty::DutyContext;
@@ -29,12 +29,12 @@ pub async fn run(mut context: DutyContext) -> Result<()> {
     if context.is_up.wait_for(|is_up| *is_up).await.is_err() {
         return Ok(());
     }
-    let mut retry = FIRST_RETRY;
+    let mut retry = RETRY.first;
     loop {
         let pause = match round(&context, period).await {
             Ok(last) => {
                 context.set_problem("backup", None);
-                retry = FIRST_RETRY;
+                retry = RETRY.first;
                 // With the jitter, one of the machines that share a destination goes first.
                 period.saturating_sub(age(last)) + period.mul_f64(rand::random_range(0.0..0.01))
             }
@@ -45,7 +45,7 @@ pub async fn run(mut context: DutyContext) -> Result<()> {
                     Some(format!("a scheduled backup failed: {error:#}; try it with balsa backup")),
                 );
                 let pause = retry.min(period);
-                retry = LAST_RETRY.min(retry * 2);
+                retry = RETRY.after(retry);
                 pause
             }
         };

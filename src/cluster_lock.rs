@@ -1,4 +1,4 @@
-//! Lets one command at a time restart or remove machines: a key in the store, on a lease.
+//! Lets one command at a time restart or remove machines, with a leased key in the store.
 //!
 //! It is not an API object, because store machines and witnesses take it too.
 

@@ -1,4 +1,4 @@
-//! `balsa down`: ends what `balsa up` leaves running on this machine, and, if asked, removes its data.
+//! `balsa down` stops everything that `balsa up` started, and can delete its data.
 
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
@@ -25,11 +25,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// The directory that `balsa up` was given.
+    /// Data directory of this machine, as given to `balsa up` or `balsa join`.
     #[arg(long, default_value = "/var/lib/balsa")]
     pub data_dir: PathBuf,
 
-    /// Also remove what balsa up made in it (certificates, objects, volumes) and the logs of its pods.
+    /// Also delete this machine's data: certificates, stored objects, volumes and pod logs.
     #[arg(long)]
     pub wipe: bool,
 }

@@ -1,4 +1,5 @@
-//! Duties: the tasks that the keeper runs on every machine, from before the first part starts.
+//! Gives a machine's background tasks their shared context.
+//! The keeper runs these duties on every machine, from before the first component starts.
 //!
 //! A duty that does not apply returns `Ok`. An error stops the machine with that sentence, so a duty reports passing
 //! trouble as a problem and goes on. A duty is dropped at shutdown, at any of its awaits.

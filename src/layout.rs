@@ -1,4 +1,4 @@
-//! What lies where below the data directory of `balsa up`.
+//! Names the files and folders of the data directory.
 
 use std::path::{Path, PathBuf};
 

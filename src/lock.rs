@@ -1,4 +1,5 @@
-//! The locks of a data directory. The kernel releases them when the process ends or executes another program.
+//! Locks a data directory.
+//! The kernel releases the locks when the process exits or executes another binary.
 //!
 //! A process that runs all parts holds `lock` alone. Processes with `--only` share it, and hold one file a part.
 

@@ -1,4 +1,4 @@
-//! Where log lines go: JSON on stderr, or plain text for people. Only a terminal gets colours.
+//! Writes the log as JSON or as text, with colours only on a terminal.
 //!
 //! The JSON has etcd's field names (`level`, `ts`, `msg`), since tools wait for lines of it. A line also has the fields of the
 //! spans that it was logged in: the request's audit id, the controller's key, the pod.
@@ -24,7 +24,7 @@ use tracing_subscriber::registry::LookupSpan;
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum Format {
-    /// Text on a terminal, and JSON anywhere else.
+    /// Text on a terminal, otherwise JSON.
     Auto,
     Json,
     Text,

@@ -61,50 +61,50 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Start this machine: a new cluster the first time, later in the role that it has.
+    /// Start this machine. The first start creates a cluster; later starts resume the machine's role.
     Up(Box<settings::Args>),
-    /// Add this machine to a cluster and start it, with the line that `balsa token create` prints.
+    /// Add this machine to a cluster and start it. `balsa token create` prints the full command.
     Join(Box<join::Args>),
-    /// Show members, machines, certificates and backups, with each fault and its remedy. Exits with 1 on an error.
+    /// Show store members, machines, certificates and backups, and how to fix each problem. Exits with 1 if it finds an error.
     Status(status::Args),
     /// List, drain and remove machines.
     #[command(subcommand)]
     Node(node::Verb),
-    /// Move this machine, or all in turn, to the program that runs this command. Containers go on.
+    /// Upgrade this machine, or all machines one by one, to this binary. Containers keep running.
     Upgrade(upgrade::Args),
-    /// Make, list and delete the tokens with which machines join.
+    /// Create, list and delete join tokens.
     Token(token::Args),
-    /// Stop what `up` left running on this machine: the process, its containers and their network.
+    /// Stop Balsa and its containers on this machine, and remove their network.
     Down(down::Args),
     /// Take a backup of the cluster now, or list and check backups.
     Backup(backup::Args),
-    /// Start this machine as the only control plane of the cluster in a backup; containers go on running.
+    /// Restore a cluster from a backup, with this machine as its only control plane. Containers keep running.
     Restore(Box<restore::Args>),
     /// List the certificates of all machines, renew them, or replace the CAs.
     Certs(certs::Args),
-    /// Serve one member of the store, with etcd's flags.
+    /// Run a member of the etcd-compatible store, with etcd's flags.
     Store(Box<balsa_store::Args>),
-    /// Serve the Kubernetes API over an etcd, with kube-apiserver's flags.
+    /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
     Apiserver(Box<balsa_apiserver::Args>),
     /// Run the controllers, with kube-controller-manager's flags.
     Controllers(Box<balsa_controllers::ControllersArgs>),
-    /// Give out load balancer addresses and look after nodes and routes, with cloud-controller-manager's flags.
+    /// Run the controllers for load balancer addresses, nodes and routes, with cloud-controller-manager's flags.
     CloudControllers(Box<balsa_controllers::cloud::CloudArgs>),
     /// Run the scheduler, with kube-scheduler's flags.
     Scheduler(Box<balsa_controllers::SchedulerArgs>),
-    /// Run this machine as a node, with the kubelet's flags.
+    /// Run the node agent, with the kubelet's flags.
     Nodeagent {
         #[command(flatten)]
         args: Box<balsa_nodeagent::Args>,
         #[command(flatten)]
         supervision: up::node_process::Supervision,
     },
-    /// Route HTTP and HTTPS to Services, as Ingresses and Gateways say.
+    /// Run the ingress controller, which routes HTTP and HTTPS for Ingresses and Gateways.
     Ingress(Box<balsa_ingress::Args>),
-    /// Make an image archive from one static binary.
+    /// Build a container image archive from a static binary.
     #[command(hide = true)]
     ImageTar(ImageArchiveArgs),
-    /// Print a script that completes verbs and flags in a shell.
+    /// Print a shell completion script.
     Completion { shell: clap_complete::Shell },
     /// Write the man pages of balsa and balsactl.
     #[command(hide = true)]

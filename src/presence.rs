@@ -1,4 +1,5 @@
-//! Looks for and reads the machine's small files, also from a task. Only NotFound means that a file is absent:
+//! Finds and reads the machine's small files, also from async code.
+//! Only NotFound means that a file is absent:
 //! `Path::exists` says the same of a failing disk.
 
 #![expect(clippy::disallowed_methods, reason = "runs in `in_place`")]

@@ -1,4 +1,4 @@
-//! The running `balsa up` of a data directory, as `/proc` shows it.
+//! Finds the running `balsa up` of a data directory in `/proc`.
 
 #![expect(clippy::disallowed_methods, reason = "reads /proc and pid files, for an upgrade alone")]
 

@@ -1,20 +1,20 @@
-//! Repeats an attempt that depends on other parts or machines: until it succeeds, or for a limited time.
+//! Repeats an attempt until it succeeds, or for a limited time.
 
 use std::time::Duration;
 
 use anyhow::Result;
+use balsa_base::backoff::{Backoff, jittered};
 use tokio::time::Instant;
 
 const STEADY_PAUSE: Duration = Duration::from_millis(500);
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(1) };
 /// A shorter wait is normal during a start.
 const QUIET: Duration = Duration::from_secs(3);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Repeats `attempt` until it succeeds. The caller ends the wait by dropping the future.
 pub async fn until_done<T, F: Future<Output = Result<T>>>(what: &str, attempt: impl Fn() -> F) -> T {
-    let (mut pause, mut tell_at) = (FIRST_PAUSE, Instant::now() + QUIET);
+    let (mut pause, mut tell_at) = (BACKOFF.first, Instant::now() + QUIET);
     loop {
         match attempt().await {
             Ok(done) => return done,
@@ -24,8 +24,8 @@ pub async fn until_done<T, F: Future<Output = Result<T>>>(what: &str, attempt: i
             }
             Err(_) => {}
         }
-        tokio::time::sleep(pause).await;
-        pause = LONGEST_PAUSE.min(2 * pause);
+        tokio::time::sleep(jittered(pause)).await;
+        pause = BACKOFF.after(pause);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Ctrl-C and SIGTERM become one token.
+//! Cancels a token on Ctrl-C or SIGTERM.
 
 use anyhow::{Context, Result};
 use tokio::signal::unix::{SignalKind, signal};

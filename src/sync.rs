@@ -1,4 +1,4 @@
-//! The keeper: sends the machine's report, waits for changes of its view, and runs the duties.
+//! Sends the machine's report to the cluster, and saves the view that comes back.
 
 use std::time::Duration;
 

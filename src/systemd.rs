@@ -1,4 +1,5 @@
-//! Reports readiness to systemd, for units of `Type=notify`. Source: sd_notify(3).
+//! Reports readiness to systemd, for units of `Type=notify`.
+//! Source: sd_notify(3).
 
 use std::ffi::OsStr;
 use std::os::linux::net::SocketAddrExt;

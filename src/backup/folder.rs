@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use balsa_base::atomic_file;
 use tokio::fs::{self, DirBuilder, File};
 
 use super::destination::Entry;
@@ -34,8 +35,7 @@ pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
         let _ = fs::remove_file(&unfinished).await;
         return Err(error);
     }
-    fs::rename(&unfinished, dir.join(name)).await?;
-    File::open(dir).await?.sync_all().await
+    atomic_file::commit_async(&unfinished, &dir.join(name)).await
 }
 
 pub async fn delete(dir: &Path, name: &str) -> io::Result<()> {

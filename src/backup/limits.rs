@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-/// The pause after a failed backup doubles from the first value to the second.
-pub const FIRST_RETRY: Duration = Duration::from_secs(4);
-pub const LAST_RETRY: Duration = Duration::from_secs(600);
+use balsa_base::backoff::Backoff;
+
+/// The pause after a failed backup.
+pub const RETRY: Backoff = Backoff { first: Duration::from_secs(4), longest: Duration::from_secs(600) };
 /// The schedule reads the wall clock at least this often, because the clock may be set or the machine suspended.
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 /// An unfinished file of this age has no writer any more.

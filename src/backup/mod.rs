@@ -1,4 +1,4 @@
-//! Backups: one file from which [`crate::restore`] rebuilds a cluster on any machine.
+//! Writes and checks backups, from which `balsa restore` rebuilds a cluster on any machine.
 //!
 //! Promised: a backup is reported only after it was read back from its destination, and older ones are deleted only
 //! then. Not promised: secrecy. The file holds every Secret and the keys of the CAs, and is not encrypted.

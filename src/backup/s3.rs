@@ -181,10 +181,7 @@ fn credentials(variable: impl Fn(&str) -> Option<String>) -> Result<Credentials>
 
 fn client(ca_file: Option<String>) -> Result<HttpsClient> {
     let roots = roots(ca_file.map(|path| crate::presence::read(path.as_ref())).transpose()?.as_deref())?;
-    let tls = rustls::ClientConfig::builder()
-        .dangerous()
-        .with_custom_certificate_verifier(balsa_base::server_cert::verifier(roots))
-        .with_no_client_auth();
+    let tls = balsa_base::tls_client::anonymous(balsa_base::server_cert::verifier(roots));
     Ok(HttpsClient::of_schemes(Schemes::HttpToo, tls, None))
 }
 

@@ -18,7 +18,7 @@ use crate::presence;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The data directory of balsa up or balsa join.
+    /// Data directory of this machine, as given to `balsa up` or `balsa join`.
     #[arg(long, global = true, default_value = "/var/lib/balsa")]
     data_dir: PathBuf,
 
@@ -35,7 +35,7 @@ enum Verb {
     List,
     /// Read a whole backup and verify it.
     Check {
-        /// A path or s3://BUCKET/KEY; this cluster's newest backup if not given.
+        /// A path or s3://BUCKET/KEY. Default: this cluster's newest backup.
         file: Option<String>,
     },
 }

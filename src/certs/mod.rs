@@ -1,4 +1,4 @@
-//! `balsa certs`, and the duty that keeps a machine's certificates valid.
+//! Lists and renews certificates and rotates the CAs, for `balsa certs` and in the background.
 //!
 //! ```text
 //!  verbs ──Order──► record ──► duty ──► pki/ ──► the parts read a changed leaf at once, and the CAs at their start
@@ -28,46 +28,47 @@ pub struct Args {
     #[command(subcommand)]
     verb: Option<Verb>,
 
-    /// The data directory of `balsa up` on this machine.
+    /// Data directory of this machine, as given to `balsa up` or `balsa join`.
     #[arg(long, global = true, value_name = "DIR", default_value = "/var/lib/balsa")]
     data_dir: PathBuf,
 
-    /// The format of the list.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     output: show::Format,
 }
 
 #[derive(clap::Subcommand)]
 enum Verb {
-    /// Renew certificates now. Nothing restarts.
+    /// Renew certificates now, without restarting anything.
     Renew {
-        /// Without a name: all machines.
+        /// Machines to renew. Default: all.
         #[arg(value_name = "MACHINE")]
         names: Vec<String>,
         #[command(flatten)]
         wait: Wait,
     },
-    /// Replace the cluster's CAs in two steps. The machines restart their parts in turn; containers keep running.
+    /// Rotate the cluster's CAs in two steps. Machines restart their components one after another; containers keep running.
     #[command(subcommand)]
     ReplaceCa(Step),
-    /// On a store machine or witness whose certificates ended while the API is down: print a signing request.
+    /// Offline renewal, step 1: print a signing request. Run it on a store-only machine or witness whose certificates expired while the
+    /// API is down.
     Request,
-    /// On a control plane: read that request from standard input, and print the certificates.
+    /// Offline renewal, step 2: sign the request on stdin and print the certificates. Run it on a control plane.
     Sign {
-        /// The store machine or witness that made the request.
+        /// Name of the machine that made the request.
         machine: String,
     },
-    /// On the machine that made the request: install the certificates from standard input.
+    /// Offline renewal, step 3: install the certificates on stdin. Run it on the machine that made the request.
     Install,
 }
 
 #[derive(clap::Subcommand)]
 enum Step {
-    /// Make new CAs, and have all machines and pods trust them beside the old ones.
+    /// Create new CAs, and make all machines and pods trust them in addition to the old ones.
     Start(Wait),
     /// Sign with the new CAs, reissue all certificates, and stop trusting the old CAs.
     Finish {
-        /// Go on although some nodes did not join with `balsa join`. They need new credentials afterwards.
+        /// Continue even if some nodes were not added with `balsa join`. They will need new credentials.
         #[arg(long)]
         ignore_other_nodes: bool,
         #[command(flatten)]

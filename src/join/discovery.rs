@@ -8,19 +8,17 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki::CertInfo;
-use balsa_base::unverified;
+use balsa_base::{http_client, unverified};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{DATE, HOST};
 use http_body_util::{BodyExt, Empty, Limited};
-use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::machine::leaves::APISERVER_NAME;
 use crate::machine::protocol::{CLUSTER_INFO, PUBLIC_NAMESPACE};
@@ -62,8 +60,7 @@ async fn fetch(server: &str) -> Result<(IpAddr, http::Response<Bytes>)> {
     let own_address = socket.local_addr()?.ip();
     let tls = unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     let stream = TlsConnector::from(Arc::new(tls)).connect(APISERVER_NAME.try_into()?, socket).await?;
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
+    let mut sender = http_client::handshake(stream).await?;
     let path = format!("/api/v1/namespaces/{PUBLIC_NAMESPACE}/configmaps/{CLUSTER_INFO}");
     let request = http::Request::get(path).header(HOST, server).body(Empty::<Bytes>::new())?;
     let (head, body) = sender.send_request(request).await?.into_parts();

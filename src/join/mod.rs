@@ -1,4 +1,4 @@
-//! `balsa join`: enrols this machine in a cluster, and then runs it as `balsa up` does.
+//! `balsa join` enrols this machine in a cluster, and then runs it as `balsa up` does.
 
 mod discovery;
 mod enrol;
@@ -18,11 +18,11 @@ use crate::up::{self, preflight};
 #[derive(clap::Args)]
 #[group(id = "JoinArgs")]
 pub struct Args {
-    /// A control plane of the cluster, or a balancer in front of them.
+    /// Address of a control plane, or of a load balancer in front of the control planes.
     #[arg(value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
     server: String,
 
-    /// From balsa token create. It decides the role; a flag can only ask for a lesser one.
+    /// Join token from `balsa token create`. It determines the machine's role; a role flag can only select a less privileged one.
     #[arg(long, env = "BALSA_TOKEN", hide_env_values = true)]
     token: String,
 

@@ -14,15 +14,15 @@ pub const LONGEST_DURATION: Duration = Duration::from_secs(10 * 365 * 24 * 3600)
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
 #[serde(default)]
 pub struct Policy {
-    /// Take a backup this often, such as 6h or 1d; 0 ends the schedule.
+    /// Interval between scheduled backups, such as 6h or 1d; 0 turns them off.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub backup_every: Option<Duration>,
 
-    /// How many backups the schedule keeps; 28 if not given.
+    /// Number of backups that the schedule keeps [default: 28]
     #[arg(long, value_name = "COUNT")]
     pub backup_keep: Option<NonZeroUsize>,
 
-    /// The schedule also deletes backups older than this, such as 30d; 0 sets no limit.
+    /// Make the schedule also delete backups older than this, such as 30d; 0 means no age limit.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub backup_keep_for: Option<Duration>,
 
@@ -34,11 +34,12 @@ pub struct Policy {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
 #[serde(default)]
 pub struct Location {
-    /// A folder for backups, or s3://BUCKET/PREFIX with the AWS_* variables; at first backups/ in the data directory.
+    /// Directory for backups, or s3://BUCKET/PREFIX with credentials in the AWS_* variables. Default: the last value that this machine
+    /// started with, or backups/ in the data directory.
     #[arg(long, global = true, value_name = "PLACE", value_parser = place)]
     pub backup_dir: Option<String>,
 
-    /// URL of an S3-compatible server; AWS_ENDPOINT_URL or Amazon's if not given.
+    /// URL of an S3-compatible server. Default: AWS_ENDPOINT_URL, or else Amazon S3.
     #[arg(long, global = true, value_name = "URL")]
     pub backup_s3_endpoint: Option<String>,
 }

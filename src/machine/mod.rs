@@ -1,4 +1,5 @@
-//! A machine of a cluster: its role, what it knows, and how it stays in touch (`docs/adr/0035-machines.md`).
+//! Holds a machine's role, state and certificates, and its record in the cluster.
+//! See `docs/adr/0035-machines.md`.
 //!
 //! ```text
 //!  duties ──Report──► keeper ──sync──► service (in each apiserver) ◄──► Record ◄──Orders── Admin

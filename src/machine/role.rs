@@ -83,15 +83,16 @@ impl fmt::Display for Role {
 #[derive(Clone, Copy, Debug, clap::Args)]
 #[group(multiple = false)]
 pub struct RoleFlags {
-    /// A control plane: store member, apiserver, controllers, scheduler and node.
+    /// Role: control plane, which runs a store member, the API server, the controllers, the scheduler and a node.
     #[arg(long)]
     control_plane: bool,
 
-    /// A member of the store, and nothing else.
+    /// Role: store member only.
     #[arg(long, conflicts_with = "external_store")]
     store_only: bool,
 
-    /// A member of the store that votes and serves no clients; it makes two machines safe.
+    /// Role: witness, a store member that votes but serves no clients. With it, a cluster of two control planes survives the loss of
+    /// one.
     #[arg(long, conflicts_with = "external_store")]
     witness: bool,
 }

@@ -1,15 +1,12 @@
 //! `/balsa/v1/metrics`: the reports of all machines as gauges.
 
 use balsa_apiserver::http::body::{self, Answer};
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+use balsa_base::metrics::page::Page;
 
 use crate::machine::{Record, Report};
 
-const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-type Gauges = Family<Vec<(&'static str, String)>, Gauge>;
 type Reader = fn(&Report) -> Option<i64>;
 
 /// Name, help, and the value for a machine that has one.
@@ -30,32 +27,21 @@ const GAUGES: &[(&str, &str, Reader)] = &[
 ];
 
 pub fn page(records: &[Record]) -> Answer {
-    let mut registry = Registry::with_prefix("balsa");
-    let info = Gauges::default();
+    let mut page = Page::default();
+    page.family("balsa_machine_info", "gauge", "Role and version of the machine");
     for Record { identity, report, .. } in records {
-        let labels = vec![
-            label("machine", &identity.name),
-            label("role", &identity.role.to_string()),
-            label("version", &report.version),
-        ];
-        info.get_or_create(&labels).set(1);
+        let role = identity.role.to_string();
+        let labels = [("machine", &*identity.name), ("role", &*role), ("version", &*report.version)];
+        page.sample("balsa_machine_info", &labels, 1.0);
     }
-    registry.register("machine_info", "Role and version of the machine", info);
     for (name, help, read) in GAUGES {
-        let gauges = Gauges::default();
+        let name = format!("balsa_{name}");
+        page.family(&name, "gauge", help);
         for Record { identity, report, .. } in records {
             if let Some(value) = read(report) {
-                gauges.get_or_create(&vec![label("machine", &identity.name)]).set(value);
+                page.sample(&name, &[("machine", identity.name.as_str())], value as f64);
             }
         }
-        registry.register(*name, *help, gauges);
     }
-    let mut text = String::new();
-    prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string cannot fail");
-    body::respond(http::StatusCode::OK, CONTENT_TYPE, text)
-}
-
-/// The library does not escape values, and a machine writes its own report.
-fn label(name: &'static str, value: &str) -> (&'static str, String) {
-    (name, value.replace(['"', '\\', '\n'], "_"))
+    body::respond(http::StatusCode::OK, CONTENT_TYPE, page.into_text())
 }

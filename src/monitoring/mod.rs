@@ -1,4 +1,5 @@
-//! The two pages that the machine service has for Prometheus (`docs/monitoring.md`).
+//! Renders the machines' metrics and scrape targets for Prometheus.
+//! See `docs/monitoring.md`.
 //!
 //! Both come from the service's copy of the records, so they need no majority of the store.
 

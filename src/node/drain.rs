@@ -23,7 +23,7 @@ pub struct Options {
     #[arg(long)]
     delete_emptydir_data: bool,
 
-    /// How long to wait for disruption budgets, and for the pods to end.
+    /// How long to wait for disruption budgets and for the pods to terminate.
     #[arg(long, default_value = "5m", value_parser = parse_timeout)]
     timeout: Duration,
 }

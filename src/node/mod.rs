@@ -1,4 +1,4 @@
-//! `balsa node`: lists, drains and removes the machines of a cluster.
+//! `balsa node` lists, drains and removes machines.
 
 mod drain;
 mod removable;
@@ -15,14 +15,14 @@ use crate::status::{self, screen, survey};
 pub enum Verb {
     /// List the machines with their role, address, node and version.
     List(status::Args),
-    /// Cordon a node and evict its pods as their disruption budgets allow. `kubectl uncordon` opens it again.
+    /// Cordon a node and evict its pods, respecting their disruption budgets. `kubectl uncordon` makes it schedulable again.
     Drain(Target),
-    /// Take a machine out of the cluster for good: its store member, its Node and its rights. A running one is drained first.
+    /// Permanently remove a machine: its store member, its Node and its access. A running machine is drained first.
     Remove {
         #[command(flatten)]
         target: Target,
 
-        /// Do not evict its pods first.
+        /// Do not evict the machine's pods first.
         #[arg(long, conflicts_with_all = ["force", "delete_emptydir_data", "timeout"])]
         no_drain: bool,
     },
@@ -30,10 +30,10 @@ pub enum Verb {
 
 #[derive(Debug, clap::Args)]
 pub struct Target {
-    /// The machine, as `balsa status` names it.
+    /// Name of the machine, as shown by `balsa status`.
     name: String,
 
-    /// The directory that `balsa up` or `balsa join` was given on this control plane.
+    /// Data directory of this control plane, as given to `balsa up` or `balsa join`.
     #[arg(long, default_value = "/var/lib/balsa")]
     data_dir: PathBuf,
 

@@ -11,7 +11,6 @@ use balsa_store::snapshot_file::restore::{Options, restore_without};
 
 use super::plan::Plan;
 use crate::backup::KEY_FILES;
-use crate::layout::Layout;
 use crate::machine::restore_stage::marker;
 use crate::machine::set_aside;
 use crate::settings::Settings;

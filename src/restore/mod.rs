@@ -1,4 +1,5 @@
-//! `balsa restore`: makes this machine the only control plane of the cluster in a backup. Containers go on running.
+//! `balsa restore` rebuilds a cluster from a backup, with this machine as its only control plane.
+//! Containers keep running.
 //!
 //! 1. [`plan`] checks the backup against the machine, and changes nothing.
 //! 2. [`files`] sets the old data aside and writes the new. The process then becomes `balsa up`.

@@ -1,4 +1,4 @@
-//! The machine service: JSON calls below `/balsa/v1/` on the port of every apiserver.
+//! Answers the JSON calls of machines under `/balsa/v1/`, on the port of every API server.
 //!
 //! RBAC lets every machine call every route, and bootstrap tokens call `invitation` and `join`. Each route checks the
 //! rest itself, starting with [`Service::caller`]. A new route is a file and an arm of `Service::route`.

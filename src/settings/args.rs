@@ -13,40 +13,40 @@ const PARTS: &str = "Single parts";
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// Where everything is kept: certificates, the store, containers, volumes.
+    /// Directory for certificates, the store, containers and volumes.
     #[arg(long, default_value = "/var/lib/balsa")]
     pub data_dir: PathBuf,
 
-    /// A CRI v1 socket to use in place of a containerd of our own, such as unix:///run/containerd/containerd.sock.
+    /// Use the container runtime at this CRI v1 socket instead of starting containerd, such as unix:///run/containerd/containerd.sock.
     #[arg(long, value_name = "URL")]
     pub container_runtime_endpoint: Option<String>,
 
-    /// Sysctls beyond the safe ones that pods may set, such as kernel.msg*,net.core.somaxconn.
+    /// Unsafe sysctls that pods may set, such as kernel.msg*,net.core.somaxconn.
     #[arg(long, value_name = "PATTERNS")]
     pub allowed_unsafe_sysctls: Option<String>,
 
-    /// What is logged: error, warn, info, debug, or a filter such as info,balsa_store=debug.
+    /// Log level: error, warn, info, debug, or a filter such as info,balsa_store=debug.
     #[arg(long, default_value = "warn")]
     pub log_level: String,
 
-    /// Start although these checks of the machine find an error.
+    /// Treat errors from these preflight checks as warnings.
     #[arg(long, value_name = "CHECKS", value_delimiter = ',')]
     pub ignore_preflight_errors: Vec<Check>,
 
-    /// The form of the log on stderr.
+    /// Format of the log on stderr.
     #[arg(long, value_name = "FORMAT", default_value = "auto")]
     pub log_format: crate::logging::Format,
 
-    /// Only prepare the data directory. A later balsa up starts the machine, and needs the flags that are not remembered.
+    /// Prepare the data directory and exit. Start later with `balsa up`, repeating any flags that are not saved.
     #[arg(long)]
     pub no_start: bool,
 
-    /// Name of this machine and its node; the host name if not given.
+    /// Name of this machine and its Node. Default: the host name.
     #[arg(long, help_heading = REMEMBERED)]
     pub node_name: Option<String>,
 
-    /// Address that other machines reach this one at; that of the route to them if not given. It may change.
-    /// In a dual-stack cluster, one of the other family may follow; by default one of the same interface.
+    /// IP address at which other machines reach this one; it may change between starts. Default: the source address of the route to
+    /// them. For dual-stack, add an address of the other family; by default one is taken from the same interface.
     #[arg(long, value_name = "IP[,IP]", help_heading = REMEMBERED)]
     pub node_ip: Option<PerFamily<IpAddr>>,
 
@@ -62,47 +62,48 @@ pub struct Args {
     #[arg(long, help_heading = REMEMBERED)]
     pub store_peer_port: Option<u16>,
 
-    /// Further names and addresses of the API server. Those of the first machine also go to control planes that join.
+    /// Additional host names and IP addresses for the API server's certificate. Control planes that join inherit those of the first
+    /// machine.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = REMEMBERED)]
     pub tls_san: Option<Vec<String>>,
 
-    /// A control plane without a member of the store. A control plane that has a member gives it up.
+    /// Run this control plane without a store member. If it has one, that member is removed.
     #[arg(long, help_heading = REMEMBERED)]
     pub external_store: bool,
 
-    /// Run only these parts in this process.
+    /// Run only these components in this process.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = PARTS)]
     pub only: Vec<Part>,
 
-    /// Print the flags of a part, one a line, for a stock program in its place.
+    /// Print a component's flags, one per line, so that you can run the upstream binary in its place.
     #[arg(long, value_name = "PART", help_heading = PARTS)]
     pub print_flags: Option<Part>,
 
-    /// A flag for the store. It replaces the flag of that name that balsa would give. May be repeated.
+    /// Extra flag for the store. Overrides Balsa's own value for that flag. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub store_arg: Vec<String>,
 
-    /// A flag for the API server.
+    /// Extra flag for the API server. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub apiserver_arg: Vec<String>,
 
-    /// A flag for the controllers.
+    /// Extra flag for the controllers. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub controllers_arg: Vec<String>,
 
-    /// A flag for the cloud controllers.
+    /// Extra flag for the cloud controllers. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub cloud_controllers_arg: Vec<String>,
 
-    /// A flag for the scheduler.
+    /// Extra flag for the scheduler. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub scheduler_arg: Vec<String>,
 
-    /// A flag for the ingress controller.
+    /// Extra flag for the ingress controller. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub ingress_arg: Vec<String>,
 
-    /// A flag for the node agent.
+    /// Extra flag for the node agent. Repeatable.
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true, help_heading = PARTS)]
     pub nodeagent_arg: Vec<String>,
 
@@ -135,7 +136,7 @@ impl Args {
 }
 
 /// The names for `--ignore-preflight-errors`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Check {
     Ports,
     Programs,

@@ -23,23 +23,23 @@ const LONGEST_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "The cluster (remembered, and passed to machines when they join)")]
 pub struct ClusterFlags {
-    /// Addresses of pods: IPv4, IPv6 or one network of each; fixed at the first start [default: 10.244.0.0/16]
+    /// IP range for pods: IPv4, IPv6 or one of each. Cannot change after the first start [default: 10.244.0.0/16]
     #[arg(long, value_name = "CIDR[,CIDR]", value_parser = ranges::parse_pods)]
     cluster_cidr: Option<Ranges>,
 
-    /// Addresses of Services, their default family first; fixed at the first start [default: 10.96.0.0/16]
+    /// IP range for Services; of two, the first sets the default IP family. Cannot change after the first start [default: 10.96.0.0/16]
     #[arg(long, value_name = "CIDR[,CIDR]", value_parser = ranges::parse_services)]
     service_cidr: Option<Ranges>,
 
-    /// DNS domain of Services; fixed at the first start [default: cluster.local]
+    /// DNS domain of Services. Cannot change after the first start [default: cluster.local]
     #[arg(long, value_name = "DOMAIN")]
     cluster_domain: Option<String>,
 
-    /// How pods reach those of other machines; external is fixed at the first start [default: auto]
+    /// How pod traffic travels between machines. Cannot change to or from external after the first start [default: auto]
     #[arg(long, value_name = "KIND")]
     pod_network: Option<Mode>,
 
-    /// A balancer or DNS name in front of the API servers, for join lines and the administrator's kubeconfig.
+    /// Load balancer or DNS name in front of the API servers, used in join commands and the admin kubeconfig.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
     control_plane_endpoint: Option<String>,
 
@@ -47,43 +47,45 @@ pub struct ClusterFlags {
     #[arg(long, value_name = "DURATION", value_parser = lifetime)]
     certificate_lifetime: Option<Duration>,
 
-    /// Unused addresses of this machine's network for Services of type LoadBalancer: CIDRs or FIRST-LAST. No value: none.
+    /// Free addresses in this machine's network to assign to LoadBalancer Services, as CIDRs or FIRST-LAST. Give no value to clear
+    /// them.
     #[arg(long, value_name = "RANGES", value_delimiter = ',', num_args = 0..=1)]
     load_balancer_range: Option<Vec<AddressRange>>,
 
-    /// Feature gates of the control plane: NAME=true|false with commas between.
+    /// Feature gates of the control plane, as comma-separated NAME=true|false.
     #[arg(long, value_name = "GATES", value_parser = gates::parse)]
     feature_gates: Option<String>,
 
-    /// API versions to switch on or off, such as scheduling.k8s.io/v1alpha2=true.
+    /// API versions to enable or disable, such as scheduling.k8s.io/v1alpha2=true.
     #[arg(long, value_name = "VERSIONS")]
     runtime_config: Option<String>,
 
-    /// Create the StorageClass balsa-local, whose volumes are folders of a node; the default class unless there is one [default: true]
+    /// Create the StorageClass balsa-local, whose volumes are directories on a node. It becomes the default class unless one exists
+    /// [default: true]
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     local_storage: Option<bool>,
 
-    /// Serve Ingresses of the class balsa, and Gateways, on control planes; no port is opened before one exists [default: true]
+    /// Serve Gateways and Ingresses of the class balsa on control planes. Ports open only once such an object exists [default: true]
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     ingress: Option<bool>,
 
-    /// Serve the metrics of controllers and scheduler to the network, and those of the store on port 2381 without authentication.
+    /// Expose the metrics of the controllers and the scheduler to the network, and the store's on port 2381 without authentication.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     expose_metrics: Option<bool>,
 
-    /// An etcd to use in place of the store inside: http:// or https:// URLs with commas between. Empty: the store inside.
+    /// Comma-separated http:// or https:// URLs of an external etcd. An empty value selects the built-in store.
     #[arg(long, value_name = "URLS")]
     pub etcd_servers: Option<String>,
 
-    /// The CA of that etcd.
+    /// CA bundle for verifying the external etcd.
     #[arg(long, value_name = "FILE")]
     etcd_cafile: Option<PathBuf>,
 
-    /// A client certificate for that etcd. A control plane that joins without one gets a copy.
+    /// Client certificate for the external etcd. A control plane that joins without one receives a copy.
     #[arg(long, value_name = "FILE", requires = "etcd_keyfile")]
     etcd_certfile: Option<PathBuf>,
 
-    /// The key of that certificate.
+    /// Private key for --etcd-certfile.
     #[arg(long, value_name = "FILE", requires = "etcd_certfile")]
     etcd_keyfile: Option<PathBuf>,
 }

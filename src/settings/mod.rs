@@ -1,4 +1,4 @@
-//! The settings of one start: the machine's state with the flags applied.
+//! Applies the flags of one start to the machine's saved state.
 
 pub mod address;
 mod args;

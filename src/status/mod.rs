@@ -1,4 +1,4 @@
-//! `balsa status`: one screen about the cluster, with its faults and their remedies.
+//! `balsa status` shows the cluster's problems and how to fix them.
 //!
 //! [`survey`] collects [`facts`] within a deadline, [`diagnosis`] judges them without I/O, and [`screen`] prints both.
 //! `balsa node` and `balsa upgrade` decide on the same facts.
@@ -25,15 +25,15 @@ use diagnosis::{Finding, Severity};
 #[derive(Debug, clap::Args)]
 #[group(id = "status")]
 pub struct Args {
-    /// The directory that `balsa up` or `balsa join` was given.
+    /// Data directory of this machine, as given to `balsa up` or `balsa join`.
     #[arg(long, default_value = "/var/lib/balsa")]
     pub data_dir: PathBuf,
 
-    /// The format of the output.
+    /// Output format.
     #[arg(short, long, default_value = "text")]
     pub output: Output,
 
-    /// A server that is silent for this long counts as down.
+    /// Report a server as down if it does not respond within this time.
     #[arg(long, default_value = "2s", value_parser = parse_timeout)]
     pub timeout: Duration,
 }
@@ -73,9 +73,8 @@ impl Output {
 }
 
 pub fn parse_timeout(text: &str) -> Result<Duration, String> {
-    let parsed = text.parse::<jiff::SignedDuration>().ok();
-    let bounded = parsed.filter(|time| time.is_positive() && time.as_hours() <= 24);
-    bounded
-        .map(|time| time.unsigned_abs())
+    balsa_base::flags::duration::parse(text)
+        .ok()
+        .filter(|time| !time.is_zero() && time.as_secs() / 3600 <= 24)
         .ok_or_else(|| "give a time such as 30s or 5m, at most 24h".to_owned())
 }

@@ -1,4 +1,4 @@
-//! `balsa token`: makes, lists and deletes the tokens with which machines join.
+//! `balsa token` creates, lists and deletes join tokens.
 
 mod create;
 pub mod stored;
@@ -20,7 +20,7 @@ use stored::StoredToken;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The data directory of this control plane.
+    /// Data directory of this control plane, as given to `balsa up` or `balsa join`.
     #[arg(long, default_value = "/var/lib/balsa", global = true)]
     data_dir: PathBuf,
 
@@ -30,11 +30,11 @@ pub struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Verb {
-    /// Print the line for the next machine. Without a role it is for any number of workers; with one it works once.
+    /// Create a token and print the join command. Without a role flag it admits any number of workers; with one, a single machine.
     Create(CreateArgs),
     /// List the tokens, without their secrets.
     List,
-    /// Delete a token. Machines that have joined with it stay.
+    /// Delete a token. Machines that joined with it are not affected.
     Delete {
         /// The token, or its first six characters.
         id: String,
@@ -46,11 +46,11 @@ struct CreateArgs {
     #[command(flatten)]
     role: RoleFlags,
 
-    /// A control plane without a member of the store.
+    /// Role: control plane without a store member.
     #[arg(long)]
     external_store: bool,
 
-    /// For the TLS bootstrap of stock kubelets. As with kubeadm, its holder can get the certificate of any node.
+    /// Create a TLS bootstrap token for upstream kubelets. As with kubeadm, its holder can obtain the certificate of any node.
     #[arg(long, conflicts_with_all = ["RoleFlags", "external_store"])]
     stock_kubelet: bool,
 

@@ -1,4 +1,4 @@
-//! `balsa up`: runs a machine in its role. On an unused directory it makes a cluster of one machine.
+//! `balsa up` runs a machine in its role, and creates a cluster if the data directory is new.
 //!
 //! The parts have the flags that they would have alone ([`flags`]), and speak to each other over the same authenticated
 //! gRPC and HTTPS. This module prepares the data directory; [`start`] has the order of starting.

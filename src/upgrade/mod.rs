@@ -1,10 +1,11 @@
-//! `balsa upgrade`: moves machines to the program that runs the command, and back (`docs/adr/0036-upgrades.md`).
+//! `balsa upgrade` moves machines to a new binary, or back.
+//! See `docs/adr/0036-upgrades.md`.
 //!
 //! ```text
 //!  one ──────────────────────────┐                                  ┌─► duty: restarts the process
 //!  all ──signed order──► duty ───┴─► steps ──► programs (selection) ┴─► launch: each start runs the selected program
 //! ```
-//! [`plan`] decides which machine may restart, and [`cluster_lock`] keeps two commands apart.
+//! [`plan`] decides which machine may restart, and [`crate::cluster_lock`] keeps two commands apart.
 
 mod all;
 pub mod duty;
@@ -40,23 +41,23 @@ const GRACE: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The directory that `balsa up` or `balsa join` was given.
+    /// Data directory of this machine, as given to `balsa up` or `balsa join`.
     #[arg(long, default_value = "/var/lib/balsa")]
     data_dir: PathBuf,
 
-    /// Act on all machines in turn, from this control plane. They fetch the program from here.
+    /// Act on all machines, one by one. Run it on a control plane, from which the others download the binary.
     #[arg(long)]
     all: bool,
 
-    /// Go back to the program from before the unfinished upgrade.
+    /// Roll back an unfinished upgrade to the previous binary.
     #[arg(long, conflicts_with = "finish")]
     back: bool,
 
-    /// Give up the way back: delete the previous program, and let the store use new formats.
+    /// Make the upgrade permanent: delete the previous binary, and let the store use new formats.
     #[arg(long)]
     finish: bool,
 
-    /// How long one machine may take to fetch the program, or to restart and catch up.
+    /// How long each machine may take to download the binary, or to restart and catch up.
     #[arg(long, default_value = "5m", value_parser = parse_timeout)]
     timeout: Duration,
 }

@@ -160,10 +160,9 @@ impl Programs {
 /// Makes a file executable and renames it, durably.
 pub async fn install(file: &Path, path: &Path) -> Result<()> {
     tokio::fs::set_permissions(file, Permissions::from_mode(0o755)).await?;
-    tokio::fs::File::open(file).await?.sync_all().await?;
-    tokio::fs::rename(file, path).await?;
+    balsa_base::atomic_file::commit_async(file, path).await?;
     // The program's folder and `programs/` may both be new.
-    for folder in path.ancestors().skip(1).take(3) {
+    for folder in path.ancestors().skip(2).take(2) {
         tokio::fs::File::open(folder).await?.sync_all().await?;
     }
     Ok(())

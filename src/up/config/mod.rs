@@ -46,7 +46,7 @@ pub fn declare(command: Command) -> Command {
     if flag(&command, DATA_DIR).is_none() {
         return command.mut_subcommands(declare);
     }
-    let help = format!("The machine's configuration file; flags win over it [default: {DEFAULT_FILE}]");
+    let help = format!("Configuration file of this machine. Flags override it [default: {DEFAULT_FILE}]");
     let arg = Arg::new(CONFIG).long("config").env("BALSA_CONFIG").value_name("FILE").global(true).help(help);
     command.arg(arg.value_parser(clap::value_parser!(PathBuf)))
 }
