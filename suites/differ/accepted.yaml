@@ -65,7 +65,7 @@
   matches: '^services: metadata\.managedFields\[\]\.fieldsV1\.spec\.internalTrafficPolicy is (extra|missing) '
   stops: true
 - divergence: a PersistentVolume with `flexVolume`
-  matches: '^persistentvolumes: spec\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
+  matches: '^(persistentvolumes: spec|volumeattachments: \S+)\.flexVolume\S* \w+ is (refused|reported in excess|not reported) .* may not specify more than 1 volume type'
 - divergence: an empty list or map where upstream distinguishes it from an absent one
   matches: '^horizontalpodautoscalers: spec\.behavior\.scale(Up|Down)\.policies Required is (accepted|not reported) '
 - divergence: '`status.qosClass` of a new pod'
@@ -97,7 +97,7 @@
   matches: '^\w+: (metadata\.(managedFields\S* is (missing|extra)|resourceVersion has another value|deletionTimestamp Invalid is (accepted|not reported))|status\.lastPhaseTransitionTime has another value) '
   sent: '"0001-01-01T00:00:00Z"'
   stops: true
-- divergence: an empty list that an update or patch adds inside an atomic value
+- divergence: an empty list or map that an update or patch adds inside an atomic value
   matches: '^\w+: metadata\.managedFields\S* is (missing|extra) \| (update|replace|\w+-patch)'
   sent: ':\[\]'
   stops: true
@@ -216,3 +216,35 @@
   # Both servers let a write to the status store any prefix.
   matches: '^any: metadata\.generateName Invalid is (accepted|not reported) \| (update|\w+-patch)'
   sent_before: '"generateName":.*"status":'
+- divergence: a Scale without `apiVersion`
+  matches: '^any: metadata\.managedFields\[\] is extra .*"fieldsV1":\{"f:spec":\{"f:replicas":\{\}\}\}'
+  sent_before: '"apiVersion":(null|"")'
+  resources: [widgets]
+  stops: true
+- divergence: a Scale without `apiVersion`
+  matches: '^any: 400 instead of 200 [^|]* \| \w+-patch /scale.* the patched object has no apiVersion$'
+  resources: [widgets]
+  stops: true
+- divergence: a `minimum` or `maximum` beyond 53 bits
+  matches: '^customresourcedefinitions: \S+\.m(in|ax)imum has another value \| [^|]* \| -?\d{16,} \| -?\d{16,}$'
+  stops: true
+- divergence: an empty list or map that an update or patch adds inside an atomic value
+  matches: '^endpointslices: metadata\.managedFields\[\]\.fieldsV1\.endpoints is (missing|extra) \| (update|replace|\w+-patch)'
+  sent: 'deprecatedTopology"(,"value")?:\{\}'
+  stops: true
+- divergence: a zero in protobuf
+  # Without its zeros, a message can consist of two printable bytes, which the differ reads as text.
+  matches: ' protobuf field [\d.]+ has another value \| get-protobuf \| \{"6":80\} \| "0P"$'
+- divergence: an eviction with invalid `deleteOptions`
+  matches: '^pods: status\.conditions (has another value|is missing) \| [^|]* \| [^|]*EvictionByEvictionAPI'
+  sent_before: '"deleteOptions":\{[^}]*"propagationPolicy":"[^FBO]'
+  stops: true
+- divergence: additional errors of a rejected write
+  # A wrong UID ends the checks.
+  matches: '^namespaces: status\.Phase Invalid is not reported .* \| 422 Invalid: Namespace "sample" is invalid: metadata\.uid: '
+- divergence: additional errors of a rejected write
+  # Upstream counts a duplicate as a change, and checks the right to make it.
+  matches: '^resourceclaims: status\.devices Forbidden is not reported .* \| 422 .*status\.devices\[\d+\]: Duplicate value'
+- divergence: an empty list or map where upstream distinguishes it from an absent one
+  matches: '^pod spec: resources\.claims Forbidden is (accepted|not reported) '
+  sent: 'claims"(,"value")?:\[\]'

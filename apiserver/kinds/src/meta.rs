@@ -104,3 +104,16 @@ pub fn drop_repeated_owners(object: &mut Value, warnings: &Warnings) {
         ));
     }
 }
+
+/// Marked for deletion, with no finalizer of any sort and no grace left.
+pub fn nothing_left_to_wait_for(object: &Value) -> bool {
+    let graceful = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0) > 0;
+    is_deleting(object) && !graceful && !has_finalizers(object) && !namespace_holds(object)
+}
+
+/// Namespaces also wait for `spec.finalizers`.
+pub fn namespace_holds(object: &Value) -> bool {
+    object["kind"] == "Namespace"
+        && object["apiVersion"] == "v1"
+        && object["spec"]["finalizers"].as_array().is_some_and(|list| !list.is_empty())
+}

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use balsa_kinds::kinds::{Part, drop_gated_fields};
 use balsa_kinds::meta;
+pub use balsa_kinds::meta::nothing_left_to_wait_for;
 use balsa_schema::canonicalize;
 use balsa_schema::error::ApiError;
 use balsa_schema::managed_fields::{self, Manager};
@@ -325,17 +326,4 @@ impl Change<'_> {
         charge.settle(revision);
         decoded(revision)
     }
-}
-
-/// Marked for deletion, with no finalizer of any sort and no grace left.
-pub fn nothing_left_to_wait_for(object: &Value) -> bool {
-    let graceful = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0) > 0;
-    meta::is_deleting(object) && !graceful && !meta::has_finalizers(object) && !namespace_holds(object)
-}
-
-/// Namespaces also wait for `spec.finalizers`.
-pub(crate) fn namespace_holds(object: &Value) -> bool {
-    object["kind"] == "Namespace"
-        && object["apiVersion"] == "v1"
-        && object["spec"]["finalizers"].as_array().is_some_and(|list| !list.is_empty())
 }

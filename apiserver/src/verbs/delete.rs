@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 use crate::admission::{self, Operation, Options};
 use crate::cache::{CachedObject, encode};
 use crate::pipeline::base::Base;
-use crate::pipeline::change::{namespace_holds, nothing_left_to_wait_for};
 use crate::pipeline::{Api, Target, Writer};
 use crate::storage::{Claims, Guard, StoreError};
 use crate::{conversion, limits};
@@ -103,7 +102,7 @@ async fn step(
     let marked = marked(target, options, &old, Timestamp::now());
     let key = api.store.key(target.kind.prefix().unwrap_or_default(), &target.namespace, &target.name);
     let guard = Guard { key: &key, revision: base.revision };
-    if nothing_left_to_wait_for(&marked) {
+    if meta::nothing_left_to_wait_for(&marked) {
         let revision = if writer.dry_run {
             base.revision
         } else {
@@ -145,7 +144,7 @@ fn marked(target: &Target, options: &DeleteOptions, old: &Value, now: Timestamp)
     let is_definition = hub.is("apiextensions.k8s.io", "customresourcedefinitions");
     let keeps_grace = current.is_some_and(|current| current > 0 && current <= grace_seconds);
     // The policy is ignored by the first delete of a definition, and by a later one of an object that waits for something else.
-    let ignores_policy = if is_deleting { keeps_grace || namespace_holds(old) } else { is_definition };
+    let ignores_policy = if is_deleting { keeps_grace || meta::namespace_holds(old) } else { is_definition };
     if !ignores_policy {
         settle_finalizers(target, options, &mut new);
     }
@@ -183,18 +182,16 @@ fn deletion_requested(old: &Value, grace_seconds: Option<i64>) -> Option<Timesta
 
 /// The propagation policy becomes a finalizer, which the garbage collector serves and removes.
 fn settle_finalizers(target: &Target, options: &DeleteOptions, object: &mut Value) {
-    // The garbage collector does not watch Events, and would never remove its finalizer from one.
-    if target.kind.stored().is("", "events") {
-        return;
-    }
     let had: Vec<String> = object["metadata"]["finalizers"]
         .as_array()
         .map(|list| list.iter().filter_map(|item| item.as_str().map(str::to_owned)).collect())
         .unwrap_or_default();
     let (foreground, orphan) = match options.policy() {
+        // The garbage collector does not watch Events, and would never remove its finalizer from one.
+        _ if target.kind.stored().is("", "events") => (false, false),
         Some("Foreground") => (true, false),
         // kube-apiserver reads this deprecated option differently for namespaces.
-        _ if options.orphan_dependents == Some(false) && namespace_holds(object) => (true, false),
+        _ if options.orphan_dependents == Some(false) && meta::namespace_holds(object) => (true, false),
         Some("Orphan") => (false, true),
         Some(_) => (false, false),
         None if had.iter().any(|name| name == FOREGROUND) => (true, false),

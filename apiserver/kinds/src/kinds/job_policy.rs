@@ -83,7 +83,8 @@ fn indexed(spec: Cursor) {
         let rules = spec.at("successPolicy.rules");
         rules.required_because("at least one rules must be specified when the successPolicy is specified");
         rules.at_most_items(RULES);
-        rules.items().filter(|_| completions.is_set()).for_each(|rule| success_rule(rule, completions.int()));
+        let completions = if completions.is_set() { completions.int() } else { i32::MAX.into() };
+        rules.items().for_each(|rule| success_rule(rule, completions));
     }
 }
 

@@ -73,7 +73,7 @@ impl Cluster {
     pub fn commit(&mut self, author: &str, object: &Value) -> Option<Arc<Write>> {
         let key = format!("{}/{}", text(object, "/kind"), name(object));
         let guard = text(object, "/metadata/resourceVersion").parse().unwrap_or(0);
-        let removed = balsa_apiserver::pipeline::change::nothing_left_to_wait_for(object);
+        let removed = balsa_kinds::meta::nothing_left_to_wait_for(object);
         let event = self.store.write(&key, guard, (!removed).then(|| encode(object)))?;
         let revision = event.kv.as_ref()?.mod_revision.unsigned_abs();
         let mut object = decode(&if removed { event.prev_kv } else { event.kv }?.value);
