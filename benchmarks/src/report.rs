@@ -40,7 +40,7 @@ impl Report {
 
     fn columns(&self) -> String {
         format!(
-            "| per second, median (least to most) | balsa | {} | ratio | aim | p50 ms | p99 ms | p99 ratio | aim | longest ms | \
+            "| per second, median (min to max) | Balsa | {} | ratio | aim | p50 ms | p99 ms | p99 ratio | aim | longest ms | \
              servers' CPU, µs each |\n|---|---|---|---|---|---|---|---|---|---|---|",
             self.stock
         )
@@ -76,13 +76,13 @@ impl Report {
     pub fn write(&self, path: &Path) -> Result<()> {
         let what = self.what;
         let mut text = format!(
-            "# Benchmarks of the {what}\n\nMade by `./dev bench {what}`, which rewrites this page. Ratios are ours to stock in the \
+            "# Benchmarks of the {what}\n\n`./dev bench {what}` generates this page. Ratios are Balsa to upstream in the \
              same run.\n\n",
         );
         let _ = writeln!(text, "{}\n\n{}\n{}", self.head, self.columns(), self.rows.join("\n"));
         if !self.figures.is_empty() {
             let head =
-                format!("| less is better | balsa | {} | ratio | aim |\n|---|---|---|---|---|", self.stock);
+                format!("| lower is better | Balsa | {} | ratio | aim |\n|---|---|---|---|---|", self.stock);
             let _ = writeln!(text, "\n{head}\n{}", self.figures.join("\n"));
         }
         if !self.profile.is_empty() {
@@ -90,8 +90,20 @@ impl Report {
         }
         let before = std::fs::read_to_string(path).unwrap_or_default();
         text.push_str(before.find("\n## ").map_or("", |remarks| &before[remarks..]));
-        std::fs::write(path, text).with_context(|| format!("write {}", path.display()))
+        std::fs::write(path, without_aims(&text)).with_context(|| format!("write {}", path.display()))
     }
+}
+
+/// Removes the `aim` columns from the tables of a page. They are for the terminal: the manual states only results.
+pub(crate) fn without_aims(page: &str) -> String {
+    let mut header: Option<&str> = None;
+    let lines = page.split('\n').map(|line| {
+        header = line.starts_with('|').then(|| header.unwrap_or(line));
+        let mut names = header.unwrap_or_default().split('|');
+        let is_result = |_: &&str| !names.next().is_some_and(|name| name.contains(" aim "));
+        line.split('|').filter(is_result).collect::<Vec<_>>().join("|")
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn render(row: &Row) -> String {
@@ -120,4 +132,16 @@ fn render(row: &Row) -> String {
         longest.0,
         longest.1,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_the_columns_of_aims_are_removed() {
+        let page = "| a | aim | b |\n|---|---|---|\n| 1 | 2 | 3 |\n\n| c | d |\nthe aim | stays\n";
+        assert_eq!(
+            super::without_aims(page),
+            "| a | b |\n|---|---|\n| 1 | 3 |\n\n| c | d |\nthe aim | stays\n"
+        );
+    }
 }

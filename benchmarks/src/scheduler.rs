@@ -14,7 +14,7 @@ pub fn run() -> Result<()> {
 }
 
 pub fn table() -> Result<String> {
-    let mut table = "| decisions per second without a server, 5,000 nodes, 50,000 pods | median (least to most) | aim |\n|---|---|---|\n".to_owned();
+    let mut table = "| decisions per second without a server, 5,000 nodes, 50,000 pods | median (min to max) | aim |\n|---|---|---|\n".to_owned();
     for (name, with_spread_and_affinity, aim) in
         [("plain pods", false, "5,000"), ("with spread and affinity", true, "1,000")]
     {

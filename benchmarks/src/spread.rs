@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Prints as `median (least to most)`.
+/// Prints as `median (min to max)`.
 #[derive(Clone, Debug, Default)]
 pub struct Spread(Vec<f64>);
 

@@ -69,13 +69,13 @@ pub fn run(options: &Options) -> Result<()> {
         etcd: given_or_built(&options.etcd, "go.etcd.io/etcd/server/v3", "etcd")?,
     };
     let head = format!(
-        "Machine: {}. Stock: {}. One member of the store each, JSON over TLS, fsync on, all on this machine,\n\
+        "Machine: {}. Upstream: {}. One member of the store each, JSON over TLS, fsync on, all on this machine,\n\
          {rounds} rounds of {} s in turns; a round of creates makes the same number of objects on both sides.",
         usage::describe(),
         stock.version()?,
         round.as_secs_f64(),
     );
-    let mut report = Report::new("api", "stock kube-apiserver", head);
+    let mut report = Report::new("api", "kube-apiserver", head);
     report.begin();
     let ours = Side::start(Program::Balsa, &dir.path().join("balsa"), &runtime)?;
     let theirs = Side::start(stock, &dir.path().join("stock"), &runtime)?;

@@ -47,8 +47,8 @@ pub fn table(divisor: usize, runtime: &Runtime) -> Result<String> {
         theirs.push(round(stock.clone(), &mut Command::new(&scheduler), nodes, pods, runtime)?);
     }
     let mut table = format!(
-        "{CLIENTS} clients create pods by REST, in {ROUNDS} rounds on new clusters. Neither scheduler limits its requests. Stock: {}.\n\n\
-         | create → bound, {nodes} nodes, {pods} pods | balsa | stock | ratio | aim |\n|---|---|---|---|---|\n",
+        "{CLIENTS} clients create pods by REST, in {ROUNDS} rounds on new clusters. Neither scheduler limits its requests. Upstream: {}.\n\n\
+         | create → bound, {nodes} nodes, {pods} pods | Balsa | upstream | ratio | aim |\n|---|---|---|---|---|\n",
         stock.version()?
     );
     for (row, (name, aim)) in ROWS.into_iter().enumerate() {

@@ -55,7 +55,7 @@ pub fn run(options: &Options) -> Result<()> {
         page = format!("{page}\n{text}");
     }
     if !options.quick && options.only.is_none() {
-        std::fs::write(PAGE, page).with_context(|| format!("write {PAGE}"))?;
+        std::fs::write(PAGE, crate::report::without_aims(&page)).with_context(|| format!("write {PAGE}"))?;
     }
     Ok(())
 }

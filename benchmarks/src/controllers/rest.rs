@@ -76,7 +76,7 @@ impl Cluster<'_> {
         Ok(format!(
             "Each Deployment has {REPLICAS} pods, a Service and a disruption budget, and each namespace a quota. The nodes renew their\n\
              leases every 10 s, also at rest.\n\n\
-             | controllers and scheduler together, {nodes} nodes, {pods} pods | balsa | aim |\n|---|---|---|\n\
+             | controllers and scheduler together, {nodes} nodes, {pods} pods | Balsa | aim |\n|---|---|---|\n\
              | from the first Deployment until all are available, s | {rollout} | |\n\
              | memory after that, MB | {:.0} (controllers {controllers:.0}, scheduler {scheduler:.0}) | < 400 |\n\
              | CPU at rest, % of a core | {:.1} | < 5 |\n\

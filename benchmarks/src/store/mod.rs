@@ -212,7 +212,7 @@ pub fn run(options: &Options) -> Result<()> {
     let runtime = Runtime::new().context("start a runtime")?;
     let wire = if options.tls { "TLS everywhere" } else { "no TLS" };
     let head = format!(
-        "Machine: {}. Stock: {}. Three members each, all members and the clients on this one machine, {wire}, fsync on,\n\
+        "Machine: {}. Upstream: {}. Three members each, all members and the clients on this one machine, {wire}, fsync on,\n\
          {} B values, {} rounds of {} s in turns.",
         usage::describe(),
         options.stock().program.version()?,
@@ -220,7 +220,7 @@ pub fn run(options: &Options) -> Result<()> {
         plan.rounds,
         plan.round.as_secs_f64(),
     );
-    let mut report = Report::new("store", "stock etcd", head);
+    let mut report = Report::new("store", "etcd", head);
     report.begin();
     small_state(options, &plan, dir.path(), &runtime, &mut report)?;
     aged::run(options, &plan, dir.path(), &runtime, &mut report)?;
