@@ -1,4 +1,4 @@
-# The Service of hello.yaml behind a Gateway. Apply the CRDs of the Gateway API first (docs/ingress.md).
+# The Service of hello.yaml behind a Gateway. Apply the CRDs of the Gateway API first (docs/reference/ingress.md).
 #   curl http://localhost:8080/hello
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass

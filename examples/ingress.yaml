@@ -1,4 +1,4 @@
-# The Service of hello.yaml on port 80 of each control plane (docs/ingress.md):
+# The Service of hello.yaml on port 80 of each control plane (docs/reference/ingress.md):
 #   kubectl apply -f examples/hello.yaml -f examples/ingress.yaml
 #   curl -H 'Host: hello.example' http://localhost/
 apiVersion: networking.k8s.io/v1

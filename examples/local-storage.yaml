@@ -1,4 +1,4 @@
-# Volumes in a folder of their node (docs/node.md). `balsa up` has all this; apply the file to other clusters.
+# Volumes in a folder of their node (docs/reference/node.md). `balsa up` has all this; apply the file to other clusters.
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata:

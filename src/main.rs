@@ -91,7 +91,7 @@ enum Verb {
     /// Run the controllers for load balancer addresses, nodes and routes, with cloud-controller-manager's flags.
     CloudControllers(Box<balsa_controllers::cloud::CloudArgs>),
     /// Run the scheduler, with kube-scheduler's flags.
-    Scheduler(Box<balsa_controllers::SchedulerArgs>),
+    Scheduler(Box<balsa_scheduler::SchedulerArgs>),
     /// Run the node agent, with the kubelet's flags.
     Nodeagent {
         #[command(flatten)]
@@ -239,7 +239,7 @@ async fn run(verb: Verb) -> Result<()> {
         Verb::Scheduler(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_controllers::run_scheduler(args.into_config()?, when_ready(), shutdown)
+            balsa_scheduler::run_scheduler(args.into_config()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
         }

@@ -14,10 +14,13 @@ pub fn print_completion(mut balsa: Command, shell: Shell) -> Result<()> {
     std::io::stdout().write_all(&script).context("print the script")
 }
 
-/// One page for each verb of both programs.
+/// One page for each subcommand of both binaries.
 pub fn write_man_pages(balsa: Command, folder: &Path) -> Result<()> {
     [balsa, balsactl::command()]
         .into_iter()
         .try_for_each(|program| clap_mangen::generate_to(program, folder))
         .with_context(|| format!("write man pages into {}", folder.display()))
 }
+
+#[cfg(test)]
+mod reference_test;

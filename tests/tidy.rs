@@ -1,9 +1,13 @@
 //! Rules that the compiler does not check: imports between crates and modules, paths named in the docs, and file headers.
 
+#[path = "tidy/code_map.rs"]
+mod code_map;
 #[path = "tidy/imports.rs"]
 mod imports;
 #[path = "tidy/layers.rs"]
 mod layers;
+#[path = "tidy/links.rs"]
+mod links;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,34 +17,54 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const FOLDERS: &str =
     "apiserver benchmarks chaos-tests controllers docs examples nodeagent proto src store suites tests";
 
-/// Crate folder, and the crates of ours that it may depend on.
-const ARROWS: &[(&str, &[&str])] = &[
-    ("proto/features", &[]),
-    ("proto", &["balsa-features"]),
-    ("cel", &["balsa-proto"]),
-    ("store", &["balsa-proto"]),
-    ("balsactl", &["balsa-proto", "balsa-store"]),
-    ("apiserver", &["balsa-proto", "balsa-cel"]),
-    ("controllers", &["balsa-proto", "balsa-cel"]),
-    ("ingress", &["balsa-proto"]),
-    ("nodeagent", &["balsa-proto"]),
-    ("suites", &["balsa-proto"]),
-    ("suites/fuzz", &["balsa-proto", "balsa-store"]),
-];
+/// Each crate, and the crates that it may depend on besides `features`. The prefix `balsa-` is left out.
+const ARROWS: &str = "
+features:
+wire:
+base:
+machinery: base
+cel: base machinery
+client: base machinery wire
+proto: base client machinery wire
+store: base wire
+balsactl: base store wire
+schema: base machinery
+kinds: base cel machinery schema
+apiserver: base client machinery cel kinds schema wire
+controller-runtime: base client machinery
+controller-testing: base client machinery controller-runtime wire
+scheduler: base client machinery cel controller-runtime
+controllers: base client machinery cel controller-runtime scheduler
+network: base client machinery
+ingress: base client machinery
+nodeagent: base client machinery network wire
+balsa: base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
+chaos-engine: base
+lab: base chaos-engine client wire
+suites: base lab machinery
+compat:
+fuzz: base machinery store
+benchmarks: apiserver base client lab scheduler store wire
+chaos-tests: benchmarks chaos-engine client controller-runtime controllers kinds lab machinery schema store suites wire
+";
 
 #[test]
 fn arrows_between_crates_go_one_way() {
-    for (folder, allowed) in ARROWS {
-        let manifest = read(&Path::new(ROOT).join(folder).join("Cargo.toml"));
-        let used = manifest
+    for (package, folder) in crates() {
+        let row = format!("{}:", package.trim_start_matches("balsa-"));
+        let allowed = ARROWS
             .lines()
-            .filter_map(|line| line.split(['.', ' ', '=']).next())
-            .filter(|word| word.starts_with("balsa"));
-        for dependency in used {
-            assert!(
-                allowed.contains(&dependency),
-                "{folder} must not depend on {dependency}: see the arrows in ARCHITECTURE.md"
-            );
+            .find_map(|line| line.strip_prefix(&row))
+            .unwrap_or_else(|| panic!("ARROWS lacks {row}"));
+        let manifest = read(&folder.join("Cargo.toml"));
+        let lines =
+            manifest.split("\n[").filter(|table| table.starts_with("dependencies]")).flat_map(str::lines);
+        for used in
+            lines.filter_map(|line| line.split(['.', ' ']).next()).filter(|name| name.starts_with("balsa"))
+        {
+            let is_allowed =
+                allowed.split(' ').chain(["features"]).any(|name| name == used.trim_start_matches("balsa-"));
+            assert!(is_allowed, "{package} must not depend on {used}: see ARCHITECTURE.md");
         }
     }
 }
@@ -55,17 +79,14 @@ fn openraft_builds_no_histogram_tables() {
 }
 
 #[test]
-fn every_path_in_architecture_exists() {
-    let text = read(&Path::new(ROOT).join("ARCHITECTURE.md"));
+fn every_path_in_the_developer_docs_exists() {
+    let pages = ["ARCHITECTURE.md", "CONTRIBUTING.md", "docs/design/tests.md"];
+    let text = pages.map(|page| read(&Path::new(ROOT).join(page))).concat();
     let named: BTreeSet<&str> =
         text.split('`').skip(1).step_by(2).filter(|word| looks_like_a_path(word)).collect();
-    assert!(
-        named.len() > 30,
-        "ARCHITECTURE.md names only {} paths: is the test reading it right?",
-        named.len()
-    );
+    assert!(named.len() > 30, "the pages name only {} paths: is the test reading it right?", named.len());
     let missing: Vec<_> = named.into_iter().filter(|path| !Path::new(ROOT).join(path).exists()).collect();
-    assert!(missing.is_empty(), "ARCHITECTURE.md names what is not there: {missing:?}");
+    assert!(missing.is_empty(), "{pages:?} name paths that do not exist: {missing:?}");
 }
 
 fn looks_like_a_path(word: &str) -> bool {

@@ -1,4 +1,4 @@
-# Scrapes a cluster that was made with `balsa up --expose-metrics` and `balsa join` (docs/monitoring.md).
+# Scrapes a cluster that was made with `balsa up --expose-metrics` and `balsa join` (docs/how-to/monitoring.md).
 # Replace CONTROL_PLANE with the address of one, and put `token` and `ca.crt` of rbac.yaml's Secret beside this file.
 global:
   scrape_interval: 15s

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    balsactl::main_with(|value| balsa_apiserver::protobuf::to_value(value).ok())
+    balsactl::main_with(|value| balsa_schema::protobuf::to_value(value).ok())
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use balsa_apiserver::pki::DEFAULT_LIFETIME;
-use balsa_nodeagent::dual_stack::PerFamily;
+use balsa_network::dual_stack::PerFamily;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +30,7 @@ pub struct ClusterSettings {
     pub load_balancer_ranges: Vec<String>,
     /// Stays set once a range was given: Services with their finalizer need the cloud controllers to be deleted.
     pub has_cloud: bool,
-    pub pod_network: balsa_nodeagent::network::Mode,
+    pub pod_network: balsa_network::pod_network::Mode,
     pub ingress: bool,
     pub local_storage: bool,
     pub exposes_metrics: bool,

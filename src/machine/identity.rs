@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use balsa_apiserver::request::User;
-use balsa_nodeagent::dual_stack::PerFamily;
+use balsa_network::dual_stack::PerFamily;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 

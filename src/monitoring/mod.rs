@@ -1,5 +1,5 @@
 //! Renders the machines' metrics and scrape targets for Prometheus.
-//! See `docs/monitoring.md`.
+//! See `docs/how-to/monitoring.md`.
 //!
 //! Both come from the service's copy of the records, so they need no majority of the store.
 

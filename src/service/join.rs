@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use balsa_apiserver::error::ApiError;
 use balsa_apiserver::request::User;
+use balsa_schema::error::ApiError;
 use k8s_openapi::api::core::v1::Node;
 use serde::{Deserialize, Serialize};
 

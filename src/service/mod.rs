@@ -15,11 +15,11 @@ mod sync;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_apiserver::error::ApiError;
 use balsa_apiserver::http::body::{self, Answer};
 use balsa_apiserver::http::extension::{Call, Extension};
 use balsa_apiserver::request::User;
 use balsa_client::{Client, ClientConfig};
+use balsa_schema::error::ApiError;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -2,9 +2,9 @@
 
 use std::io::SeekFrom;
 
-use balsa_apiserver::error::ApiError;
 use balsa_apiserver::http::body::{self, Answer};
 use balsa_apiserver::request::User;
+use balsa_schema::error::ApiError;
 use data_encoding::BASE64;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt};

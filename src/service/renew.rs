@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use balsa_apiserver::error::ApiError;
 use balsa_apiserver::request::User;
+use balsa_schema::error::ApiError;
 
 use super::{Service, claim, conflict, refused, unavailable};
 use crate::machine::certificates::{self, Files};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use balsa_apiserver::error::ApiError;
 use balsa_apiserver::request::User;
+use balsa_schema::error::ApiError;
 use sha2::{Digest, Sha256};
 
 use super::roster::Roster;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use anyhow::{Context, Result, ensure};
-use balsa_nodeagent::dual_stack::{OfFamily, PerFamily};
+use balsa_network::dual_stack::{OfFamily, PerFamily};
 
 use crate::machine::State;
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use balsa_nodeagent::dual_stack::PerFamily;
+use balsa_network::dual_stack::PerFamily;
 
 use super::cluster_flags::ClusterFlags;
 use crate::part::Part;

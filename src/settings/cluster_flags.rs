@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use balsa_base::flags::duration;
 use balsa_base::flags::kubernetes::gates;
 use balsa_controllers::cloud::AddressRange;
-use balsa_nodeagent::network::Mode;
+use balsa_network::pod_network::Mode;
 use ipnet::IpNet;
 
 use super::ranges::{self, Ranges};

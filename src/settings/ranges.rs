@@ -1,7 +1,7 @@
 //! The ranges of pods and Services as flags: their sizes, their defaults, and how they must fit together.
 
 use anyhow::{Context, Result, ensure};
-use balsa_nodeagent::dual_stack::{OfFamily, PerFamily};
+use balsa_network::dual_stack::{OfFamily, PerFamily};
 use ipnet::IpNet;
 
 use crate::machine::ClusterSettings;

@@ -68,7 +68,7 @@ fn pages(cluster: &Cluster) -> Result<()> {
         (
             "/metrics/cadvisor",
             "container_spec_memory_limit_bytes{container=\"main\"",
-            "\"measured\"} 67108864",
+            "\"measured\"} 6.7108864e+07",
         ),
         ("/metrics/cadvisor", "container_network_receive_bytes_total{", "\"measured\",interface=\"eth0\""),
         ("/metrics/probes", "prober_probe_total{container=\"main\"", "result=\"successful\""),

@@ -70,7 +70,7 @@ fn the_log_is_json_with_trace_ids_and_never_has_colours() -> Result<()> {
     })
 }
 
-/// Follows docs/monitoring.md, with shorter times.
+/// Follows docs/how-to/monitoring.md, with shorter times.
 fn start_prometheus(monitor: &Machine, control_plane: &Machine, dir: &Path) -> Result<()> {
     control_plane.apply(&example("rbac.yaml")?)?;
     for file in ["token", "ca.crt"] {

@@ -69,7 +69,7 @@ fn one_machine_with_pods_goes_there_and_back() -> Result<()> {
     })
 }
 
-/// A bare `balsa store` is no machine, so these are the steps of docs/store.md.
+/// A bare `balsa store` is no machine, so these are the steps of docs/how-to/store.md.
 #[test]
 fn three_members_go_all_the_way_there_and_back() -> Result<()> {
     harness::run(|site| {

@@ -10,11 +10,7 @@ pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> 
     let path = Regex::new(r"\b(?:crate|super)::(?:\w+::)*(?:\w+|\{[^;]*\})").expect("a pattern");
     let export = Regex::new(r"(?m)^ *pub use ([^;]*);").expect("a pattern");
     let (mut named, mut exports) = (BTreeSet::new(), BTreeMap::new());
-    let files = sources
-        .iter()
-        .filter_map(|file| Some((module_of(file.strip_prefix(root).ok()?)?, super::read(file))));
-    for (module, code) in without_tests(files.collect()).flat_map(|(module, text)| modules_in(module, &text))
-    {
+    for (module, code) in modules(root, sources).flat_map(|(module, text)| modules_in(module, &text)) {
         // `compat::pod` holds the released paths of `pod`, which re-exports it. An import of such a path counts as one of `compat`.
         let released = module.strip_prefix("compat").map(|rest| rest.trim_start_matches(':'));
         for tree in export.captures_iter(&code) {
@@ -38,8 +34,12 @@ pub fn of_crate(root: &Path, sources: &[PathBuf]) -> BTreeSet<(String, String)> 
     named.into_iter().filter(|(from, _)| !from.is_empty()).map(|(from, to)| (from, defined(to))).collect()
 }
 
-/// Drops the files whose module, or a parent of it, is declared under `#[cfg(test)]`.
-fn without_tests(files: Vec<(String, String)>) -> impl Iterator<Item = (String, String)> {
+/// Returns each file's module and text, unless the module or a parent of it is declared under `#[cfg(test)]`.
+pub fn modules(root: &Path, sources: &[PathBuf]) -> impl Iterator<Item = (String, String)> {
+    let files = sources
+        .iter()
+        .filter_map(|file| Some((module_of(file.strip_prefix(root).ok()?)?, super::read(file))));
+    let files: Vec<_> = files.collect();
     let declared = Regex::new(r"#\[cfg\(test\)\]\n(?:pub\S* )?mod (\w+);").expect("a pattern");
     let mut tests = Vec::new();
     for (module, text) in &files {

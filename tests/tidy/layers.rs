@@ -8,26 +8,31 @@ use std::path::Path;
 
 use super::{ROOT, crates, imports, read, sources};
 
+const FOLDER: &str = "tests/tidy/layers";
+
 /// For each pair of top-level modules, the imports that connect them.
 type Arrows = BTreeMap<(String, String), Vec<String>>;
 
 #[test]
 fn imports_inside_each_crate_point_down() {
     let (sources, mut faults, mut layered) = (sources(), Vec::new(), 0);
-    let folder_of_layers = Path::new(ROOT).join("tests/tidy/layers");
     for (package, folder) in crates() {
         let mut arrows = arrows(imports::of_crate(&folder.join("src"), &sources));
-        let (file, mut found) = (folder_of_layers.join(format!("{package}.txt")), Vec::new());
-        if file.exists() {
+        let mut found = Vec::new();
+        if let Some(layers) = of_package(&package) {
             assert!(!arrows.is_empty(), "no imports were found in {package}");
-            found = take_upward(&mut arrows, &read(&file));
+            found = take_upward(&mut arrows, &layers);
             layered += 1;
         }
         found.extend(in_cycles(&arrows));
         faults.extend(found.iter().map(|fault| format!("{package}: {fault}")));
     }
     assert!(faults.is_empty(), "\n{}", faults.join("\n"));
-    assert_eq!(layered, folder_of_layers.read_dir().unwrap().count(), "a file of layers names no package");
+    assert_eq!(
+        layered,
+        Path::new(ROOT).join(FOLDER).read_dir().unwrap().count(),
+        "a file of layers names no package"
+    );
 }
 
 #[test]
@@ -39,7 +44,28 @@ fn upward_imports_and_cycles_are_found() {
     assert_eq!(in_cycles(&arrows), ["in a cycle: a::x -> b::Y", "in a cycle: b -> a"]);
 }
 
-fn arrows(imports: BTreeSet<(String, String)>) -> Arrows {
+pub fn of_package(package: &str) -> Option<String> {
+    let file = Path::new(ROOT).join(format!("{FOLDER}/{package}.txt"));
+    file.exists().then(|| read(&file))
+}
+
+/// The number of the module's line.
+pub fn depth(layers: &str, module: &str) -> Option<usize> {
+    layers
+        .lines()
+        .position(|line| !line.starts_with('#') && line.split_whitespace().any(|name| name == module))
+}
+
+/// The modules that `start` imports, directly or through others.
+pub fn reachable<'a>(arrows: &'a Arrows, start: &'a String) -> BTreeSet<&'a String> {
+    let (mut seen, mut open) = (BTreeSet::new(), vec![start]);
+    while let Some(module) = open.pop() {
+        open.extend(arrows.keys().filter(|(from, to)| from == module && seen.insert(to)).map(|(_, to)| to));
+    }
+    seen
+}
+
+pub fn arrows(imports: BTreeSet<(String, String)>) -> Arrows {
     let top = |path: &str| path.split("::").next().unwrap_or_default().to_owned();
     let mut arrows = Arrows::new();
     for (from, to) in imports.iter().filter(|(from, to)| top(from) != top(to)) {
@@ -50,11 +76,10 @@ fn arrows(imports: BTreeSet<(String, String)>) -> Arrows {
 
 /// Removes the arrows that the layers forbid, and describes them.
 fn take_upward(arrows: &mut Arrows, layers: &str) -> Vec<String> {
-    let lines: Vec<_> = layers.lines().filter(|line| !line.starts_with('#')).collect();
-    let depth = |module: &str| lines.iter().position(|line| line.split_whitespace().any(|it| it == module));
+    let lines: Vec<_> = layers.lines().collect();
     let mut faults = Vec::new();
     arrows.retain(|(from, to), imports| {
-        let fault = match depth(from).zip(depth(to)) {
+        let fault = match depth(layers, from).zip(depth(layers, to)) {
             None => "in no layer",
             Some((from, to)) if from > to => "upward",
             Some((from, to)) if from == to && lines[from].starts_with("independent:") => "sideways",
@@ -67,15 +92,6 @@ fn take_upward(arrows: &mut Arrows, layers: &str) -> Vec<String> {
 }
 
 fn in_cycles(arrows: &Arrows) -> Vec<String> {
-    let leads_to = |start: &String, goal: &String| {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![start]);
-        while let Some(module) = open.pop() {
-            open.extend(
-                arrows.keys().filter(|(from, to)| from == module && seen.insert(to)).map(|(_, to)| to),
-            );
-        }
-        seen.contains(goal)
-    };
-    let closing = arrows.iter().filter(|((from, to), _)| leads_to(to, from));
+    let closing = arrows.iter().filter(|((from, to), _)| reachable(arrows, to).contains(from));
     closing.map(|(_, imports)| format!("in a cycle: {}", imports.join(", "))).collect()
 }

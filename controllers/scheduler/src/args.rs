@@ -146,7 +146,7 @@ impl Table for KubeScheduler {
             no(
                 "write-config-to",
                 &[""],
-                "the scheduler cannot export its configuration; start from the example in docs/scheduler.md",
+                "the scheduler cannot export its configuration; start from the example in docs/reference/scheduler.md",
             ),
         ],
         kubernetes::REFUSALS,

@@ -1,4 +1,4 @@
-//! The controller and reverse proxy for Ingress and the Gateway API. The manual is `docs/ingress.md`.
+//! The controller and reverse proxy for Ingress and the Gateway API. The manual is `docs/reference/ingress.md`.
 //!
 //! ```text
 //!  feeds ──► world ──► plan ──► table ──► ports, proxy      on every machine

@@ -1,6 +1,6 @@
 //! Checks that a node of a cluster with IPv6 can use each of the cluster's address families.
 
-use balsa_nodeagent::dual_stack::OfFamily;
+use balsa_network::dual_stack::OfFamily;
 
 use super::{Check, Findings, Settings};
 

@@ -2,7 +2,7 @@
 //!
 //! A verb asks the server over the etcd v3 API and gives an [`Answer`]; [`display`] knows how each answer looks in each
 //! format. What goes wrong is a [`Failure`]: a sentence on stderr and etcdctl's exit code.
-//! Source of flags and texts: etcd 3.4–3.6 `etcdctl/ctlv3`; where the two differ, 3.6 (`docs/balsactl.md` lists where).
+//! Source of flags and texts: etcd 3.4–3.6 `etcdctl/ctlv3`; where the two differ, 3.6 (`docs/reference/balsactl.md` lists where).
 
 pub mod alarm;
 pub mod auth;

@@ -1,7 +1,7 @@
 //! local-volume-provisioner, which stock lacks: gives claims a folder on the node that the scheduler chose.
 //!
 //! The key is a node's name. The node agent makes and deletes the folders, and talks to this controller through annotations
-//! of its Node object, which `docs/node.md` lists. Nothing is written unless a StorageClass or a volume names [`PROVISIONER`].
+//! of its Node object, which `docs/reference/node.md` lists. Nothing is written unless a StorageClass or a volume names [`PROVISIONER`].
 
 mod capacity;
 mod pool;

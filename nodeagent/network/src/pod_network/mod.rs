@@ -1,5 +1,5 @@
 //! Sets up CNI configuration, masquerading and the routes to other nodes.
-//! The manual is `docs/network.md`.
+//! The manual is `docs/reference/network.md`.
 //!
 //! ```text
 //!  Node objects ──► Peer ──► plan (pure) ──► Host: rules, CNI file, tunnels, routes, MTU of pods

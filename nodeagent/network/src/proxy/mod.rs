@@ -7,7 +7,7 @@
 //! Each family has its own ledger and rules. At the start, after a failure and after a foreign flush the rules are rewritten.
 //! Every other transaction holds only the fronts that changed. Promised in nftables: the table is at every moment the complete
 //! answer to some recent state. Not promised: that established connections move when an endpoint goes, except for UDP flows.
-//! The manual is `docs/services.md`.
+//! The manual is `docs/reference/services.md`.
 
 mod balanced;
 mod conntrack;

@@ -1,7 +1,7 @@
 //! The node's half of the local provisioner: it offers a folder, makes volumes in it, and deletes them on request.
 //!
 //! A node may not write PersistentVolumes, so it talks to the controller `local-volume-provisioner` through annotations of
-//! its own Node object. `docs/node.md` lists them.
+//! its own Node object. `docs/reference/node.md` lists them.
 
 mod pool;
 mod records;
