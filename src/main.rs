@@ -105,7 +105,10 @@ enum Verb {
     #[command(hide = true)]
     ImageTar(ImageArchiveArgs),
     /// Print a shell completion script.
-    Completion { shell: clap_complete::Shell },
+    Completion {
+        /// Shell that the script is for
+        shell: clap_complete::Shell,
+    },
     /// Write the man pages of balsa and balsactl.
     #[command(hide = true)]
     ManPages { folder: PathBuf },

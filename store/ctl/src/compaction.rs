@@ -8,6 +8,7 @@ use super::{connect, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Oldest revision to keep
     #[arg(value_name = "REVISION")]
     words: Vec<String>,
     /// Wait until the old revisions have been removed from the database

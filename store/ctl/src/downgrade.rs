@@ -13,11 +13,13 @@ use super::{Answer, connect, print};
 pub enum Verb {
     /// Check whether the cluster can be downgraded to a version
     Validate {
+        /// Version to downgrade to
         #[arg(value_name = "TARGET_VERSION")]
         words: Vec<String>,
     },
     /// Begin a downgrade to a version
     Enable {
+        /// Version to downgrade to
         #[arg(value_name = "TARGET_VERSION")]
         words: Vec<String>,
     },

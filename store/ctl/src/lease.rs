@@ -17,16 +17,19 @@ use super::{Answer, print, say};
 pub enum Verb {
     /// Create a lease with a time to live in seconds
     Grant {
+        /// Time to live, in seconds
         #[arg(value_name = "TTL", allow_negative_numbers = true)]
         words: Vec<String>,
     },
     /// Revoke a lease and delete its keys
     Revoke {
+        /// ID of the lease, in hexadecimal
         #[arg(value_name = "LEASE_ID")]
         words: Vec<String>,
     },
     /// Show the remaining time of a lease
     Timetolive {
+        /// ID of the lease, in hexadecimal
         #[arg(value_name = "LEASE_ID")]
         words: Vec<String>,
         /// Also list the lease's keys
@@ -37,6 +40,7 @@ pub enum Verb {
     List,
     /// Renew a lease until interrupted
     KeepAlive {
+        /// ID of the lease, in hexadecimal
         #[arg(value_name = "LEASE_ID")]
         words: Vec<String>,
         /// Renew once and exit

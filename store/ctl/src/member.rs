@@ -14,6 +14,7 @@ pub use crate::compat::member::*;
 pub enum Verb {
     /// Register a new member, before you start it
     Add {
+        /// Name of the new member
         #[arg(value_name = "MEMBER_NAME")]
         words: Vec<String>,
         /// Peer URLs of the new member, separated by commas
@@ -25,11 +26,13 @@ pub enum Verb {
     },
     /// Remove a member permanently
     Remove {
+        /// ID of the member, as `member list` prints it
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
     },
     /// Change a member's peer URLs
     Update {
+        /// ID of the member, as `member list` prints it
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
         /// New peer URLs, separated by commas
@@ -38,6 +41,7 @@ pub enum Verb {
     },
     /// Make a learner a voting member
     Promote {
+        /// ID of the member, as `member list` prints it
         #[arg(value_name = "MEMBER_ID")]
         words: Vec<String>,
     },

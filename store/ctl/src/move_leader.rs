@@ -11,6 +11,7 @@ use super::{Answer, print};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// ID of the member that becomes the leader
     #[arg(value_name = "TRANSFEREE_MEMBER_ID")]
     words: Vec<String>,
 }

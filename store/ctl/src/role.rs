@@ -16,16 +16,19 @@ use super::{Answer, connect, print, raw_word};
 pub enum Verb {
     /// Create a role without permissions
     Add {
+        /// Name of the role
         #[arg(value_name = "ROLE")]
         words: Vec<String>,
     },
     /// Delete a role
     Delete {
+        /// Name of the role
         #[arg(value_name = "ROLE")]
         words: Vec<String>,
     },
     /// Show a role's permissions
     Get {
+        /// Name of the role
         #[arg(value_name = "ROLE")]
         words: Vec<String>,
     },
@@ -44,6 +47,7 @@ pub enum Verb {
     },
     /// Remove a role's permission for a key or a range
     RevokePermission {
+        /// The role, and a key or a range
         #[arg(value_name = "ROLE KEY [ENDKEY]", value_parser = raw_word::parser())]
         words: Vec<String>,
         #[command(flatten)]

@@ -16,11 +16,13 @@ pub enum Verb {
     Add(Add),
     /// Delete a user
     Delete {
+        /// Name of the user
         #[arg(value_name = "USER")]
         words: Vec<String>,
     },
     /// Show a user's roles
     Get {
+        /// Name of the user
         #[arg(value_name = "USER")]
         words: Vec<String>,
         /// Also show each role's permissions
@@ -34,6 +36,7 @@ pub enum Verb {
     },
     /// Set a new password for a user
     Passwd {
+        /// Name of the user
         #[arg(value_name = "USER")]
         words: Vec<String>,
         #[command(flatten)]
@@ -41,11 +44,13 @@ pub enum Verb {
     },
     /// Give a user a role
     GrantRole {
+        /// Names of the user and the role
         #[arg(value_name = "USER ROLE")]
         words: Vec<String>,
     },
     /// Take a role away from a user
     RevokeRole {
+        /// Names of the user and the role
         #[arg(value_name = "USER ROLE")]
         words: Vec<String>,
     },
