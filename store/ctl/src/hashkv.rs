@@ -13,6 +13,7 @@ use super::say;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Path of the snapshot file
     filename: Vec<PathBuf>,
     /// Hash the history up to this revision; 0 means the latest
     #[arg(long, default_value_t = 0)]

@@ -10,6 +10,7 @@ use balsa_store::snapshot_file::restore::{self, Options, Restored};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Path of the snapshot file
     filename: Vec<PathBuf>,
     /// Data directory to create
     #[arg(long)]

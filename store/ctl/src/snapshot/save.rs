@@ -19,6 +19,7 @@ use crate::{connect, say};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Path of the snapshot file
     filename: Vec<PathBuf>,
 }
 

@@ -13,6 +13,7 @@ use crate::say;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// Path of the snapshot file
     filename: Vec<PathBuf>,
 }
 
