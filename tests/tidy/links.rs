@@ -90,13 +90,13 @@ fn text_files() -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
     let mut directories = vec![PathBuf::from(ROOT)];
     while let Some(directory) = directories.pop() {
-        for entry in fs::read_dir(directory).unwrap() {
-            let entry = entry.unwrap();
-            let (path, kind) = (entry.path(), entry.file_type().unwrap());
+        for entry in fs::read_dir(directory).expect("the checkout is readable") {
+            let entry = entry.expect("the checkout is readable");
+            let (path, kind) = (entry.path(), entry.file_type().expect("the checkout is readable"));
             if kind.is_dir() && !SKIPPED_DIRECTORIES.iter().any(|name| path.ends_with(name)) {
                 directories.push(path);
             } else if kind.is_file()
-                && let Ok(text) = String::from_utf8(fs::read(&path).unwrap())
+                && let Ok(text) = String::from_utf8(fs::read(&path).expect("the checkout is readable"))
             {
                 files.push((path, text));
             }
