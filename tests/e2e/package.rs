@@ -17,7 +17,7 @@ pub fn packages_install_and_run() -> Result<()> {
     let socket = folder.path().join("notify");
     let systemd = UnixDatagram::bind(&socket)?;
     systemd.set_nonblocking(true)?;
-    for (package, starts) in [("tarball", 1), ("deb", 2)] {
+    for (package, starts) in [("tarball", 1), ("deb", 2), ("script", 2)] {
         expect_success(
             package,
             &script("check").arg(package).arg(folder.path()).env("NOTIFY_SOCKET", &socket).output()?,
