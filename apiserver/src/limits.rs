@@ -233,8 +233,10 @@ pub const PROXIED_PAGE_BYTES: usize = 4 * 1024 * 1024;
 pub(crate) const PROXIED_PAGES_BYTES: usize = 32 * PROXIED_PAGE_BYTES;
 /// Open logs, sessions and proxied requests, each of which takes a socket. One tenant gets a quarter.
 pub(crate) const UPSTREAM_CONNECTIONS: usize = 16 * 1024;
-/// What a client may send on a WebSocket that only tells it logs: control frames.
+/// The read buffer of a WebSocket for logs, whose client needs to send only control frames.
 pub const WEBSOCKET_CONTROL_BYTES: usize = 125;
+/// A larger message from that client closes the WebSocket.
+pub(crate) const WEBSOCKET_MESSAGE_BYTES: usize = 4096;
 /// Between two looks at the identity lease, the storage versions and the ConfigMap of token tracking.
 pub const RECORDS_INTERVAL: Duration = Duration::from_secs(60);
 /// The identity lease of a server lasts this long; stock value.

@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 
 use balsa_schema::builtin;
 use balsa_schema::types::{Field, ListMerge, Scalar, Schemas, Struct, Type};
-use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-use super::types::{COMMON_TYPES, KIND_TYPES, KindType};
+use super::types::{KIND_TYPES, KindType, schemas};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
@@ -22,21 +21,10 @@ type Definitions = BTreeMap<String, Value>;
 
 /// The definitions of these kinds, their lists, and everything that they refer to.
 pub(super) fn definitions(dialect: Dialect, wanted: impl Fn(&KindType) -> bool) -> Definitions {
-    let mut generator = SchemaSettings::openapi3().into_generator();
     let kinds: Vec<&KindType> = KIND_TYPES.iter().filter(|kind| wanted(kind)).collect();
-    kinds.iter().for_each(|kind| {
-        (kind.describe)(&mut generator);
-    });
-    COMMON_TYPES.iter().for_each(|describe| {
-        describe(&mut generator);
-    });
-    let mut definitions: Definitions = generator
-        .take_definitions(false)
+    let mut definitions: Definitions = schemas(kinds.iter().copied())
         .into_iter()
-        .map(|(name, schema)| {
-            let schema = definition(dialect, &name, schema);
-            (name, schema)
-        })
+        .map(|(name, schema)| (name.to_owned(), definition(dialect, name, schema)))
         .collect();
     for kind in kinds {
         mark_kind(dialect, kind, &mut definitions);
@@ -198,11 +186,7 @@ fn zero(ty: Type) -> Option<Value> {
 
 /// Says which kind the definition is, and adds its list.
 fn mark_kind(dialect: Dialect, kind: &KindType, definitions: &mut Definitions) {
-    let Some(shape) = builtin().kind(kind.group, kind.version, kind.kind).and_then(|ty| ty.as_struct())
-    else {
-        return;
-    };
-    let name = shape.name.as_str();
+    let name = kind.definition;
     mark(definitions, name, vec![gvk(kind.group, kind.version, kind.kind)]);
     if kind.listed {
         let list = list_definition(dialect, name, kind);

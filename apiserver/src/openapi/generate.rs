@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value};
 
-use crate::openapi::types::{COMMON_TYPES, KIND_TYPES};
+use crate::openapi::types::{KIND_TYPES, schemas};
 
 const HEAD: &str = "\
 # Structure of every built-in kind; generated from k8s-openapi by generate.rs (UPDATE_EXPECT=1 rewrites it).
@@ -21,19 +21,9 @@ fn types_table_is_what_k8s_openapi_says() {
 }
 
 fn generate() -> String {
-    let mut generator = schemars::generate::SchemaSettings::openapi3().into_generator();
-    let mut kinds = std::collections::BTreeMap::new();
-    for kind in KIND_TYPES {
-        let schema = (kind.describe)(&mut generator);
-        kinds.insert(referred(schema.as_value()), format!("{}/{}/{}", kind.group, kind.version, kind.kind));
-    }
-    COMMON_TYPES.iter().for_each(|describe| {
-        describe(&mut generator);
-    });
-    let definitions = generator.take_definitions(false);
     let mut text = String::from(HEAD);
-    for (name, definition) in definitions.iter().filter(|(name, value)| is_struct(name, value)) {
-        write_struct(&mut text, name, definition, kinds.get(name).map(String::as_str));
+    for (name, definition) in schemas(KIND_TYPES).iter().filter(|(name, value)| is_struct(name, value)) {
+        write_struct(&mut text, name, definition);
     }
     text
 }
@@ -47,10 +37,10 @@ fn is_struct(name: &str, definition: &Value) -> bool {
     special(name).is_none() && definition["type"] == "object"
 }
 
-fn write_struct(text: &mut String, name: &str, definition: &Value, kind: Option<&str>) {
+fn write_struct(text: &mut String, name: &str, definition: &Value) {
     text.push_str(name);
-    if let Some(kind) = kind {
-        write!(text, " {kind}").expect("writing to a string");
+    if let Some(kind) = KIND_TYPES.iter().find(|kind| kind.definition == name) {
+        write!(text, " {}/{}/{}", kind.group, kind.version, kind.kind).expect("writing to a string");
     }
     text.push('\n');
     let required: Vec<&str> =

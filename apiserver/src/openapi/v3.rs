@@ -28,8 +28,7 @@ pub(super) fn document(group: &str, version: &str, kinds: &[Arc<Kind>]) -> Value
         paths.iter().flat_map(|path| &path.operations).filter_map(definition_of).collect();
     let mut schemas = definitions(Dialect::V3, |kind| {
         let is_served = kind.group == group && kind.version == version;
-        let shape = builtin().kind(kind.group, kind.version, kind.kind).and_then(|ty| ty.as_struct());
-        is_served || shape.is_some_and(|shape| named.iter().any(|name| *name == shape.name))
+        is_served || named.iter().any(|name| name == kind.definition)
     });
     schemas.extend(custom_schemas(kinds, publish::OpenApi::V3));
     let base = format!("/{}/", base_path(group, version));

@@ -4,8 +4,8 @@
 use balsa_schema::error::ApiError;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use bytes::{BufMut, Bytes, BytesMut};
-use futures::StreamExt;
+use bytes::Bytes;
+use futures::{SinkExt, Stream, StreamExt};
 use http::header::{
     CONNECTION, HeaderName, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_EXTENSIONS, SEC_WEBSOCKET_KEY,
     SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
@@ -13,11 +13,12 @@ use http::header::{
 use http::{HeaderMap, Request, StatusCode};
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
-use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use sha1::{Digest, Sha1};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::sync::mpsc;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message, Role, WebSocketConfig};
 
 use super::target::Upstream;
 use super::upstream;
@@ -26,18 +27,8 @@ use crate::limits;
 use crate::outbound::headers::onward_headers;
 use crate::outbound::kubelets::Kubelets;
 
-/// Proves to the client that its request was understood (RFC 6455 §1.3).
-const ACCEPT_SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const BASE64: &str = "base64.binary.k8s.io";
 const PROTOCOLS: &[&str] = &["binary.k8s.io", BASE64];
-
-const TEXT: u8 = 1;
-const BINARY: u8 = 2;
-const CLOSE: u8 = 8;
-const PING: u8 = 9;
-const PONG: u8 = 10;
-/// The end that is no error.
-const NORMAL_CLOSURE: [u8; 2] = 1000_u16.to_be_bytes();
 
 pub fn is_asked(headers: &HeaderMap) -> bool {
     headers.get(UPGRADE).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
@@ -50,7 +41,7 @@ pub async fn logs(
 ) -> Result<Answer, ApiError> {
     let headers = request.headers();
     let key = headers.get(SEC_WEBSOCKET_KEY).ok_or_else(|| ApiError::bad_request("missing WebSocket key"))?;
-    let accept = STANDARD.encode(Sha1::digest([key.as_bytes(), ACCEPT_SALT.as_bytes()].concat()));
+    let accept = derive_accept_key(key.as_bytes());
     let protocol = protocol(headers)?;
 
     let mut onward = Request::new(Empty::<Bytes>::new());
@@ -83,12 +74,13 @@ pub async fn logs(
     if let Some(protocol) = protocol {
         headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(protocol));
     }
-    let opcode = if protocol == Some(BASE64) { TEXT } else { BINARY };
     let open = request.extensions().clone();
     tokio::spawn(async move {
         // The request's audit events and its share of the connections end with it.
         let _open = open;
-        if let Err(error) = send(hyper::upgrade::on(request), answered.into_body(), opcode).await {
+        let Ok(client) = hyper::upgrade::on(request).await else { return };
+        let logs = answered.into_body().into_data_stream();
+        if let Err(error) = send(TokioIo::new(client), logs, protocol == Some(BASE64)).await {
             tracing::debug!(error, "logs over WebSocket ended");
         }
     });
@@ -107,129 +99,52 @@ fn protocol(headers: &HeaderMap) -> Result<Option<&'static str>, ApiError> {
     Ok(known)
 }
 
-async fn send(client: OnUpgrade, logs: Incoming, opcode: u8) -> Result<(), BoxError> {
-    let (reader, mut writer) = tokio::io::split(TokioIo::new(client.await?));
-    let (replies, mut replied) = mpsc::channel(1);
-    let listener = tokio::spawn(listen(reader, replies));
-    let mut logs = logs.into_data_stream();
-    writer.write_all(&frame(opcode, b"")).await?;
+async fn send(
+    client: impl AsyncRead + AsyncWrite + Unpin,
+    mut logs: impl Stream<Item = hyper::Result<Bytes>> + Unpin,
+    as_base64: bool,
+) -> Result<(), BoxError> {
+    let most = limits::WEBSOCKET_MESSAGE_BYTES;
+    let config = WebSocketConfig::default()
+        .read_buffer_size(limits::WEBSOCKET_CONTROL_BYTES)
+        .max_frame_size(Some(most))
+        .max_message_size(Some(most));
+    let mut socket = WebSocketStream::from_raw_socket(client, Role::Server, Some(config)).await;
+    let message =
+        |chunk| if as_base64 { Message::text(STANDARD.encode(chunk)) } else { Message::Binary(chunk) };
+    socket.send(message(Bytes::new())).await?;
     loop {
-        let out = tokio::select! {
-            reply = replied.recv() => match reply {
-                Some(payload) => frame(PONG, &payload),
+        tokio::select! {
+            received = socket.next() => match received.transpose()? {
+                // Replies must not pile up for a client that sends pings and does not read.
+                Some(_) => socket.flush().await?,
                 None => break,
             },
             chunk = logs.next() => match chunk {
-                Some(chunk) if opcode == TEXT => frame(opcode, STANDARD.encode(chunk?).as_bytes()),
-                Some(chunk) => frame(opcode, &chunk?),
-                None => break,
+                Some(chunk) => socket.send(message(chunk?)).await?,
+                None => break socket.close(Some(CloseFrame { code: CloseCode::Normal, reason: "".into() })).await?,
             },
-        };
-        writer.write_all(&out).await?;
-    }
-    listener.abort();
-    writer.write_all(&frame(CLOSE, &NORMAL_CLOSURE)).await?;
-    writer.shutdown().await?;
-    Ok(())
-}
-
-/// Hands on the payloads of pings; ends when the client does.
-async fn listen(mut client: impl AsyncRead + Unpin, replies: mpsc::Sender<Vec<u8>>) -> std::io::Result<()> {
-    loop {
-        let opcode = client.read_u8().await? & 0x0f;
-        let second = client.read_u8().await?;
-        let length = match second & 0x7f {
-            126 => u64::from(client.read_u16().await?),
-            127 => client.read_u64().await?,
-            short => u64::from(short),
-        };
-        let mut mask = [0; 4];
-        if second & 0x80 != 0 {
-            client.read_exact(&mut mask).await?;
-        }
-        if opcode == CLOSE {
-            return Ok(());
-        }
-        if opcode != PING || length > limits::WEBSOCKET_CONTROL_BYTES as u64 {
-            tokio::io::copy(&mut (&mut client).take(length), &mut tokio::io::sink()).await?;
-            continue;
-        }
-        let mut payload = vec![0; length as usize];
-        client.read_exact(&mut payload).await?;
-        payload.iter_mut().zip(mask.iter().cycle()).for_each(|(byte, mask)| *byte ^= mask);
-        if replies.send(payload).await.is_err() {
-            return Ok(());
         }
     }
-}
-
-/// One whole message, unmasked as servers send it.
-fn frame(opcode: u8, payload: &[u8]) -> Bytes {
-    let mut out = BytesMut::with_capacity(payload.len() + 10);
-    out.put_u8(0x80 | opcode);
-    match payload.len() {
-        length @ 0..=125 => out.put_u8(length as u8),
-        length @ 126..=0xffff => {
-            out.put_u8(126);
-            out.put_u16(length as u16);
-        }
-        length => {
-            out.put_u8(127);
-            out.put_u64(length as u64);
-        }
-    }
-    out.put_slice(payload);
-    out.freeze()
+    Ok(socket.get_mut().shutdown().await?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn lengths_take_as_many_bytes_as_they_need() {
-        for (length, head) in [(0, 2), (125, 2), (126, 4), (65_535, 4), (65_536, 10)] {
-            assert_eq!(frame(BINARY, &vec![0; length]).len(), length + head, "{length}");
-        }
-    }
-
-    /// Masked, as clients send: a text that nobody reads, a ping, and the end.
     #[tokio::test]
-    async fn pings_are_answered_until_the_client_closes() {
-        let sent: &[u8] = &[
-            0x81,
-            0x83,
-            1,
-            2,
-            3,
-            4,
-            9,
-            9,
-            9, // text
-            0x89,
-            0x82,
-            1,
-            2,
-            3,
-            4,
-            b'h' ^ 1,
-            b'i' ^ 2, // ping "hi"
-            0x88,
-            0x80,
-            1,
-            2,
-            3,
-            4, // close
-            0x89,
-            0x80,
-            1,
-            2,
-            3,
-            4,
-        ];
-        let (replies, mut replied) = mpsc::channel(4);
-        listen(sent, replies).await.expect("a clean end");
-        assert_eq!(replied.recv().await.as_deref(), Some(&b"hi"[..]));
-        assert_eq!(replied.recv().await, None);
+    async fn pings_are_answered_until_the_client_closes_or_sends_too_much() {
+        for last in [Message::Close(None), Message::binary(vec![0; limits::WEBSOCKET_MESSAGE_BYTES + 1])] {
+            let (ours, theirs) = tokio::io::duplex(1 << 20);
+            let server = tokio::spawn(send(ours, futures::stream::pending(), true));
+            let mut client = WebSocketStream::from_raw_socket(theirs, Role::Client, None).await;
+            for message in [Message::text("ignored"), Message::Ping("hi".into()), last.clone()] {
+                client.send(message).await.unwrap();
+            }
+            assert_eq!(client.next().await.unwrap().unwrap(), Message::text(""));
+            assert_eq!(client.next().await.unwrap().unwrap(), Message::Pong("hi".into()));
+            assert_eq!(server.await.unwrap().is_ok(), last.is_close());
+        }
     }
 }
