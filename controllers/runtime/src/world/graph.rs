@@ -4,9 +4,10 @@
 //! An edge may point to a uid that is not in the graph: an owner not seen yet, or gone.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use balsa_client::ObjectKey;
+use balsa_client::{ObjectKey, Resource};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use parking_lot::{RwLock, RwLockReadGuard};
 
@@ -19,6 +20,8 @@ pub const ORPHAN_FINALIZER: &str = "orphan";
 #[derive(Default)]
 pub struct Graph {
     vertices: RwLock<Vertices>,
+    /// Kept here because `World` cannot gain a field. The wrapper keeps `Graph` unwind-safe, as it was released.
+    pub(super) extra_tables: AssertUnwindSafe<super::ExtraTables>,
 }
 
 #[derive(Default)]
@@ -49,6 +52,19 @@ pub struct GraphChange {
     /// Its state before, if it was known.
     pub old: Option<Arc<Vertex>>,
     pub removed: bool,
+}
+
+impl GraphChange {
+    /// Says that `object` changed in its table. The graph's own feed reports creation, removal and new owners.
+    pub(super) fn touched(object: &impl Resource) -> Self {
+        let vertex = Arc::new(Vertex::new(Arc::new(Target::of(object).kind), object.metadata()));
+        Self { old: Some(vertex.clone()), vertex, removed: false }
+    }
+
+    /// Whether the object is of kind `K`.
+    pub fn is<K: Resource>(&self) -> bool {
+        self.vertex.kind.kind == K::KIND && self.vertex.kind.group == K::GROUP
+    }
 }
 
 impl Vertex {

@@ -159,8 +159,11 @@ impl<K: Resource> Progress for Table<K> {
 
 /// One line per kind: variant of [`Change`], field of [`World`], type, indexes. A macro, since every line declares a
 /// field, a variant and an impl, which no function can.
+///
+/// [`World`], [`Change`] and [`Source`] are released and cannot grow, so new kinds go below `@extra`: see [`ExtraTables`].
 macro_rules! tables {
-    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(.$storage:ident())? $(trim $trim:ident)? $(scopes $scope:expr)?;)*) => {
+    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(.$storage:ident())? $(trim $trim:ident)? $(scopes $scope:expr)?;)*
+     @extra $($extra:ident $extra_field:ident with $source:ident;)*) => {
         pub struct World {
             pub settings: Settings,
             /// The wall clock. The simulator replaces it.
@@ -170,6 +173,30 @@ macro_rules! tables {
             pub memory: memory::Memory,
             $(pub $field: Table<$kind>,)*
         }
+
+        /// The tables of kinds that have no field in [`World`]. Read them with [`Tabled::table`].
+        ///
+        /// Each is fed together with the [`Source`] that its line names, and its changes arrive as [`Change::Graph`].
+        struct ExtraTables {
+            $($extra_field: Table<$extra>,)*
+        }
+
+        impl Default for ExtraTables {
+            fn default() -> Self {
+                Self { $($extra_field: Table::new(Vec::new()),)* }
+            }
+        }
+
+        $(impl Tabled for $extra {
+            fn table(world: &World) -> &Table<Self> {
+                reads::note_read(Source::$source.kind(), 0);
+                &world.graph.extra_tables.$extra_field
+            }
+
+            fn change(delta: Delta<Self>) -> Change {
+                Change::Graph(GraphChange::touched(delta.latest()))
+            }
+        })*
 
         impl World {
             pub fn new(settings: Settings) -> Self {
@@ -187,18 +214,16 @@ macro_rules! tables {
             pub fn show(&self, kind: &str, json: &[u8], removed: bool, now: jiff::Timestamp) -> Option<Change> {
                 match kind {
                     $(stringify!($kind) => Some(show::<$kind>(self, json, removed, now)),)*
+                    $(stringify!($extra) => Some(show::<$extra>(self, json, removed, now)),)*
                     _ => None,
                 }
             }
 
             /// The table of a kind by its name, if there is one that shows all its objects.
             pub fn progress(&self, group: &str, kind: &str) -> Option<&dyn Progress> {
-                $(if kind == <$kind as k8s_openapi::Resource>::KIND
-                    && group == <$kind as k8s_openapi::Resource>::GROUP
-                {
-                    return self.$field.is_whole().then_some(&self.$field as &dyn Progress);
-                })*
                 None
+                    $(.or_else(|| progress::<$kind>(self, group, kind)))*
+                    $(.or_else(|| progress::<$extra>(self, group, kind)))*
             }
         }
 
@@ -212,6 +237,9 @@ macro_rules! tables {
             pub fn tables_of(&mut self, sources: &[Source], served: &[ResourceType]) {
                 $(if sources.contains(&Source::$kind) {
                     self.table_if_served::<$kind>(served);
+                })*
+                $(if sources.contains(&Source::$source) {
+                    self.table_if_served::<$extra>(served);
                 })*
             }
         }
@@ -315,7 +343,16 @@ tables! {
     Secret secrets [] scopes [SERVICE_ACCOUNT_TOKEN_TYPE, BOOTSTRAP_TOKEN_TYPE].map(typed);
     ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info", LEGACY_TOKEN_CONFIG_MAP].map(named);
     Lease leases [] scopes [within("kube-node-lease"), apiserver_identities()];
-    DeviceClass device_classes [];
+    @extra
+    DeviceClass device_classes with ResourceQuota;
+}
+
+fn progress<'a, K: Tabled>(world: &'a World, group: &str, kind: &str) -> Option<&'a dyn Progress> {
+    if kind == K::KIND && group == K::GROUP && K::table(world).is_whole() {
+        Some(K::table(world))
+    } else {
+        None
+    }
 }
 
 fn show<K: Tabled>(world: &World, json: &[u8], removed: bool, now: jiff::Timestamp) -> Change {

@@ -15,6 +15,7 @@ use balsa_controller_runtime::object::{is_deleting, key_of, namespace_of};
 use balsa_controller_runtime::pod::is_terminated;
 use balsa_controller_runtime::world::{Change, Delta, World};
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
+use k8s_openapi::api::resource::v1::DeviceClass;
 
 pub use plan::plan;
 
@@ -39,7 +40,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::PersistentVolumeClaim(delta) if delta.old.is_some() => all_of(world, delta),
         Change::ResourceClaim(delta) if delta.new.is_none() => all_of(world, delta),
         // The class decides which extended resource its claims count towards.
-        Change::DeviceClass(_) => {
+        Change::Graph(change) if change.is::<DeviceClass>() => {
             world.resource_quotas.list().iter().map(|quota| key_of(&quota.metadata)).collect()
         }
         Change::Graph(change) if change.removed => quotas_of(world, &change.vertex.key.namespace),
