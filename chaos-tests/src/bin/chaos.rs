@@ -14,7 +14,8 @@ use balsa_chaos_engine::report::{self, Heading, Verdict};
 use balsa_chaos_tests::sim::folder as simulated;
 use balsa_lab::cluster::sabotage::Sabotage;
 use balsa_lab::cluster::{self, ClusterScenario};
-use balsa_lab::scenario::run::{INTERRUPTED, Options, run, version, watch_for_interruption};
+use balsa_lab::scenario::extras::Extras;
+use balsa_lab::scenario::run::{INTERRUPTED, Options, run_with, version, watch_for_interruption};
 use balsa_lab::scenario::{Scenario, find, library};
 use balsa_lab::{Target, duration};
 use clap::{Parser, Subcommand, ValueEnum};
@@ -220,9 +221,10 @@ fn run_one(lab: &Lab, name: &str, scenario: &Any, text: &str, seed: u64) -> Resu
         folder: folder.clone(),
         progress: |line| eprintln!("  {line}"),
     };
+    let extras = Extras::parse(text)?;
     let history = match scenario {
-        Any::Store(scenario) => run(scenario, &options)?,
-        Any::Cluster(scenario) => cluster::run::run(scenario, &options)?,
+        Any::Store(scenario) => run_with(scenario, &extras, &options)?,
+        Any::Cluster(scenario) => cluster::run::run_with(scenario, &extras, &options)?,
     };
     let verdict = judge(scenario, &history, &facts, &folder)?;
     for bug in scenario.bugs() {

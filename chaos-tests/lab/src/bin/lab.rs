@@ -11,7 +11,7 @@ use balsa_lab::disk::{Metadata, server};
 use balsa_lab::faults::{self, Arena, Verb as Fault};
 use balsa_lab::scenario::Disk;
 use balsa_lab::topology::{Kind, Topology};
-use clap::{Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -66,8 +66,9 @@ enum Verb {
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    match run(arguments) {
+    let matches = Arguments::command().get_matches();
+    let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    match run(arguments, shape_name(&matches)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("lab: {error:#}");
@@ -76,7 +77,13 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(Arguments { folder, verb }: Arguments) -> Result<()> {
+/// The value of `--shape` as it was typed, for [`faults::Fault::with_shape`].
+fn shape_name(matches: &ArgMatches) -> Option<&str> {
+    let partition = matches.subcommand_matches("fault")?.subcommand_matches("partition")?;
+    partition.get_raw("shape")?.next()?.to_str()
+}
+
+fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()> {
     match verb {
         Verb::Up { topology, members, workers, disk } => {
             let workers = workers.unwrap_or(u8::from(topology != Kind::Store));
@@ -91,7 +98,7 @@ fn run(Arguments { folder, verb }: Arguments) -> Result<()> {
             Ok(())
         }),
         Verb::Fault(fault) => {
-            let number = state::with(&folder, |cluster| aim(cluster, &fault))?;
+            let number = state::with(&folder, |cluster| aim(cluster, &fault, shape))?;
             // Written down by now, so that `heal` undoes also what is interrupted.
             state::with(&folder, |cluster| faults::carry_out(cluster, number))
         }
@@ -107,8 +114,8 @@ fn run(Arguments { folder, verb }: Arguments) -> Result<()> {
     }
 }
 
-fn aim(cluster: &mut KubeCluster, verb: &Fault) -> Result<u64> {
-    let fault = verb.aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?;
+fn aim(cluster: &mut KubeCluster, verb: &Fault, shape: Option<&str>) -> Result<u64> {
+    let fault = verb.aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?.with_shape(shape, cluster);
     println!("{}", fault.what(cluster));
     Ok(faults::note(cluster, fault))
 }

@@ -17,6 +17,7 @@ use super::kube_cluster::{KubeCluster, Setup};
 use super::sabotage::Sabotage;
 use super::scenario::{ClusterScenario, Workload};
 use super::{finish, processes};
+use crate::scenario::extras::Extras;
 use crate::scenario::finish::deaths;
 use crate::scenario::run::Options;
 use crate::scenario::strikes::Strikes;
@@ -41,8 +42,13 @@ struct Run<'a> {
     context: ApiContext,
 }
 
-/// Runs to the end and returns what was seen; the history is in the folder as well.
+/// [`run_with`] no extras: the shapes `port_refused` and `port_dropped` act as `deaf`.
 pub fn run(scenario: &ClusterScenario, options: &Options) -> Result<History> {
+    run_with(scenario, &Extras::default(), options)
+}
+
+/// Runs to the end and returns what was seen; the history is in the folder as well.
+pub fn run_with(scenario: &ClusterScenario, extras: &Extras, options: &Options) -> Result<History> {
     sweep::sweep()?;
     // Both kube-rs and others may have chosen already; the first choice stands.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
@@ -71,7 +77,7 @@ pub fn run(scenario: &ClusterScenario, options: &Options) -> Result<History> {
         tampering: Sabotage::on_the_way(&scenario.sabotage),
     };
     let gateway = Gateway::on(cluster.clients_host().context("the lab's clients have a host")?)?;
-    Run { scenario, options, gateway, cluster, context }.go(collected)
+    Run { scenario, options, gateway, cluster, context }.go(extras, collected)
 }
 
 /// What workloads want to find: their namespaces and, of pods, the Deployment.
@@ -96,13 +102,13 @@ fn kubeconfig(path: &Path) -> Result<Kubeconfig> {
 }
 
 impl Run<'_> {
-    fn go(mut self, collected: Collected) -> Result<History> {
+    fn go(mut self, extras: &Extras, collected: Collected) -> Result<History> {
         let mut clients = self.start_workloads();
         for sabotage in &self.scenario.sabotage {
             sabotage.while_clients_work(&mut self.cluster, &self.context)?;
         }
         let length = self.options.duration.unwrap_or(self.scenario.duration);
-        let mut strikes = Strikes::new(self.context.recorder.clone(), self.options.seed);
+        let mut strikes = Strikes::new(self.context.recorder.clone(), self.options.seed).with_extras(extras);
         let (recorder, faults) = (&self.context.recorder, &self.scenario.faults);
         let mut looked: Option<Instant> = None;
         let struck = strikes.run(&mut self.cluster, faults, length, self.options, |cluster| {

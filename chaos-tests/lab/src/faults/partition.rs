@@ -28,16 +28,23 @@ pub enum Shape {
     Full,
     /// Drop packets from the target to the other machines
     OneWay,
-    /// Drop packets from the other machines to the target
+    /// Drop packets from the other machines to the target. To block only its peer port, and keep its outgoing
+    /// connections, use port_refused (resets connections) or port_dropped (drops packets)
+    #[serde(alias = "port_refused", alias = "port_dropped")]
+    #[value(alias = "port_refused", alias = "port_dropped")]
     Deaf,
     /// Each member reaches only its two neighbours on a ring; with five members, each sees a different majority
     Ring,
     /// Split the members into two halves; only the first target reaches both
     Bridge,
-    /// Reset connections to the target's peer port; its outgoing connections still work
-    PortRefused,
-    /// Drop packets to the target's peer port; its outgoing connections still work
-    PortDropped,
+}
+
+/// Narrows [`Shape::Deaf`] to the peer port. [`Shape`] is released and exhaustive, so these are aliases of that variant.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum ClosedPort {
+    Refused,
+    Dropped,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -46,6 +53,8 @@ pub struct Partition {
     aside: Vec<usize>,
     /// Those between which packets are dropped.
     among: Vec<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    port: Option<ClosedPort>,
 }
 
 impl Partition {
@@ -53,16 +62,27 @@ impl Partition {
     pub fn new(shape: Shape, arena: &dyn Arena, aside: Vec<usize>) -> Self {
         let among = match shape {
             Shape::Full | Shape::OneWay | Shape::Deaf => (0..arena.machine_names().len()).collect(),
-            Shape::Ring | Shape::Bridge | Shape::PortRefused | Shape::PortDropped => {
-                arena.parts().iter().filter(|part| part.is_member()).map(|part| part.machine).collect()
-            }
+            Shape::Ring | Shape::Bridge => member_machines(arena),
         };
-        Self { shape, aside, among }
+        Self { shape, aside, among, port: None }
     }
 
     /// (from, to): what `from` sends does not arrive at `to`.
     fn cuts(&self) -> BTreeSet<(usize, usize)> {
         cuts(self.shape, &self.among, &self.aside)
+    }
+}
+
+impl Fault {
+    /// Applies the name by which a partition's shape was given: `port_refused` and `port_dropped` narrow it to the peer port.
+    pub fn with_shape(self, name: Option<&str>, arena: &dyn Arena) -> Self {
+        let port = match name {
+            Some("port_refused") => ClosedPort::Refused,
+            Some("port_dropped") => ClosedPort::Dropped,
+            _ => return self,
+        };
+        let Self::Partition(partition) = self else { return self };
+        Self::Partition(Partition { port: Some(port), among: member_machines(arena), ..partition })
     }
 }
 
@@ -72,9 +92,11 @@ impl Act for Partition {
         match self.shape {
             Shape::Full => format!("cut {aside} off from the others"),
             Shape::OneWay => format!("{aside} is not heard by the others"),
-            Shape::Deaf => format!("{aside} does not hear the others"),
-            Shape::PortRefused => format!("the peer port of {aside} refuses connections"),
-            Shape::PortDropped => format!("packets to the peer port of {aside} are dropped"),
+            Shape::Deaf => match self.port {
+                None => format!("{aside} does not hear the others"),
+                Some(ClosedPort::Refused) => format!("the peer port of {aside} refuses connections"),
+                Some(ClosedPort::Dropped) => format!("packets to the peer port of {aside} are dropped"),
+            },
             Shape::Ring => "members hear only their neighbours on a ring".to_owned(),
             Shape::Bridge => {
                 format!("two halves that only {} hears", machine_names(arena, self.aside.first().copied()))
@@ -88,9 +110,7 @@ impl Act for Partition {
 
     fn machines(&self, _: &dyn Arena) -> BTreeSet<usize> {
         match self.shape {
-            Shape::Full | Shape::OneWay | Shape::Deaf | Shape::PortRefused | Shape::PortDropped => {
-                self.aside.iter().copied().collect()
-            }
+            Shape::Full | Shape::OneWay | Shape::Deaf => self.aside.iter().copied().collect(),
             Shape::Ring | Shape::Bridge => {
                 self.cuts().into_iter().flat_map(|(from, to)| [from, to]).collect()
             }
@@ -106,6 +126,10 @@ impl Act for Partition {
     }
 }
 
+fn member_machines(arena: &dyn Arena) -> Vec<usize> {
+    arena.parts().iter().filter(|part| part.is_member()).map(|part| part.machine).collect()
+}
+
 /// Makes the rules of every machine say what all partitions together cut.
 fn set_cuts(arena: &dyn Arena) -> Result<()> {
     let mut arrivals: BTreeMap<usize, Vec<String>> = BTreeMap::new();
@@ -116,7 +140,7 @@ fn set_cuts(arena: &dyn Arena) -> Result<()> {
                 arrivals
                     .entry(to)
                     .or_default()
-                    .push(format!("ether saddr {sender} {}", action(partition.shape)));
+                    .push(format!("ether saddr {sender} {}", action(partition.port)));
             }
         }
     }
@@ -127,11 +151,11 @@ fn set_cuts(arena: &dyn Arena) -> Result<()> {
 }
 
 /// The end of the nftables rule for a packet on a way that is cut.
-fn action(shape: Shape) -> String {
-    match shape {
-        Shape::Full | Shape::OneWay | Shape::Deaf | Shape::Ring | Shape::Bridge => "drop".to_owned(),
-        Shape::PortRefused => format!("tcp dport {PEER_PORT} reject with tcp reset"),
-        Shape::PortDropped => format!("tcp dport {PEER_PORT} drop"),
+fn action(port: Option<ClosedPort>) -> String {
+    match port {
+        None => "drop".to_owned(),
+        Some(ClosedPort::Refused) => format!("tcp dport {PEER_PORT} reject with tcp reset"),
+        Some(ClosedPort::Dropped) => format!("tcp dport {PEER_PORT} drop"),
     }
 }
 
@@ -145,9 +169,7 @@ fn cuts(shape: Shape, among: &[usize], aside: &[usize]) -> BTreeSet<(usize, usiz
     match shape {
         Shape::Full => all().filter(|(from, to)| is_aside(from) != is_aside(to)).collect(),
         Shape::OneWay => all().filter(|(from, to)| is_aside(from) && !is_aside(to)).collect(),
-        Shape::Deaf | Shape::PortRefused | Shape::PortDropped => {
-            all().filter(|(from, to)| !is_aside(from) && is_aside(to)).collect()
-        }
+        Shape::Deaf => all().filter(|(from, to)| !is_aside(from) && is_aside(to)).collect(),
         Shape::Ring => {
             let place = |number: usize| among.iter().position(|other| *other == number).unwrap_or_default();
             let apart = |(from, to): &(usize, usize)| place(*from).abs_diff(place(*to));

@@ -4,6 +4,7 @@
 //! `chaos-tests/scenarios/`. An unknown word in one is an error. [`schedule`] turns it into a list of times, [`strikes`]
 //! strikes at them, [`run`] does the whole.
 
+pub mod extras;
 pub mod finish;
 pub mod run;
 pub mod schedule;
@@ -181,6 +182,7 @@ fn one_second() -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use super::extras::Extras;
     use super::*;
     use crate::cluster::ClusterScenario;
 
@@ -240,6 +242,7 @@ faults:
         for entry in std::fs::read_dir(library()).unwrap() {
             let path = entry.unwrap().path();
             let text = std::fs::read_to_string(&path).unwrap();
+            Extras::parse(&text).unwrap();
             let name = match ClusterScenario::is_one(&text) {
                 true => ClusterScenario::parse(&text).map(|scenario| scenario.name),
                 false => Scenario::parse(&text).map(|scenario| scenario.name),

@@ -11,6 +11,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_chaos_engine::history::{Collected, History, Recorder};
 use tokio_util::sync::CancellationToken;
 
+use super::extras::Extras;
 use super::strikes::Strikes;
 use super::{Scenario, finish};
 use crate::workloads::{self, Context as WorkloadContext};
@@ -62,8 +63,13 @@ struct Run<'a> {
     recorder: Recorder,
 }
 
-/// Runs to the end and returns what was seen; the history is in the folder as well.
+/// [`run_with`] no extras: the shapes `port_refused` and `port_dropped` act as `deaf`.
 pub fn run(scenario: &Scenario, options: &Options) -> Result<History> {
+    run_with(scenario, &Extras::default(), options)
+}
+
+/// Runs to the end and returns what was seen; the history is in the folder as well.
+pub fn run_with(scenario: &Scenario, extras: &Extras, options: &Options) -> Result<History> {
     ensure!(
         options.older.is_some() || !scenario.needs_older(),
         "{} upgrades members from an older program: name it with --older-binary",
@@ -85,11 +91,11 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<History> {
     })?;
     cluster.wait_serving(START_MAX)?;
     let (recorder, collected) = Recorder::start(options.folder.join("history.jsonl"))?;
-    Run { scenario, options, cluster, recorder }.go(collected)
+    Run { scenario, options, cluster, recorder }.go(extras, collected)
 }
 
 impl Run<'_> {
-    fn go(mut self, collected: Collected) -> Result<History> {
+    fn go(mut self, extras: &Extras, collected: Collected) -> Result<History> {
         let stop = CancellationToken::new();
         let context = WorkloadContext {
             members: self.cluster.endpoints(),
@@ -101,7 +107,7 @@ impl Run<'_> {
         let plans = self.scenario.workloads.clone();
         let mut clients = self.cluster.gateway().run(async move { workloads::start(&plans, &context) });
         let length = self.options.duration.unwrap_or(self.scenario.duration);
-        let mut strikes = Strikes::new(self.recorder.clone(), self.options.seed);
+        let mut strikes = Strikes::new(self.recorder.clone(), self.options.seed).with_extras(extras);
         let faults = &self.scenario.faults;
         let struck = strikes.run(&mut self.cluster, faults, length, self.options, |_| {});
         let healed = strikes.heal(&mut self.cluster);

@@ -11,6 +11,7 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use super::Plan;
+use super::extras::Extras;
 use super::finish::incident;
 use super::run::{INTERRUPTED, Options};
 use super::schedule::{Step, schedule};
@@ -34,12 +35,17 @@ pub struct Strikes {
     recorder: Recorder,
     random: StdRng,
     active: Vec<Active>,
+    extras: Extras,
 }
 
 impl Strikes {
     /// The same seed gives the same schedule and, as far as the clusters do alike, the same victims.
     pub fn new(recorder: Recorder, seed: u64) -> Self {
-        Self { recorder, random: StdRng::seed_from_u64(seed), active: Vec::new() }
+        Self { recorder, random: StdRng::seed_from_u64(seed), active: Vec::new(), extras: Extras::default() }
+    }
+
+    pub(crate) fn with_extras(self, extras: &Extras) -> Self {
+        Self { extras: extras.clone(), ..self }
     }
 
     /// The whole schedule of `length`, or up to an interruption. `look` is called at every tick.
@@ -95,6 +101,7 @@ impl Strikes {
         let mut record = self.unstruck(verb.name(), step.plan);
         match verb.aim(arena, &mut self.random) {
             Ok(fault) => {
+                let fault = self.extras.apply(step.plan, fault, arena);
                 record.what = fault.what(arena);
                 record.members = fault.victims(arena);
                 match faults::strike(arena, fault.clone()).with_context(|| record.what.clone()) {
