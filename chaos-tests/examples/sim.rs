@@ -11,11 +11,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use balsa_chaos_tests::sim::folder::{self, Session};
-use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
-use balsa_chaos_tests::sim::sabotage::Sabotage;
-use balsa_chaos_tests::sim::shrink::shrink;
-use balsa_chaos_tests::sim::{controllers, report};
+use balsa_chaos_tests::sim::bug::Bug;
+use balsa_chaos_tests::sim::controllers;
+use balsa_chaos_tests::sim::folder::Session;
+use balsa_chaos_tests::sim::run::{Experiment, Faults, Options};
 use clap::{Parser, Subcommand};
 
 /// As in `balsa`: a run makes and drops many small things.
@@ -55,7 +54,7 @@ struct Arguments {
     shrink: bool,
     /// Plant a bug to prove that the checks find it
     #[arg(long, value_enum)]
-    sabotage: Option<Sabotage>,
+    sabotage: Option<Bug>,
     /// Print every event of the run
     #[arg(long, global = true, requires = "seed")]
     trace: bool,
@@ -78,6 +77,7 @@ enum Mode {
 }
 
 /// What the threads share.
+#[derive(Default)]
 struct Progress {
     next: AtomicU64,
     played: AtomicU64,
@@ -113,14 +113,7 @@ fn play(arguments: &Arguments) -> Result<bool> {
     let one = arguments.seed.is_some() && arguments.minutes.is_none();
     let seeds = arguments.seeds.unwrap_or(if one { 1 } else { u64::MAX });
     let minutes = arguments.minutes.unwrap_or(if arguments.seeds.is_some() || one { f64::MAX } else { 1.0 });
-    let progress = Progress {
-        next: AtomicU64::new(0),
-        played: AtomicU64::new(0),
-        operations: AtomicU64::new(0),
-        stop: AtomicBool::new(false),
-        failure: Mutex::new(None),
-        error: Mutex::new(None),
-    };
+    let progress = Progress::default();
     let jobs = arguments.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, |n| n.get()));
     let began = Instant::now();
     std::thread::scope(|scope| {
@@ -155,12 +148,11 @@ fn play(arguments: &Arguments) -> Result<bool> {
     let seed = failure.unwrap_or(first);
     let folder = match arguments.mode {
         None => {
-            let mut shown = options(arguments, seed)?;
+            let mut shown = experiment(arguments, seed)?;
             if !well {
-                let outcome = run(&shown)?;
-                shown = explain(arguments, shown, outcome, &session.commit)?;
+                shown = explain(arguments, shown, &session.commit)?;
             }
-            folder::write(&arguments.out, &shown, &session)?
+            shown.write(&arguments.out, &session)?
         }
         Some(mode) => {
             let mut shown = options_of_controllers(arguments, mode, seed)?;
@@ -212,7 +204,7 @@ fn work(arguments: &Arguments, first: u64, seeds: u64, progress: &Progress) {
 fn play_seed(arguments: &Arguments, seed: u64, progress: &Progress) -> Result<bool> {
     let (well, operations, trace) = match arguments.mode {
         None => {
-            let outcome = run(&options(arguments, seed)?)?;
+            let outcome = experiment(arguments, seed)?.run()?;
             (outcome.findings.is_empty(), outcome.history.operations.len(), outcome.trace)
         }
         Some(mode) => {
@@ -244,28 +236,29 @@ fn options_of_controllers(arguments: &Arguments, mode: Mode, seed: u64) -> Resul
     })
 }
 
-fn options(arguments: &Arguments, seed: u64) -> Result<Options> {
+fn experiment(arguments: &Arguments, seed: u64) -> Result<Experiment> {
     let members = match &arguments.members {
         Some(members) => members.parse().context("--members")?,
         None => 3 + 2 * usize::from(seed % 4 == 3),
     };
     let faults = kept_faults(arguments)?.map_or(Faults::All, Faults::Only);
-    let (sabotage, keep_trace) = (arguments.sabotage, arguments.trace);
-    Ok(Options { seed, members, sabotage, faults, keep_trace, make: paused })
+    let options =
+        Options { seed, members, sabotage: None, faults, keep_trace: arguments.trace, make: paused };
+    Ok(Experiment::new(&options).with_bug(arguments.sabotage))
 }
 
 /// Returns the run to leave behind.
-fn explain(arguments: &Arguments, options: Options, outcome: Outcome, commit: &str) -> Result<Options> {
-    if !arguments.shrink {
-        println!("{}", report::failure(&options, &outcome, commit));
-        return Ok(options);
+fn explain(arguments: &Arguments, mut experiment: Experiment, commit: &str) -> Result<Experiment> {
+    let mut outcome = experiment.run()?;
+    if arguments.shrink {
+        let property = outcome.findings[0].property;
+        eprintln!("seed {} violates {property}; leaving faults out", experiment.options.seed);
+        let (keep, shrunk) = experiment.shrink(property)?;
+        experiment.options.faults = Faults::Only(keep);
+        outcome = shrunk;
     }
-    let property = outcome.findings[0].property;
-    eprintln!("seed {} violates {property}; leaving faults out", options.seed);
-    let (keep, outcome) = shrink(&options, property)?;
-    let options = Options { faults: Faults::Only(keep), ..options };
-    println!("{}", report::failure(&options, &outcome, commit));
-    Ok(options)
+    println!("{}", experiment.failure(&outcome, commit));
+    Ok(experiment)
 }
 
 /// A line that the next one writes over, unless it is to stay.

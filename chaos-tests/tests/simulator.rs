@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 
 use balsa_chaos_engine::history::Outcome as Answer;
 use balsa_chaos_engine::properties::{OF_CLUSTERS, Property};
+use balsa_chaos_tests::sim::bug::Bug;
 use balsa_chaos_tests::sim::folder::{self, Session};
-use balsa_chaos_tests::sim::run::{Faults, Options, Outcome, run};
+use balsa_chaos_tests::sim::run::{Experiment, Faults, Options, Outcome, run};
 use balsa_chaos_tests::sim::sabotage::Sabotage;
-use balsa_chaos_tests::sim::schedule::{self, Closed, Fault, Target, Timed};
-use balsa_chaos_tests::sim::{report, sightings};
+use balsa_chaos_tests::sim::schedule::{self, Action, Closed, Entry, Fault, Target, Timed};
+use balsa_chaos_tests::sim::sightings;
 
 // The lab does not link the store, so its copy of this limit is checked here.
 const _: () =
@@ -31,10 +32,20 @@ fn options(seed: u64) -> Options {
     Options { seed, members, sabotage: None, faults: Faults::All, keep_trace: false, make: paused }
 }
 
+fn session(first_seed: u64) -> Session {
+    let commit = "of this tree".to_owned();
+    Session { commit, first_seed, seeds: 1, operations: 1, seconds: 1.0, seeds_per_second: 1.0 }
+}
+
 fn check(options: &Options) -> Outcome {
-    let outcome = run(options).expect("plays");
-    assert!(!outcome.history.operations.is_empty(), "seed {}: no client did anything", options.seed);
-    assert!(outcome.findings.is_empty(), "{}", report::failure(options, &outcome, "of this tree"));
+    check_experiment(&Experiment::new(options))
+}
+
+fn check_experiment(experiment: &Experiment) -> Outcome {
+    let outcome = experiment.run().expect("plays");
+    let seed = experiment.options.seed;
+    assert!(!outcome.history.operations.is_empty(), "seed {seed}: no client did anything");
+    assert!(outcome.findings.is_empty(), "{}", experiment.failure(&outcome, "of this tree"));
     outcome
 }
 
@@ -65,16 +76,14 @@ fn every_property_holds() {
 
 #[test]
 fn every_property_notices_the_bug_that_is_made_for_it() {
-    let proven: BTreeSet<_> =
-        Sabotage::value_variants().iter().flat_map(|bug| bug.caught_by()).copied().collect();
+    let proven: BTreeSet<_> = Bug::value_variants().iter().flat_map(|bug| bug.caught_by()).copied().collect();
     let unproven: Vec<_> = judged_here().filter(|property| !proven.contains(property)).collect();
     assert!(unproven.is_empty(), "no bug is made for {unproven:?}");
-    for sabotage in Sabotage::value_variants() {
-        let mut missing: BTreeSet<_> = sabotage.caught_by().iter().copied().collect();
+    for bug in Bug::value_variants() {
+        let mut missing: BTreeSet<_> = bug.caught_by().iter().copied().collect();
         for seed in 0..SABOTAGE_SEEDS {
-            let faults = faults_that_show(*sabotage);
-            let outcome =
-                run(&Options { sabotage: Some(*sabotage), faults, ..options(seed) }).expect("plays");
+            let options = Options { faults: faults_that_show(*bug), ..options(seed) };
+            let outcome = Experiment::new(&options).with_bug(Some(*bug)).run().expect("plays");
             outcome.findings.iter().for_each(|finding| {
                 missing.remove(finding.property);
             });
@@ -82,23 +91,20 @@ fn every_property_notices_the_bug_that_is_made_for_it() {
                 break;
             }
         }
-        assert!(
-            missing.is_empty(),
-            "{}: not noticed in {SABOTAGE_SEEDS} seeds by {missing:?}",
-            sabotage.name()
-        );
+        assert!(missing.is_empty(), "{}: not noticed in {SABOTAGE_SEEDS} seeds by {missing:?}", bug.name());
     }
 }
 
 /// A stale read needs a member that lags, and clients leave such a member at their first failed write. Many short faults give
 /// far more chances than the few long ones of a seed.
-fn faults_that_show(sabotage: Sabotage) -> Faults {
+fn faults_that_show(bug: Bug) -> Faults {
     let deaf = |turn: u64| Timed {
         at_ms: 2_500 + 450 * turn,
         for_ms: 250,
         fault: Fault::Deaf(Target::Member(turn as usize % 3)),
     };
-    if sabotage == Sabotage::StaleRead { Faults::Given((0..18).map(deaf).collect()) } else { Faults::All }
+    let needs_lag = bug == Bug::Sabotage(Sabotage::StaleRead);
+    if needs_lag { Faults::Given((0..18).map(deaf).collect()) } else { Faults::All }
 }
 
 /// Those of clusters are judged by `tests/cluster.rs`.
@@ -137,9 +143,10 @@ fn a_leader_whose_disk_hangs_gives_leadership_away() {
 fn all_members_serve_while_the_leaders_peer_port_is_closed() {
     let cases = [Closed::Refusing, Closed::Dropping].into_iter().flat_map(|how| [(how, false), (how, true)]);
     for (seed, (how, to_one)) in (0..).zip(cases) {
-        let fault = Fault::ClosePort { target: Target::Leader, how, to_one };
-        let faults = Faults::Given(vec![Timed { at_ms: 4_000, for_ms: 6_000, fault }]);
-        let history = check(&Options { faults, members: 3, ..options(seed) }).history;
+        let action = Action::ClosePort { target: Target::Leader, how, to_one };
+        let schedule = vec![Entry { at_ms: 4_000, for_ms: 6_000, action }];
+        let experiment = Experiment::new(&Options { members: 3, ..options(seed) }).with_schedule(schedule);
+        let history = check_experiment(&experiment).history;
         // A connection whose packets are dropped is given up within a second.
         let (from_us, until_us) = (history.faults[0].from_us + 1_500_000, history.faults[0].until_us);
         let during = history.operations.iter().filter(|op| op.call_us > from_us && op.return_us < until_us);
@@ -194,15 +201,7 @@ fn the_last_voter_goes_on_after_two_removals_at_once() {
 fn a_violation_leaves_a_folder_and_the_command_that_plays_it_again() {
     let runs = tempfile::tempdir().expect("a temporary folder");
     let options = Options { sabotage: Some(Sabotage::EventLost), ..options(2) };
-    let session = Session {
-        commit: "of this tree".to_owned(),
-        first_seed: 2,
-        seeds: 1,
-        operations: 1,
-        seconds: 1.0,
-        seeds_per_second: 1.0,
-    };
-    let folder = folder::write(runs.path(), &options, &session).expect("it is written");
+    let folder = folder::write(runs.path(), &options, &session(options.seed)).expect("it is written");
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).expect("it is there");
     assert!(read("run.json").contains("./dev chaos sim --seed 2 --members 3 --sabotage event-lost"));
     assert!(read("verdict.txt").starts_with("VIOLATED"), "{}", read("verdict.txt"));
@@ -223,7 +222,7 @@ mod controllers {
     use balsa_chaos_tests::sim::controllers::run::{Options, run};
     use balsa_chaos_tests::sim::controllers::sabotage::Sabotage;
 
-    use super::{BTreeSet, Session, ValueEnum, folder};
+    use super::{BTreeSet, ValueEnum, folder, session};
 
     const SEEDS: u64 = 4;
 
@@ -247,15 +246,7 @@ mod controllers {
         let options = Options { seed: SEEDS + 1, keep_trace: true, ..Options::default() };
         let first = run(&options).expect("plays");
         let runs = tempfile::tempdir().expect("a folder");
-        let session = Session {
-            commit: String::new(),
-            first_seed: 1,
-            seeds: 1,
-            operations: 0,
-            seconds: 1.0,
-            seeds_per_second: 1.0,
-        };
-        let left = report::write(runs.path(), &options, &session).expect("plays");
+        let left = report::write(runs.path(), &options, &session(options.seed)).expect("plays");
         let second = std::fs::read_to_string(left.join("trace.txt")).expect("a trace");
         assert_eq!(first.trace.lines().zip(second.lines()).find(|(one, two)| one != two), None);
         assert!(first.trace.len() == second.len() && second.lines().count() > 300);

@@ -20,9 +20,10 @@ use balsa_chaos_engine::report::verdict::Demands;
 use balsa_chaos_engine::report::{Heading, Verdict, make_folder, write_verdict};
 use serde::{Deserialize, Serialize};
 
-use super::run::{Options, run};
+use super::bug::Bug;
+use super::controllers;
+use super::run::{Experiment, Options};
 use super::sightings::Sightings;
-use super::{controllers, report};
 
 const NAME: &str = "sim";
 const RUN: &str = "run.json";
@@ -53,28 +54,35 @@ struct Facts {
     session: Session,
 }
 
-/// Plays the run of `options` once more, to have its trace, and writes all about it below `runs`.
+/// See [`Experiment::write`].
 pub fn write(runs: &Path, options: &Options, session: &Session) -> Result<PathBuf> {
-    let options = Options { keep_trace: true, ..options.clone() };
-    let outcome = run(&options)?;
-    let folder = make_folder(runs, NAME, options.seed)?;
-    let facts = Facts {
-        scenario: NAME.to_owned(),
-        seed: options.seed,
-        members: options.members,
-        sabotage: options.sabotage.map(|sabotage| sabotage.name()),
-        replay: report::replay(&options),
-        session: session.clone(),
-    };
-    let run = serde_json::to_string_pretty(&facts).context("write run.json")?;
-    let schedule: String = outcome.schedule.iter().map(|timed| format!("{timed}\n")).collect();
-    for (name, text) in [(RUN, &run), (SCHEDULE, &schedule), ("trace.txt", &outcome.trace)] {
-        std::fs::write(folder.join(name), text).with_context(|| format!("write {name}"))?;
+    Experiment::new(options).write(runs, session)
+}
+
+impl Experiment {
+    /// Plays the run once more, to have its trace, and writes all about it below `runs`.
+    pub fn write(&self, runs: &Path, session: &Session) -> Result<PathBuf> {
+        let options = &self.options;
+        let outcome = self.run_traced()?;
+        let folder = make_folder(runs, NAME, options.seed)?;
+        let facts = Facts {
+            scenario: NAME.to_owned(),
+            seed: options.seed,
+            members: options.members,
+            sabotage: self.bug().map(Bug::name),
+            replay: self.replay(),
+            session: session.clone(),
+        };
+        let run = serde_json::to_string_pretty(&facts).context("write run.json")?;
+        let schedule: String = self.schedule().iter().map(|entry| format!("{entry}\n")).collect();
+        for (name, text) in [(RUN, &run), (SCHEDULE, &schedule), ("trace.txt", &outcome.trace)] {
+            std::fs::write(folder.join(name), text).with_context(|| format!("write {name}"))?;
+        }
+        outcome.history.save(&folder.join(HISTORY))?;
+        outcome.sightings.save(&folder.join(SIGHTINGS))?;
+        tell(&folder, &facts, &outcome.history, &outcome.sightings)?;
+        Ok(folder)
     }
-    outcome.history.save(&folder.join(HISTORY))?;
-    outcome.sightings.save(&folder.join(SIGHTINGS))?;
-    tell(&folder, &facts, &outcome.history, &outcome.sightings)?;
-    Ok(folder)
 }
 
 /// Whether a folder is of the simulator.

@@ -3,62 +3,72 @@
 
 use anyhow::Result;
 
-use super::run::{Faults, Options, Outcome, run};
+use super::run::{Experiment, Faults, Options, Outcome};
 use super::trace::{CLIENTS, Event, WORLD};
 
 /// Of one event.
 const COLUMN_WIDTH: usize = 34;
 const FINDINGS_SHOWN: usize = 3;
 
-/// Plays the run once more if it was played without its trace.
+/// See [`Experiment::failure`].
 pub fn failure(options: &Options, outcome: &Outcome, commit: &str) -> String {
-    let mut lines = Vec::new();
-    for finding in outcome.findings.iter().take(FINDINGS_SHOWN) {
-        let Options { seed, members, .. } = options;
-        lines.push(format!(
-            "FAILED {}  phase={} seed={seed} members={members} commit={commit}",
-            finding.property, finding.phase
-        ));
-        lines.extend(finding.text.lines().map(|line| format!("  {line}")));
-    }
-    if outcome.findings.len() > FINDINGS_SHOWN {
-        lines.push(format!("  and {} more", outcome.findings.len() - FINDINGS_SHOWN));
-    }
-    lines.push("FAULTS".to_owned());
-    lines.extend(outcome.schedule.iter().map(|timed| format!("  {timed}")));
-    lines.push("LAST EVENTS".to_owned());
-    lines.push(heading(options.members));
-    match last_events(options, outcome) {
-        Ok(events) => lines.extend(events.iter().map(|event| row(event, options.members))),
-        Err(error) => lines.push(format!("  the run cannot be played once more: {error:#}")),
-    }
-    lines.push(format!("REPLAY {}", replay(options)));
-    lines.join("\n")
-}
-
-fn last_events(options: &Options, outcome: &Outcome) -> Result<Vec<Event>> {
-    if options.keep_trace {
-        return Ok(outcome.last.clone());
-    }
-    Ok(run(&Options { keep_trace: true, ..options.clone() })?.last)
+    Experiment::new(options).failure(outcome, commit)
 }
 
 /// One command that plays the same run.
 pub fn replay(options: &Options) -> String {
-    let mut command = format!("./dev chaos sim --seed {} --members {}", options.seed, options.members);
-    match &options.faults {
-        Faults::All => {}
-        Faults::Only(keep) => {
-            let keep: Vec<String> = keep.iter().map(ToString::to_string).collect();
-            let keep = if keep.is_empty() { "none".to_owned() } else { keep.join(",") };
-            command += &format!(" --faults {keep}");
+    Experiment::new(options).replay()
+}
+
+impl Experiment {
+    /// Describes a failed run. Plays it once more if it was played without its trace.
+    pub fn failure(&self, outcome: &Outcome, commit: &str) -> String {
+        let options = &self.options;
+        let mut lines = Vec::new();
+        for finding in outcome.findings.iter().take(FINDINGS_SHOWN) {
+            let Options { seed, members, .. } = options;
+            lines.push(format!(
+                "FAILED {}  phase={} seed={seed} members={members} commit={commit}",
+                finding.property, finding.phase
+            ));
+            lines.extend(finding.text.lines().map(|line| format!("  {line}")));
         }
-        Faults::Given(_) => return "the test that made these faults".to_owned(),
+        if outcome.findings.len() > FINDINGS_SHOWN {
+            lines.push(format!("  and {} more", outcome.findings.len() - FINDINGS_SHOWN));
+        }
+        lines.push("FAULTS".to_owned());
+        lines.extend(self.schedule().iter().map(|entry| format!("  {entry}")));
+        lines.push("LAST EVENTS".to_owned());
+        lines.push(heading(options.members));
+        match self.last_events(outcome) {
+            Ok(events) => lines.extend(events.iter().map(|event| row(event, options.members))),
+            Err(error) => lines.push(format!("  the run cannot be played once more: {error:#}")),
+        }
+        lines.push(format!("REPLAY {}", self.replay()));
+        lines.join("\n")
     }
-    if let Some(sabotage) = options.sabotage {
-        command += &format!(" --sabotage {}", sabotage.name());
+
+    fn last_events(&self, outcome: &Outcome) -> Result<Vec<Event>> {
+        Ok(if self.options.keep_trace { outcome.last.clone() } else { self.run_traced()?.last })
     }
-    command
+
+    pub(super) fn replay(&self) -> String {
+        let options = &self.options;
+        let mut command = format!("./dev chaos sim --seed {} --members {}", options.seed, options.members);
+        match &options.faults {
+            Faults::All => {}
+            Faults::Only(keep) => {
+                let keep: Vec<String> = keep.iter().map(ToString::to_string).collect();
+                let keep = if keep.is_empty() { "none".to_owned() } else { keep.join(",") };
+                command += &format!(" --faults {keep}");
+            }
+            Faults::Given(_) => return "the test that made these faults".to_owned(),
+        }
+        if let Some(bug) = self.bug() {
+            command += &format!(" --sabotage {}", bug.name());
+        }
+        command
+    }
 }
 
 fn heading(members: usize) -> String {

@@ -11,11 +11,12 @@ use balsa_chaos_engine::properties::Property;
 use parking_lot::Mutex;
 use tracing::subscriber::NoSubscriber;
 
+use super::bug::Bug;
 use super::clients::{self, Client};
 use super::machine::MakeRuntime;
 use super::panics;
 use super::sabotage::Sabotage;
-use super::schedule::{self, Timed};
+use super::schedule::{self, Entry, Timed};
 use super::sightings::Sightings;
 use super::trace::{Event, Place};
 use super::world::World;
@@ -41,13 +42,21 @@ pub struct Options {
     pub make: MakeRuntime,
 }
 
+/// Everything that decides a run. [`Options`] is released with public fields, so new settings go here.
+#[derive(Clone, Debug)]
+pub struct Experiment {
+    pub options: Options,
+    bug: Option<Bug>,
+    added: Vec<Entry>,
+}
+
 /// Which faults strike.
 #[derive(Clone, Debug, Default)]
 pub enum Faults {
     /// Those of the seed.
     #[default]
     All,
-    /// Only these of the seed's, by their place in its list.
+    /// Only these of the seed's, by their place in its whole [`Experiment::schedule`].
     Only(Vec<usize>),
     /// A test's own.
     Given(Vec<Timed>),
@@ -71,6 +80,7 @@ pub struct Finding {
 
 pub struct Outcome {
     pub findings: Vec<Finding>,
+    /// As [`schedule_of`] returns it.
     pub schedule: Vec<Timed>,
     /// What clients saw.
     pub history: History,
@@ -93,45 +103,83 @@ impl fmt::Display for Phase {
     }
 }
 
-/// Runs on a thread of its own, so that nothing of an earlier run is left there.
-pub fn run(options: &Options) -> Result<Outcome> {
-    // Nobody reads logs here, and where nobody has said so each span is made ready for the `log` crate. Whoever has set
-    // another subscriber keeps it.
-    let _ = tracing::subscriber::set_global_default(NoSubscriber::new());
-    let options = options.clone();
-    let thread = std::thread::Builder::new().name("simulation".into()).spawn(move || play(&options))?;
-    thread.join().map_err(|_| anyhow!("the thread of the run panicked"))?
-}
+impl Experiment {
+    pub fn new(options: &Options) -> Self {
+        Self { options: options.clone(), bug: None, added: Vec::new() }
+    }
 
-/// The faults of a run, as its options have them.
-pub fn schedule_of(options: &Options) -> Vec<Timed> {
-    let all = schedule::generate(options.seed, options.members);
-    match &options.faults {
-        Faults::All => all,
-        Faults::Only(keep) => keep.iter().filter_map(|at| all.get(*at).cloned()).collect(),
-        Faults::Given(schedule) => schedule.clone(),
+    /// Plants a bug in place of [`Options::sabotage`].
+    pub fn with_bug(self, bug: Option<Bug>) -> Self {
+        Self { bug, ..self }
+    }
+
+    /// Replaces the faults with a test's own, which are in order of time.
+    pub fn with_schedule(mut self, schedule: Vec<Entry>) -> Self {
+        self.options.faults = Faults::Given(Vec::new());
+        Self { added: schedule, ..self }
+    }
+
+    pub fn schedule(&self) -> Vec<Entry> {
+        let all = schedule::entries(self.options.seed, self.options.members);
+        match &self.options.faults {
+            Faults::All => all,
+            Faults::Only(keep) => keep.iter().filter_map(|at| all.get(*at).cloned()).collect(),
+            Faults::Given(given) => {
+                given.iter().cloned().map(Entry::from).chain(self.added.clone()).collect()
+            }
+        }
+    }
+
+    /// Runs on a thread of its own, so that nothing of an earlier run is left there.
+    pub fn run(&self) -> Result<Outcome> {
+        // Without a subscriber, each span is prepared for the `log` crate. A subscriber that is already set stays.
+        let _ = tracing::subscriber::set_global_default(NoSubscriber::new());
+        let experiment = self.clone();
+        let thread =
+            std::thread::Builder::new().name("simulation".into()).spawn(move || play(&experiment))?;
+        thread.join().map_err(|_| anyhow!("the thread of the run panicked"))?
+    }
+
+    pub(super) fn run_traced(&self) -> Result<Outcome> {
+        let mut traced = self.clone();
+        traced.options.keep_trace = true;
+        traced.run()
+    }
+
+    pub(super) fn bug(&self) -> Option<Bug> {
+        self.bug.or(self.options.sabotage.map(Bug::Sabotage))
     }
 }
 
-fn play(options: &Options) -> Result<Outcome> {
+/// See [`Experiment::run`].
+pub fn run(options: &Options) -> Result<Outcome> {
+    Experiment::new(options).run()
+}
+
+/// The part of [`Experiment::schedule`] that [`Timed`] can express.
+pub fn schedule_of(options: &Options) -> Vec<Timed> {
+    schedule::only_timed(Experiment::new(options).schedule())
+}
+
+fn play(experiment: &Experiment) -> Result<Outcome> {
     panics::watch();
-    let played = std::panic::catch_unwind(|| play_watched(options));
+    let played = std::panic::catch_unwind(|| play_watched(experiment));
     let seen = panics::take();
     panics::unwatch();
     played.unwrap_or_else(|_| {
-        Err(anyhow!("seed {}: the simulator panicked: {}", options.seed, seen.join("; ")))
+        Err(anyhow!("seed {}: the simulator panicked: {}", experiment.options.seed, seen.join("; ")))
     })
 }
 
-fn play_watched(options: &Options) -> Result<Outcome> {
-    let schedule = schedule_of(options);
+fn play_watched(experiment: &Experiment) -> Result<Outcome> {
+    let (options, schedule) = (&experiment.options, experiment.schedule());
     let mut world =
-        World::new(options.seed, options.members, options.sabotage, options.keep_trace, options.make)?;
+        World::new(options.seed, options.members, experiment.bug(), options.keep_trace, options.make)?;
     let findings = phases(&mut world, &schedule);
     let history = std::mem::take(&mut *world.desk.history.lock());
     Ok(Outcome {
         findings,
-        schedule,
+        schedule: schedule::only_timed(schedule),
         history,
         sightings: world.sightings.clone(),
         last: world.trace.last(),
@@ -139,7 +187,7 @@ fn play_watched(options: &Options) -> Result<Outcome> {
     })
 }
 
-fn phases(world: &mut World, schedule: &[Timed]) -> Vec<Finding> {
+fn phases(world: &mut World, schedule: &[Entry]) -> Vec<Finding> {
     let places: Vec<Place> = world.desk.places.clone();
     let formed = until(world, FORM_MAX_MS, |world| places.iter().all(|place| world.is_serving(*place)));
     if !formed {
@@ -153,8 +201,8 @@ fn phases(world: &mut World, schedule: &[Timed]) -> Vec<Finding> {
     let mut faults = schedule.iter().peekable();
     while world.now_ms < LOAD_UNTIL_MS {
         world.step();
-        while let Some(timed) = faults.next_if(|timed| timed.at_ms <= world.now_ms) {
-            world.strike(timed);
+        while let Some(entry) = faults.next_if(|entry| entry.at_ms <= world.now_ms) {
+            world.strike(entry);
         }
         if let Some(finding) = wire_findings(world, Phase::Load) {
             return vec![finding];

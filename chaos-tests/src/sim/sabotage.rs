@@ -39,8 +39,6 @@ pub enum Sabotage {
     EventSplit,
     /// A progress notification arrives before the events that it covers
     ProgressEarly,
-    /// A progress notification has a lower revision than events already delivered
-    ProgressLate,
     /// An event has the wrong previous value
     PrevKvWrong,
     /// A member's clock runs twice as fast, so leases expire early
@@ -75,7 +73,7 @@ pub struct Tampering {
 }
 
 /// How far revisions go back.
-const STEPS_BACK: i64 = 5;
+pub(super) const STEPS_BACK: i64 = 5;
 /// No client's.
 const NO_LEASE: i64 = i64::MAX;
 const FORGED_TTL_SECONDS: i64 = 2;
@@ -96,7 +94,7 @@ impl Sabotage {
             Sabotage::EventOrder => &["watch_ordered"],
             Sabotage::EventUnfiltered => &["watch_filter"],
             Sabotage::EventSplit => &["watch_atomic"],
-            Sabotage::ProgressEarly | Sabotage::ProgressLate => &["watch_bookmarkable"],
+            Sabotage::ProgressEarly => &["watch_bookmarkable"],
             Sabotage::PrevKvWrong => &["watch_prev_kv"],
             Sabotage::ResumedEarly => &["watch_resumable"],
             Sabotage::LeaseEarly | Sabotage::LeaseForgotten => &["lease_never_early"],
@@ -178,16 +176,10 @@ impl Sabotage {
     }
 
     fn watch(self, mut response: WatchResponse, random: &mut SmallRng) -> Vec<WatchResponse> {
-        if matches!(self, Sabotage::ProgressEarly | Sabotage::ProgressLate)
-            && response.events.is_empty()
-            && !response.created
-        {
-            if let Some(header) = &mut response.header {
-                header.revision += if self == Sabotage::ProgressEarly { 3 } else { -STEPS_BACK };
-            }
-            return vec![response];
+        if self == Sabotage::ProgressEarly {
+            shift_progress(&mut response, 3);
         }
-        if response.events.is_empty() || !random.random_bool(0.1) {
+        if !picks_events(&response, random) {
             return vec![response];
         }
         match self {
@@ -212,6 +204,19 @@ impl Sabotage {
             _ => {}
         }
         vec![response]
+    }
+}
+
+/// Picks one in ten of the responses that have events.
+pub(super) fn picks_events(response: &WatchResponse, random: &mut SmallRng) -> bool {
+    !response.events.is_empty() && random.random_bool(0.1)
+}
+
+/// Changes the revision of a progress notification, and of no other response.
+pub(super) fn shift_progress(response: &mut WatchResponse, revisions: i64) {
+    let is_progress = response.events.is_empty() && !response.created;
+    if is_progress && let Some(header) = &mut response.header {
+        header.revision += revisions;
     }
 }
 

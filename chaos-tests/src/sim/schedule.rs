@@ -54,12 +54,6 @@ pub enum Fault {
     Deaf(Target),
     /// Two members do not hear one another; both hear the rest.
     CutLink(Place, Place),
-    /// Its peer port is closed to all other members, or to one of them. Its own calls go on.
-    ClosePort {
-        target: Target,
-        how: Closed,
-        to_one: bool,
-    },
     Loss {
         percent: u32,
     },
@@ -88,22 +82,62 @@ pub enum Fault {
     Replace(Place),
 }
 
-/// The faults of a run.
+/// A line of a schedule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    pub at_ms: u64,
+    pub for_ms: u64,
+    pub action: Action,
+}
+
+/// Every fault of the simulator. [`Fault`] is released and exhaustive, so new faults go here.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Action {
+    Fault(Fault),
+    /// Its peer port is closed to all other members, or to one of them. Its own calls go on.
+    ClosePort {
+        target: Target,
+        how: Closed,
+        to_one: bool,
+    },
+}
+
+impl From<Timed> for Entry {
+    fn from(Timed { at_ms, for_ms, fault }: Timed) -> Self {
+        Self { at_ms, for_ms, action: Action::Fault(fault) }
+    }
+}
+
+/// The faults of a seed that [`Fault`] can express.
 pub fn generate(seed: u64, members: usize) -> Vec<Timed> {
+    only_timed(entries(seed, members))
+}
+
+pub(super) fn only_timed(entries: Vec<Entry>) -> Vec<Timed> {
+    let timed = |Entry { at_ms, for_ms, action }| match action {
+        Action::Fault(fault) => Some(Timed { at_ms, for_ms, fault }),
+        Action::ClosePort { .. } => None,
+    };
+    entries.into_iter().filter_map(timed).collect()
+}
+
+/// The whole schedule of a seed.
+pub(super) fn entries(seed: u64, members: usize) -> Vec<Entry> {
     let mut random = SmallRng::seed_from_u64(seed ^ 0x5eed_fa17);
     let count = random.random_range(FAULTS);
-    let mut schedule: Vec<Timed> = (0..count)
+    let faults: Vec<Timed> = (0..count)
         .map(|_| Timed {
             at_ms: random.random_range(FIRST_MS..LAST_MS),
             for_ms: random.random_range(LENGTH_MS),
             fault: fault(&mut random, members),
         })
         .collect();
-    let overlaps: Vec<_> = schedule.iter().filter_map(|first| overlap(&mut random, first, members)).collect();
-    schedule.extend(overlaps);
+    let overlaps: Vec<_> = faults.iter().filter_map(|first| overlap(&mut random, first, members)).collect();
+    let mut schedule: Vec<_> = faults.into_iter().chain(overlaps).map(Entry::from).collect();
     // Drawn last, so that the other faults of older seeds stay what they were.
     schedule.extend(closed_port(&mut random));
-    schedule.sort_by_key(|timed| timed.at_ms);
+    schedule.sort_by_key(|entry| entry.at_ms);
     schedule
 }
 
@@ -120,15 +154,15 @@ fn overlap(random: &mut SmallRng, first: &Timed, members: usize) -> Option<Timed
 }
 
 /// Strikes one run in four. The target is the leader, since a follower behind a closed port is merely deaf.
-fn closed_port(random: &mut SmallRng) -> Option<Timed> {
+fn closed_port(random: &mut SmallRng) -> Option<Entry> {
     let how = if random.random_bool(0.5) { Closed::Refusing } else { Closed::Dropping };
-    let fault = Fault::ClosePort { target: Target::Leader, how, to_one: random.random_bool(0.3) };
-    let timed = Timed {
+    let action = Action::ClosePort { target: Target::Leader, how, to_one: random.random_bool(0.3) };
+    let entry = Entry {
         at_ms: random.random_range(FIRST_MS..LAST_MS),
         for_ms: random.random_range(LENGTH_MS),
-        fault,
+        action,
     };
-    random.random_bool(0.25).then_some(timed)
+    random.random_bool(0.25).then_some(entry)
 }
 
 fn fault(random: &mut SmallRng, members: usize) -> Fault {
@@ -170,8 +204,30 @@ impl fmt::Display for Target {
 
 impl fmt::Display for Timed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Entry::from(self.clone()).fmt(f)
+    }
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (at_ms, for_ms) = (self.at_ms, self.for_ms);
-        write!(f, "{:>2}.{:03} s, {for_ms} ms: {}", at_ms / 1000, at_ms % 1000, self.fault)
+        write!(f, "{:>2}.{:03} s, {for_ms} ms: {}", at_ms / 1000, at_ms % 1000, self.action)
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Action::Fault(fault) => fault.fmt(f),
+            Action::ClosePort { target, how, to_one } => {
+                let effect = match how {
+                    Closed::Refusing => "refuses",
+                    Closed::Dropping => "drops the packets of",
+                };
+                let callers = if *to_one { "one member" } else { "all members" };
+                write!(f, "the peer port of {target} {effect} {callers}")
+            }
+        }
     }
 }
 
@@ -189,17 +245,6 @@ impl fmt::Display for Fault {
             Fault::Mute(target) => write!(f, "nothing gets out of {target}"),
             Fault::Deaf(target) => write!(f, "nothing gets to {target}"),
             Fault::CutLink(one, two) => write!(f, "cut the link between {} and {}", name(*one), name(*two)),
-            Fault::ClosePort { target, how, to_one } => {
-                let effect = match how {
-                    Closed::Refusing => "refuses",
-                    Closed::Dropping => "drops the packets of",
-                };
-                write!(
-                    f,
-                    "the peer port of {target} {effect} {}",
-                    if *to_one { "one member" } else { "all members" }
-                )
-            }
             Fault::Loss { percent } => write!(f, "{percent} % of calls break"),
             Fault::Delay { up_to_ms } => write!(f, "packets take up to {up_to_ms} ms"),
             Fault::Duplicates { percent } => write!(f, "{percent} % of lone messages arrive twice"),

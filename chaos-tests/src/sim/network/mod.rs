@@ -25,9 +25,10 @@ use tokio::task::AbortHandle;
 use tonic::Status;
 use tonic::body::Body;
 
+use crate::sim::bug::Bug;
 use crate::sim::call::{Guard, incoming, outgoing};
 use crate::sim::observe::Observer;
-use crate::sim::sabotage::{Sabotage, Tampering};
+use crate::sim::sabotage::Tampering;
 use crate::sim::trace::{Place, Trace, WORLD};
 
 /// A segment that does not get through is sent again after this.
@@ -110,7 +111,7 @@ struct Inner {
     closed_ports: Vec<(Place, Place, Closed)>,
     weather: Weather,
     observer: Observer,
-    sabotage: Option<Sabotage>,
+    sabotage: Option<Bug>,
 }
 
 struct Call {
@@ -154,7 +155,7 @@ pub enum Packet {
 }
 
 impl Network {
-    pub fn new(trace: Trace, seed: u64, observer: Observer, sabotage: Option<Sabotage>) -> Network {
+    pub fn new(trace: Trace, seed: u64, observer: Observer, sabotage: Option<Bug>) -> Network {
         let inner = Inner {
             trace,
             random: SmallRng::seed_from_u64(seed),

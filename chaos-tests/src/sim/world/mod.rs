@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::sim::bug::Bug;
 use crate::sim::clients::Desk;
 use crate::sim::disk::SimDisk;
 use crate::sim::machine::{Clock, Machine, MakeRuntime};
@@ -52,7 +53,7 @@ pub struct World {
     clients: Machine,
     make: MakeRuntime,
     seed: u64,
-    sabotage: Option<Sabotage>,
+    sabotage: Option<Bug>,
     undo: BTreeMap<(u64, u64), Undo>,
     next_undo: u64,
     orders: Orders,
@@ -78,7 +79,7 @@ impl World {
     pub fn new(
         seed: u64,
         count: usize,
-        sabotage: Option<Sabotage>,
+        sabotage: Option<Bug>,
         keep_trace: bool,
         make: MakeRuntime,
     ) -> Result<World> {
@@ -186,8 +187,10 @@ impl World {
     fn new_member(&self, place: Place, config: Config, ids: (u64, u64)) -> SimMember {
         let seed = self.seed ^ ((place as u64 + 1) << 32) ^ ids.1;
         let disk = SimDisk::new(place, self.trace.clone(), seed);
-        disk.trouble(|trouble| trouble.lying = self.sabotage == Some(Sabotage::AckBeforeFsync));
-        let splits_batches = self.sabotage == Some(Sabotage::SplitBatch);
+        disk.trouble(|trouble| {
+            trouble.lying = self.sabotage == Some(Bug::Sabotage(Sabotage::AckBeforeFsync))
+        });
+        let splits_batches = self.sabotage == Some(Bug::Sabotage(Sabotage::SplitBatch));
         SimMember {
             place,
             identity: Identity { config, ids },
@@ -202,7 +205,7 @@ impl World {
     }
 
     fn true_clock(&self) -> Clock {
-        let races = self.sabotage == Some(Sabotage::LeaseEarly);
+        let races = self.sabotage == Some(Bug::Sabotage(Sabotage::LeaseEarly));
         Clock { drift_ppm: if races { RACING_PPM } else { 0 }, ..Clock::default() }
     }
 

@@ -7,17 +7,25 @@ use crate::sim::disk::Trouble;
 use crate::sim::machine::Clock;
 use crate::sim::network::Weather;
 use crate::sim::replace;
-use crate::sim::schedule::{Fault, Target, Timed};
+use crate::sim::schedule::{Action, Entry, Fault, Target};
 use crate::sim::trace::{CLIENTS, Place, WORLD, name};
 
 impl World {
-    pub fn strike(&mut self, timed: &Timed) {
-        self.trace.event(WORLD, || format!("fault: {}", timed.fault));
-        let until_ms = self.now_ms + timed.for_ms;
-        let struck = self.strike_fault(&timed.fault, until_ms);
+    pub fn strike(&mut self, entry: &Entry) {
+        self.trace.event(WORLD, || format!("fault: {}", entry.action));
+        let until_ms = self.now_ms + entry.for_ms;
+        let struck = match &entry.action {
+            Action::Fault(fault) => self.strike_fault(fault, until_ms),
+            Action::ClosePort { target, how, to_one } => self.on(*target, |world, place| {
+                let mut ways = world.ways_in(place, false);
+                ways.truncate(if *to_one { 1 } else { ways.len() });
+                ways.iter().for_each(|(from, to)| world.network.close_port(*from, *to, *how));
+                world.undo_at(until_ms, Undo::OpenPorts(ways, *how));
+            }),
+        };
         let record = FaultRecord {
-            verb: timed.fault.to_string(),
-            what: timed.fault.to_string(),
+            verb: entry.action.to_string(),
+            what: entry.action.to_string(),
             members: struck.into_iter().map(name).collect(),
             from_us: self.now_ms * 1000,
             until_us: until_ms * 1000,
@@ -41,14 +49,11 @@ impl World {
                 world.members[place].clock.stands_still = true;
                 world.undo_at(until_ms, Undo::GoOn(place));
             }),
-            Fault::Isolate { target, from_clients } => {
-                let from_clients = *from_clients;
-                self.on(*target, |world, place| {
-                    let mut ways = world.ways_out(place, from_clients);
-                    ways.extend(world.ways_in(place, from_clients));
-                    world.cut(ways, until_ms);
-                })
-            }
+            Fault::Isolate { target, from_clients } => self.on(*target, |world, place| {
+                let mut ways = world.ways_out(place, *from_clients);
+                ways.extend(world.ways_in(place, *from_clients));
+                world.cut(ways, until_ms);
+            }),
             Fault::Mute(target) => {
                 self.on(*target, |world, place| world.cut(world.ways_out(place, false), until_ms))
             }
@@ -59,12 +64,6 @@ impl World {
                 self.cut(vec![(*one, *two), (*two, *one)], until_ms);
                 vec![*one, *two]
             }
-            Fault::ClosePort { target, how, to_one } => self.on(*target, |world, place| {
-                let mut ways = world.ways_in(place, false);
-                ways.truncate(if *to_one { 1 } else { ways.len() });
-                ways.iter().for_each(|(from, to)| world.network.close_port(*from, *to, *how));
-                world.undo_at(until_ms, Undo::OpenPorts(ways, *how));
-            }),
             Fault::Loss { percent } => {
                 self.weather(Weather { loss_percent: *percent, ..Weather::default() }, until_ms)
             }
@@ -78,20 +77,14 @@ impl World {
             Fault::HangingDisk(target) => self.disk(*target, until_ms, |trouble| trouble.hanging = true),
             Fault::FailingSync(target) => self.disk(*target, until_ms, |trouble| trouble.failing = true),
             Fault::FullDisk(target) => self.disk(*target, until_ms, |trouble| trouble.full = true),
-            Fault::Drift { target, ppm } => {
-                let ppm = *ppm;
-                self.on(*target, |world, place| {
-                    world.members[place].clock.drift_ppm = ppm;
-                    world.undo_at(until_ms, Undo::Clock(place));
-                })
-            }
-            Fault::WallJump { target, seconds } => {
-                let seconds = *seconds;
-                self.on(*target, |world, place| {
-                    world.members[place].clock.wall_offset_seconds += seconds;
-                    world.undo_at(until_ms, Undo::Clock(place));
-                })
-            }
+            Fault::Drift { target, ppm } => self.on(*target, |world, place| {
+                world.members[place].clock.drift_ppm = *ppm;
+                world.undo_at(until_ms, Undo::Clock(place));
+            }),
+            Fault::WallJump { target, seconds } => self.on(*target, |world, place| {
+                world.members[place].clock.wall_offset_seconds += *seconds;
+                world.undo_at(until_ms, Undo::Clock(place));
+            }),
             Fault::MoveLeader(place) => {
                 if let Some(leader) = self.leader() {
                     self.spawn(replace::move_leader(
