@@ -55,7 +55,8 @@ pub enum Change {
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("failed to sync {kind} cache: no answer from the API server in {} s", limits::REFERENCE_SYNC.as_secs())]
 pub struct Unsynced {
-    kind: &'static str,
+    pub(crate) kind: &'static str,
+    pub(crate) name: String,
 }
 
 /// What a node asks of its control plane. The defaults are the answers of a node that has none.
@@ -258,12 +259,8 @@ impl LinkTasks {
                 }
             }
         };
-        tokio::join!(self.pods.run(shutdown.clone()), self.services.run(shutdown.clone()), async {
-            tokio::select! {
-                () = forward => {}
-                () = shutdown.cancelled() => {}
-            }
-        });
+        let forward = shutdown.run_until_cancelled(forward);
+        tokio::join!(self.pods.run(shutdown.clone()), self.services.run(shutdown.clone()), forward);
     }
 }
 
@@ -295,7 +292,7 @@ impl<K: Resource> Following<K> {
         let store = self.store(key);
         tokio::time::timeout(limits::REFERENCE_SYNC, store.wait_synced()).await.ok();
         // The wait also ends when the watch is stopped.
-        store.is_synced().then(|| store.get(key)).ok_or(Unsynced { kind })
+        store.is_synced().then(|| store.get(key)).ok_or_else(|| Unsynced { kind, name: key.name.clone() })
     }
 
     fn store(&self, key: &ObjectKey) -> Store<K> {
@@ -314,22 +311,16 @@ impl<K: Resource> Following<K> {
         let mut events = reflector.subscribe();
         let stop = CancellationToken::new();
         tokio::spawn(reflector.run(stop.clone()));
-        let (changes, key, ended) = (self.changes.clone(), key.clone(), stop.clone());
-        let news = self.news.clone();
-        tokio::spawn(async move {
-            let tell = async {
-                while events.recv().await.is_some() {
-                    news.send_replace(());
-                    if changes.send(Change::Reference(key.clone())).await.is_err() {
-                        return;
-                    }
+        let (changes, key, news) = (self.changes.clone(), key.clone(), self.news.clone());
+        let tell = async move {
+            while events.recv().await.is_some() {
+                news.send_replace(());
+                if changes.send(Change::Reference(key.clone())).await.is_err() {
+                    return;
                 }
-            };
-            tokio::select! {
-                () = tell => {}
-                () = ended.cancelled() => {}
             }
-        });
+        };
+        tokio::spawn(stop.clone().run_until_cancelled_owned(tell));
         Followed { store, stop }
     }
 
@@ -442,7 +433,7 @@ impl ApiLink for Link {
     async fn try_services(&self, namespace: &str) -> Result<Vec<Arc<Service>>, Unsynced> {
         tokio::time::timeout(limits::REFERENCE_SYNC, self.services.wait_synced()).await.ok();
         if !self.services.is_synced() {
-            return Err(Unsynced { kind: "service" });
+            return Err(Unsynced { kind: "service", name: "kubernetes".to_owned() });
         }
         let mut services = self.services.by_index("namespace", namespace);
         if namespace != "default" {
@@ -557,12 +548,8 @@ impl ApiLink for Link {
     }
 
     async fn patch_node_status(&self, name: &str, patch: Value) -> Result<Node, Error> {
-        self.client
-            .patch(
-                &ObjectRef::new("", name).subresource("status"),
-                &Patch::Strategic(replacing_addresses(patch)),
-            )
-            .await
+        let patch = Patch::Strategic(replacing_addresses(patch));
+        self.client.patch(&status_of(&ObjectKey::new("", name)), &patch).await
     }
 
     async fn lease(&self, key: &ObjectKey) -> Result<Lease, Error> {

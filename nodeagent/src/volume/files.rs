@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use k8s_openapi::api::core::v1::Volume;
 
+use super::payload::CollectError;
 use super::{Mounted, Reason, Site, Volumes, atomic, io, make_dir, payload};
 use crate::host::mounts;
 
@@ -27,9 +28,12 @@ pub async fn set_up(
     let Volumes { node, link, tokens, .. } = site.volumes;
     let context =
         payload::Context { pod: site.pod, node, pod_ips: site.pod_ips, link: link.as_ref(), tokens };
-    let Some((kind, payload)) = payload::collect_within(&context, volume, site.files).await? else {
-        return Ok(None);
-    };
+    let collected =
+        payload::collect_within(&context, volume, site.files).await.map_err(|error| match error {
+            CollectError::Source(error) => Reason::Payload(error),
+            CollectError::TooLarge | CollectError::Unsynced(_) => Reason::Refused(error.to_string()),
+        });
+    let Some((kind, payload)) = collected? else { return Ok(None) };
     mounted.renew_at = mounted.renew_at.into_iter().chain(payload.renew_at).min();
     let (path, group) = (site.folder(kind, site.name), site.fs_group());
     let write = move || {

@@ -31,6 +31,13 @@ pub enum Error {
     UnsupportedSource(&'static str),
     #[error("invalid path {0}: must be relative and without ..")]
     BadPath(String),
+}
+
+/// Every failure of [`collect_within`]. New causes go here, because [`Error`] is public and exhaustive.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum CollectError {
+    #[error(transparent)]
+    Source(#[from] Error),
     #[error(
         "the pod's configMap, secret, downwardAPI and projected volumes take more than {} MiB: mount each object once, or \
          use an image volume or a claim",
@@ -77,10 +84,10 @@ struct Collected<'a> {
 }
 
 impl Collected<'_> {
-    fn add(&mut self, path: String, file: File) -> Result<(), Error> {
+    fn add(&mut self, path: String, file: File) -> Result<(), CollectError> {
         let bytes = path.len() + file.content.len() + limits::VOLUME_FILE_OVERHEAD_BYTES;
         if self.budget.0.fetch_add(bytes, Ordering::Relaxed) + bytes > limits::VOLUME_FILES_BYTES {
-            return Err(Error::TooLarge);
+            return Err(CollectError::TooLarge);
         }
         self.payload.files.insert(path, file);
         Ok(())
@@ -88,18 +95,23 @@ impl Collected<'_> {
 }
 
 /// The plugin's folder name and the files; `None` for a volume that is not of files.
+/// An unanswered read is reported as [`Error::NotFound`], and oversized files as [`Error::UnsupportedSource`].
 pub async fn collect(
     context: &Context<'_>,
     volume: &Volume,
 ) -> Result<Option<(&'static str, Payload)>, Error> {
-    collect_within(context, volume, &Budget::default()).await
+    collect_within(context, volume, &Budget::default()).await.map_err(|error| match error {
+        CollectError::Source(error) => error,
+        CollectError::Unsynced(Unsynced { kind, name }) => Error::NotFound { kind, name },
+        CollectError::TooLarge => Error::UnsupportedSource("of this size"),
+    })
 }
 
 pub(super) async fn collect_within(
     context: &Context<'_>,
     volume: &Volume,
     budget: &Budget,
-) -> Result<Option<(&'static str, Payload)>, Error> {
+) -> Result<Option<(&'static str, Payload)>, CollectError> {
     let mut files = Collected { payload: Payload::default(), budget };
     let kind = if let Some(source) = &volume.config_map {
         let wanted = Wanted::new(&source.name, source.items.as_deref(), source.optional, source.default_mode);
@@ -122,7 +134,7 @@ pub(super) async fn collect_within(
     };
     let payload = files.payload;
     match payload.files.keys().find(|path| !is_safe(path)) {
-        Some(path) => Err(Error::BadPath(path.clone())),
+        Some(path) => Err(Error::BadPath(path.clone()).into()),
         None => Ok(Some((kind, payload))),
     }
 }
@@ -149,12 +161,12 @@ async fn config_map(
     context: &Context<'_>,
     wanted: &Wanted<'_>,
     files: &mut Collected<'_>,
-) -> Result<(), Error> {
+) -> Result<(), CollectError> {
     let key = ObjectKey::new(facts::namespace(context.pod), wanted.name);
     match context.link.try_config_map(&key).await? {
         Some(map) => select("config", wanted, |key| config_map_key(&map, key), config_map_keys(&map), files),
         None if wanted.optional => Ok(()),
-        None => Err(Error::NotFound { kind: "configmap", name: wanted.name.to_owned() }),
+        None => Err(Error::NotFound { kind: "configmap", name: wanted.name.to_owned() }.into()),
     }
 }
 
@@ -168,7 +180,11 @@ fn config_map_keys(map: &ConfigMap) -> Vec<String> {
     text.chain(map.binary_data.iter().flatten().map(|(key, _)| key.clone())).collect()
 }
 
-async fn secret(context: &Context<'_>, wanted: &Wanted<'_>, files: &mut Collected<'_>) -> Result<(), Error> {
+async fn secret(
+    context: &Context<'_>,
+    wanted: &Wanted<'_>,
+    files: &mut Collected<'_>,
+) -> Result<(), CollectError> {
     let key = ObjectKey::new(facts::namespace(context.pod), wanted.name);
     let value = |secret: &Secret, key: &str| secret.data.as_ref()?.get(key).map(|bytes| bytes.0.clone());
     match context.link.try_secret(&key).await? {
@@ -177,7 +193,7 @@ async fn secret(context: &Context<'_>, wanted: &Wanted<'_>, files: &mut Collecte
             select("secret", wanted, |key| value(&found, key), keys, files)
         }
         None if wanted.optional => Ok(()),
-        None => Err(Error::NotFound { kind: "secret", name: wanted.name.to_owned() }),
+        None => Err(Error::NotFound { kind: "secret", name: wanted.name.to_owned() }.into()),
     }
 }
 
@@ -188,7 +204,7 @@ fn select(
     value: impl Fn(&str) -> Option<Vec<u8>>,
     keys: Vec<String>,
     files: &mut Collected<'_>,
-) -> Result<(), Error> {
+) -> Result<(), CollectError> {
     let Some(items) = wanted.items.filter(|items| !items.is_empty()) else {
         for key in keys {
             let content = value(&key).unwrap_or_default();
@@ -203,7 +219,7 @@ fn select(
                 files.add(item.path.clone(), File { content, mode, owner: None })?;
             }
             None if wanted.optional => {}
-            None => return Err(Error::NoKey { kind, key: item.key.clone() }),
+            None => return Err(Error::NoKey { kind, key: item.key.clone() }.into()),
         }
     }
     Ok(())
@@ -218,17 +234,18 @@ fn downward_files(
     items: Option<&[DownwardAPIVolumeFile]>,
     default_mode: i32,
     files: &mut Collected<'_>,
-) -> Result<(), Error> {
+) -> Result<(), CollectError> {
     for item in items.unwrap_or_default() {
         let text = if let Some(field) = &item.field_ref {
-            downward::field(context.pod, &field.field_path, context.node, context.pod_ips)?
+            downward::field(context.pod, &field.field_path, context.node, context.pod_ips)
         } else if let Some(resource) = &item.resource_field_ref {
-            downward::resource(context.pod, "", resource, context.node)?
+            downward::resource(context.pod, "", resource, context.node)
         } else {
             continue;
         };
         let mode = mode(item.mode.unwrap_or(default_mode));
-        files.add(item.path.clone(), File { content: text.into_bytes(), mode, owner: None })?;
+        let content = text.map_err(Error::Downward)?.into_bytes();
+        files.add(item.path.clone(), File { content, mode, owner: None })?;
     }
     Ok(())
 }
@@ -247,7 +264,7 @@ async fn projected(
     volume: &str,
     source: &ProjectedVolumeSource,
     files: &mut Collected<'_>,
-) -> Result<(), Error> {
+) -> Result<(), CollectError> {
     let default_mode = source.default_mode.unwrap_or(DEFAULT_MODE);
     for part in source.sources.iter().flatten() {
         if let Some(from) = &part.config_map {
@@ -259,7 +276,7 @@ async fn projected(
         } else if let Some(from) = &part.downward_api {
             downward_files(context, from.items.as_deref(), default_mode, files)?;
         } else if let Some(from) = &part.service_account_token {
-            let token = context.tokens.get(context.pod, volume, from).await?;
+            let token = context.tokens.get(context.pod, volume, from).await.map_err(Error::Token)?;
             files.payload.renew_at =
                 Some(files.payload.renew_at.map_or(token.renew_at, |earlier| earlier.min(token.renew_at)));
             let owner = sole_user(context.pod);
@@ -268,9 +285,9 @@ async fn projected(
             let file = File { content: token.token.into_bytes(), mode, owner };
             files.add(from.path.clone(), file)?;
         } else if part.cluster_trust_bundle.is_some() {
-            return Err(Error::UnsupportedSource("clusterTrustBundle"));
+            return Err(Error::UnsupportedSource("clusterTrustBundle").into());
         } else if part.pod_certificate.is_some() {
-            return Err(Error::UnsupportedSource("podCertificate"));
+            return Err(Error::UnsupportedSource("podCertificate").into());
         }
     }
     Ok(())

@@ -25,25 +25,6 @@ use crate::pod::sandbox_config::{self, SandboxInput};
 use crate::pod::{facts, log_links, resources, restart};
 use crate::volume;
 
-/// Why a container did not start.
-struct NotStarted {
-    reason: &'static str,
-    message: String,
-    until: Option<Timestamp>,
-}
-
-impl NotStarted {
-    fn new(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into(), until: None }
-    }
-}
-
-impl From<Refused> for NotStarted {
-    fn from(Refused { reason, message, until }: Refused) -> Self {
-        Self { reason, message, until }
-    }
-}
-
 /// How the operations of one plan went.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Round {
@@ -114,6 +95,13 @@ impl Worker {
         self.hold(step, reason, message, until);
     }
 
+    /// Records a warning event and holds the step.
+    fn failed(&mut self, step: &str, reason: &str, message: String) -> bool {
+        self.event(Level::Warning, reason, message.clone());
+        self.back_off(step, reason, message);
+        false
+    }
+
     pub(super) fn went_well(&mut self, step: &str) -> bool {
         self.retries.forget(step);
         self.memory.holds.remove(step);
@@ -138,12 +126,7 @@ impl Worker {
                 self.memory.volumes_mounted = true;
                 self.went_well(VOLUMES)
             }
-            Err(error) => {
-                let message = error.to_string();
-                self.event(Level::Warning, "FailedMount", message.clone());
-                self.back_off(VOLUMES, "FailedMount", message);
-                false
-            }
+            Err(error) => self.failed(VOLUMES, "FailedMount", error.to_string()),
         }
     }
 
@@ -158,9 +141,7 @@ impl Worker {
 
     fn not_cleaned_up(&mut self, message: String) -> bool {
         warn!(message, "pod not cleaned up; tried again");
-        self.event(Level::Warning, "FailedKillPod", message.clone());
-        self.back_off(ENDING, "FailedKillPod", message);
-        false
+        self.failed(ENDING, "FailedKillPod", message)
     }
 
     fn cgroup_parent(&self) -> String {
@@ -198,9 +179,7 @@ impl Worker {
     async fn create_sandbox(&mut self, attempt: u32) -> bool {
         if let Err(cause) = self.shared.devices.prepare_claims(&self.pod).await {
             let message = format!("Failed to prepare dynamic resources: {cause}");
-            self.event(Level::Warning, "FailedPrepareDynamicResources", message.clone());
-            self.back_off(SANDBOX, "FailedPrepareDynamicResources", message);
-            return false;
+            return self.failed(SANDBOX, "FailedPrepareDynamicResources", message);
         }
         match self.try_create_sandbox(attempt).await {
             Ok(id) => {
@@ -209,9 +188,7 @@ impl Worker {
             }
             Err(message) => {
                 let message = format!("Failed to create pod sandbox: {message}");
-                self.event(Level::Warning, "FailedCreatePodSandBox", message.clone());
-                self.back_off(SANDBOX, "FailedCreatePodSandBox", message);
-                false
+                self.failed(SANDBOX, "FailedCreatePodSandBox", message)
             }
         }
     }
@@ -237,9 +214,7 @@ impl Worker {
             }
             Err(error) => {
                 let message = format!("error killing pod: failed to \"KillPodSandbox\": {error}");
-                self.event(Level::Warning, "FailedKillPod", message.clone());
-                self.back_off(ENDING, "FailedKillPod", message);
-                false
+                self.failed(ENDING, "FailedKillPod", message)
             }
         }
     }
@@ -307,9 +282,7 @@ impl Worker {
             Ok(protection) => self.protection = protection.map(|protection| (sandbox.id.clone(), protection)),
             Err(cause) => {
                 let message = format!("network policies are not in force: {cause}");
-                self.event(Level::Warning, "NetworkNotReady", message.clone());
-                self.back_off(name, "NetworkNotReady", message);
-                return false;
+                return self.failed(name, "NetworkNotReady", message);
             }
         }
         // Of the first one that the runtime knows.
@@ -317,18 +290,14 @@ impl Worker {
             (0, name) => self.with_files(move |shared, pod| shared.paths.next_log_attempt(pod, &name)).await,
             (attempt, _) => attempt,
         };
-        match self.try_start(&spec, attempt, sandbox, observed).await {
-            Ok(()) => {
-                // Counted only when it was really tried, so that a failing pull does not use up the crash loop.
-                if let Some(ended) = previous_end {
-                    self.memory.crash_loop.next(name, ended);
-                }
-                self.went_well(name)
-            }
+        let started = self.try_start(&spec, attempt, sandbox, observed).await;
+        // Counted only when it was really tried, so that a failing pull does not use up the crash loop.
+        if let Some(ended) = previous_end {
+            self.memory.crash_loop.next(name, ended);
+        }
+        match started {
+            Ok(()) => self.went_well(name),
             Err(failure) => {
-                if let Some(ended) = previous_end {
-                    self.memory.crash_loop.next(name, ended);
-                }
                 let until = failure.until.unwrap_or_else(|| clock::now() + START_RETRY);
                 self.hold(name, failure.reason, failure.message, until);
                 // Other containers of the pod get their turn all the same.
@@ -343,19 +312,16 @@ impl Worker {
         attempt: u32,
         sandbox: &Sandbox,
         observed: &Observed,
-    ) -> Result<(), NotStarted> {
+    ) -> Result<(), Refused> {
         let shared = &self.shared;
         let mut sandbox_config = self.sandbox_config(sandbox.attempt);
         let image = shared.images.ensure(&self.pod, spec, &sandbox_config).await?;
+        let event = |level, reason, message: &str| {
+            shared.events.container(&self.pod, &spec.name, level, reason, message)
+        };
         let failed = |reason: &'static str, message: String| {
-            shared.events.container(
-                &self.pod,
-                &spec.name,
-                Level::Warning,
-                "Failed",
-                format!("Error: {message}"),
-            );
-            NotStarted::new(reason, message)
+            event(Level::Warning, "Failed", &format!("Error: {message}"));
+            Refused { reason, message, until: None }
         };
         let mut by_runtime = volume::image::ByRuntime::default();
         let missing = volume::image::missing(&shared.volumes, &self.pod, spec).await;
@@ -388,17 +354,17 @@ impl Worker {
         let slot = (shared.start_slots.acquire().await, self.calls.begin().await);
         let created = shared.runtime.create_container(&sandbox.id, config, sandbox_config).await;
         let id = created.map_err(|error| failed("CreateContainerError", error.message))?;
-        shared.events.container(&self.pod, &spec.name, Level::Normal, "Created", "Container created");
+        event(Level::Normal, "Created", "Container created");
         log_links::add(&shared.paths, &self.pod, &spec.name, attempt, &id).await;
         let started = shared.runtime.start_container(&id).await;
         drop(slot);
         shared.devices.started();
         started.map_err(|error| failed("RunContainerError", error.message))?;
-        shared.events.container(&self.pod, &spec.name, Level::Normal, "Started", "Container started");
+        event(Level::Normal, "Started", "Container started");
         self.post_start(spec, &id, observed).await
     }
 
-    async fn post_start(&self, spec: &Spec, id: &str, observed: &Observed) -> Result<(), NotStarted> {
+    async fn post_start(&self, spec: &Spec, id: &str, observed: &Observed) -> Result<(), Refused> {
         let Some(handler) = spec.lifecycle.as_ref().and_then(|lifecycle| lifecycle.post_start.as_ref())
         else {
             return Ok(());
@@ -414,7 +380,7 @@ impl Worker {
         if let Err(error) = runtime.stop_container(id, grace).await {
             warn!(id, %error, "container with a failed postStart hook not stopped");
         }
-        Err(NotStarted { reason: "PostStartHookError", message, until: Some(clock::now()) })
+        Err(Refused { reason: "PostStartHookError", message, until: Some(clock::now()) })
     }
 
     async fn container_config(
@@ -439,7 +405,7 @@ impl Worker {
             return Err(sentence);
         }
         let input = EnvInput { pod: &self.pod, container: spec, facts: &shared.node, pod_ips: &sandbox.ips };
-        let environment = env::environment(shared.link.as_ref(), &input).await;
+        let environment = env::build(shared.link.as_ref(), &input).await;
         let environment: BTreeMap<String, String> = environment.map_err(|error| error.to_string())?;
         let mounts = self.bind(spec.clone(), environment.clone()).await.map_err(|error| error.to_string())?;
         self.prepare_files(spec, attempt, sandbox).await.map_err(|error| error.to_string())?;

@@ -95,12 +95,13 @@ async fn no_source_of_variables_or_arguments_multiplies_without_bound() {
             let (pod, container) = (Pod::default(), from_value(container(count)).unwrap());
             let input =
                 EnvInput { pod: &pod, container: &container, facts: &Default::default(), pod_ips: &[] };
-            let error = env::environment(&Large, &input).await.err();
+            let error = env::build(&Large, &input).await.err();
             assert_eq!(
-                matches!(error, Some(env::Error::TooLarge(_))),
+                matches!(error, Some(env::BuildError::TooLarge(_))),
                 !fits,
                 "case {case} of {count}: {error:?}"
             );
+            assert_eq!(env::environment(&Large, &input).await.is_ok(), fits, "case {case} of {count}");
         }
     }
     let probe = from_value(json!({ "command": ["$(V)".repeat(25)] })).unwrap();

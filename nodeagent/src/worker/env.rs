@@ -20,6 +20,13 @@ pub enum Error {
     Downward(#[from] downward::Error),
     #[error("env variable {name}: {source_name} is not supported by this node agent")]
     Unsupported { name: String, source_name: &'static str },
+}
+
+/// Every failure of [`build`]. New causes go here, because [`Error`] is public and exhaustive.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BuildError {
+    #[error(transparent)]
+    Source(#[from] Error),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
     #[error(transparent)]
@@ -54,11 +61,25 @@ impl Environment {
     }
 }
 
-/// Fails if the variables and the container's expanded command and arguments would not fit into a process.
+/// An unanswered read is reported as [`Error::NotFound`], and an oversized environment as [`Error::Unsupported`].
 pub async fn environment(
     link: &dyn ApiLink,
     input: &EnvInput<'_>,
 ) -> Result<BTreeMap<String, String>, Error> {
+    build(link, input).await.map_err(|error| match error {
+        BuildError::Source(error) => error,
+        BuildError::Unsynced(Unsynced { kind, name }) => Error::NotFound { kind, name },
+        BuildError::TooLarge(_) => {
+            Error::Unsupported { name: "*".to_owned(), source_name: "an environment of this size" }
+        }
+    })
+}
+
+/// Fails if the variables and the container's expanded command and arguments would not fit into a process.
+pub(crate) async fn build(
+    link: &dyn ApiLink,
+    input: &EnvInput<'_>,
+) -> Result<BTreeMap<String, String>, BuildError> {
     let mut environment = Environment { variables: BTreeMap::new(), budget: Budget::new() };
     let links = facts::spec(input.pod).enable_service_links != Some(false);
     let services = match link.try_services(facts::namespace(input.pod)).await {
@@ -96,7 +117,7 @@ async fn env_from(
     link: &dyn ApiLink,
     input: &EnvInput<'_>,
     environment: &mut Environment,
-) -> Result<(), Error> {
+) -> Result<(), BuildError> {
     let namespace = facts::namespace(input.pod);
     for source in input.container.env_from.iter().flatten() {
         let prefix = source.prefix.as_deref().unwrap_or_default();
@@ -121,8 +142,8 @@ async fn env_from(
     Ok(())
 }
 
-fn not_found(kind: &'static str, name: &str) -> Error {
-    Error::NotFound { kind, name: name.to_owned() }
+fn not_found(kind: &'static str, name: &str) -> BuildError {
+    Error::NotFound { kind, name: name.to_owned() }.into()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -135,21 +156,21 @@ async fn from_source(
     input: &EnvInput<'_>,
     variable: &str,
     source: &EnvVarSource,
-) -> Result<Option<String>, Error> {
+) -> Result<Option<String>, BuildError> {
     let namespace = facts::namespace(input.pod);
-    let no_key = |kind: &'static str, name: &str, key: &str| Error::NoKey {
-        kind: if kind == "configmap" { "ConfigMap" } else { "Secret" },
+    let no_key = |kind, name: &str, key: &str| Error::NoKey {
+        kind,
         namespace: namespace.to_owned(),
         name: name.to_owned(),
         key: key.to_owned(),
     };
     if let Some(field) = &source.field_ref {
-        let value = downward::field(input.pod, &field.field_path, input.facts, input.pod_ips)?;
-        return Ok(Some(value));
+        let value = downward::field(input.pod, &field.field_path, input.facts, input.pod_ips);
+        return Ok(Some(value.map_err(Error::Downward)?));
     }
     if let Some(resource) = &source.resource_field_ref {
-        let value = downward::resource(input.pod, &input.container.name, resource, input.facts)?;
-        return Ok(Some(value));
+        let value = downward::resource(input.pod, &input.container.name, resource, input.facts);
+        return Ok(Some(value.map_err(Error::Downward)?));
     }
     if let Some(from) = &source.config_map_key_ref {
         let map = link.try_config_map(&ObjectKey::new(namespace, &from.name)).await?;
@@ -158,7 +179,7 @@ async fn from_source(
             (Some(value), _, _) => Ok(Some(value)),
             (None, _, true) => Ok(None),
             (None, None, false) => Err(not_found("configmap", &from.name)),
-            (None, Some(_), false) => Err(no_key("configmap", &from.name, &from.key)),
+            (None, Some(_), false) => Err(no_key("ConfigMap", &from.name, &from.key).into()),
         };
     }
     if let Some(from) = &source.secret_key_ref {
@@ -169,10 +190,10 @@ async fn from_source(
             (Some(value), _, _) => Ok(Some(value)),
             (None, _, true) => Ok(None),
             (None, None, false) => Err(not_found("secret", &from.name)),
-            (None, Some(_), false) => Err(no_key("secret", &from.name, &from.key)),
+            (None, Some(_), false) => Err(no_key("Secret", &from.name, &from.key).into()),
         };
     }
-    Err(Error::Unsupported { name: variable.to_owned(), source_name: "its valueFrom" })
+    Err(Error::Unsupported { name: variable.to_owned(), source_name: "its valueFrom" }.into())
 }
 
 /// The variables of Docker links, which Kubernetes keeps: `REDIS_SERVICE_HOST`, `REDIS_PORT_6379_TCP_ADDR`, …

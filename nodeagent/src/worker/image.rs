@@ -24,7 +24,7 @@ use crate::pod::{facts, registry_auth};
 use crate::runtime::Runtime;
 use crate::{blocking, limits};
 
-/// Why a container has no image; the reason and message of its waiting state.
+/// Why a container has no image or did not start; the reason and message of its waiting state.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{reason}: {message}")]
 pub struct Refused {
