@@ -234,7 +234,7 @@ fn make_dir(path: &Path) -> Result<(), Reason> {
 
 /// A missing folder has no entries.
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
-fn entries(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+pub(crate) fn entries(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     use std::io::ErrorKind::{NotADirectory, NotFound};
     match std::fs::read_dir(folder) {
         Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),

@@ -21,7 +21,7 @@ use tracing::{debug, warn};
 
 use crate::api_link::ApiLink;
 use crate::pod::facts;
-use crate::{blocking, limits};
+use crate::{blocking, limits, volume};
 
 type Changes = inotify::EventStream<Vec<u8>>;
 
@@ -119,12 +119,8 @@ impl Manifests {
 }
 
 /// The entries that are not hidden.
-#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut paths: Vec<_> = match std::fs::read_dir(folder) {
-        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Vec::new(),
-        listing => listing?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?,
-    };
+    let mut paths = volume::entries(folder)?;
     paths.retain(|path| !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".")));
     Ok(paths)
 }
@@ -154,11 +150,9 @@ fn decode(bytes: &[u8], node_name: &str) -> Result<Pod, String> {
 }
 
 fn parse(text: &str, node_name: &str) -> Result<Pod, String> {
+    // Not through a JSON value: only the field's type tells that an unquoted `1.10` or `yes` is a string.
     let mut pod: Pod = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
-    let hash: String = Sha256::digest(format!("{node_name}\n{text}"))[..16]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let hash = format!("{:x}", Sha256::digest(format!("{node_name}\n{text}")))[..32].to_owned();
     let metadata = &mut pod.metadata;
     metadata.name = metadata.name.take().map(|name| format!("{name}-{node_name}"));
     metadata.namespace.get_or_insert_with(|| "default".to_owned());
@@ -221,4 +215,16 @@ fn mirror(pod: &Pod, node_uid: String) -> Pod {
     mirror.metadata.annotations.get_or_insert_default().insert(facts::CONFIG_MIRROR.to_owned(), hash);
     mirror.status = None;
     mirror
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unquoted_scalars_keep_their_spelling_in_string_fields() {
+        let text = "{metadata: {name: a}, spec: {containers: [{args: [3600, 1.10, true, yes, 0644]}]}}";
+        let args = parse(text, "n").unwrap().spec.unwrap().containers.remove(0).args;
+        assert_eq!(args.unwrap(), ["3600", "1.10", "true", "yes", "0644"]);
+    }
 }
