@@ -120,12 +120,7 @@ fn about_pod(pod: &Pod, field_path: Option<String>) -> About {
 
 impl Poster {
     pub async fn run(mut self, shutdown: CancellationToken) {
-        loop {
-            let fact = tokio::select! {
-                fact = self.queue.recv() => fact,
-                () = shutdown.cancelled() => return,
-            };
-            let Some(fact) = fact else { return };
+        while let Some(Some(fact)) = shutdown.run_until_cancelled(self.queue.recv()).await {
             if self.seen.len() >= limits::EVENT_MEMORY {
                 self.seen.clear();
             }

@@ -187,7 +187,7 @@ async fn pods_run_and_survive_the_agent_and_containerd() {
     let runtime: Arc<dyn Runtime> = Arc::new(Cri::new(&containerd.socket()));
 
     // A pod with a ConfigMap, from nothing to a written log.
-    let link = FakeLink::new();
+    let link = FakeLink::default();
     link.put_config_map("settings", &[("color", "green")]);
     let one = pod("one", "echo color=$COLOR file=$(cat /settings/color); touch /scratch/x; sleep 1000");
     link.put_pod(one.clone());

@@ -17,11 +17,7 @@ pub async fn run(link: Arc<dyn ApiLink>, node_name: String, shutdown: Cancellati
     let mut tick = tokio::time::interval(limits::LEASE_RENEW);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut held = None;
-    loop {
-        tokio::select! {
-            _ = tick.tick() => {}
-            () = shutdown.cancelled() => return,
-        }
+    while shutdown.run_until_cancelled(tick.tick()).await.is_some() {
         match renew(link.as_ref(), &node_name, held.take()).await {
             Ok(lease) => held = Some(lease),
             Err(error) if error.is_conflict() => {
@@ -44,19 +40,15 @@ pub async fn run(link: Arc<dyn ApiLink>, node_name: String, shutdown: Cancellati
 async fn renew(link: &dyn ApiLink, node_name: &str, held: Option<Lease>) -> Result<Lease, Error> {
     let key = ObjectKey::new("kube-node-lease", node_name);
     let current = match held {
-        Some(lease) => Some(lease),
-        None => match link.lease(&key).await {
-            Ok(lease) => Some(lease),
-            Err(error) if error.is_not_found() => None,
-            Err(error) => return Err(error),
-        },
+        Some(lease) => Ok(lease),
+        None => link.lease(&key).await,
     };
     match current {
-        Some(mut lease) => {
+        Ok(mut lease) => {
             lease.spec = Some(spec(node_name));
             link.update_lease(&lease).await
         }
-        None => {
+        Err(error) if error.is_not_found() => {
             let owner = link.node(node_name).await?;
             let metadata = ObjectMeta {
                 name: Some(key.name),
@@ -72,6 +64,7 @@ async fn renew(link: &dyn ApiLink, node_name: &str, held: Option<Lease>) -> Resu
             };
             link.create_lease(&Lease { metadata, spec: Some(spec(node_name)) }).await
         }
+        Err(error) => Err(error),
     }
 }
 

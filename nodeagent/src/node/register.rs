@@ -140,10 +140,7 @@ impl Registration {
                 }
                 Err(error) => debug!(%error, "node not registered"),
             }
-            tokio::select! {
-                () = tokio::time::sleep(limits::REGISTER_RETRY) => {}
-                () = shutdown.cancelled() => return None,
-            }
+            shutdown.run_until_cancelled(tokio::time::sleep(limits::REGISTER_RETRY)).await?;
         }
     }
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     Container as Spec, ContainerState, ContainerStateRunning, ContainerStateTerminated,
     ContainerStateWaiting, ContainerStatus, ContainerUser, HostIP, LinuxContainerUser, PodCondition, PodIP,
-    PodStatus,
+    PodStatus, VolumeMount, VolumeMountStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -146,9 +146,7 @@ fn container_status(
             status.state = Some(waiting(&why.reason, &why.message));
             status.last_state = Some(terminated(container));
         }
-        (State::Created | State::Unknown, why) => {
-            status.state = Some(waiting_for(world, why.map(|w| (w.reason.as_str(), w.message.as_str()))));
-        }
+        (State::Created | State::Unknown, _) => status.state = Some(waiting_for(world, plan, spec)),
     }
     if status.last_state.is_none() {
         status.last_state = world.observed.previous(&spec.name).map(terminated);
@@ -166,6 +164,10 @@ fn container_status(
     status
 }
 
+fn is_sidecar(world: &World<'_>, status: &ContainerStatus) -> bool {
+    facts::find_container(world.pod, &status.name).is_some_and(|spec| facts::is_sidecar(&spec))
+}
+
 fn is_init(world: &World<'_>, spec: &Spec) -> bool {
     facts::init_containers(world.pod).iter().any(|init| init.name == spec.name)
 }
@@ -178,13 +180,11 @@ fn never_observed(
     previous: Option<&ContainerStatus>,
     mut status: ContainerStatus,
 ) -> ContainerStatus {
-    let ended = previous.and_then(|p| p.state.as_ref()).is_some_and(|state| state.terminated.is_some());
-    if let (true, Some(previous)) = (ended, previous) {
+    if let Some(previous) = previous.filter(|previous| exit_code(previous).is_some()) {
         return previous.clone();
     }
-    let why = plan.waiting.get(&spec.name).map(|w| (w.reason.as_str(), w.message.as_str()));
     status.started = Some(false);
-    status.state = Some(waiting_for(world, why));
+    status.state = Some(waiting_for(world, plan, spec));
     status
 }
 
@@ -201,25 +201,20 @@ fn user(container: &Container) -> Option<ContainerUser> {
     })
 }
 
-fn mounts(
-    spec: &Spec,
-    container: Option<&Container>,
-) -> Option<Vec<k8s_openapi::api::core::v1::VolumeMountStatus>> {
+fn mounts(spec: &Spec, container: Option<&Container>) -> Option<Vec<VolumeMountStatus>> {
     let mounts = spec.volume_mounts.as_ref().filter(|mounts| !mounts.is_empty())?;
     let recursion =
         |path: &str| match container.is_some_and(|it| it.recursive_read_only.contains(&absolute(path))) {
             true => "Enabled",
             false => "Disabled",
         };
-    let one =
-        |mount: &k8s_openapi::api::core::v1::VolumeMount| k8s_openapi::api::core::v1::VolumeMountStatus {
-            name: mount.name.clone(),
-            mount_path: mount.mount_path.clone(),
-            read_only: mount.read_only,
-            recursive_read_only: (mount.read_only == Some(true))
-                .then(|| recursion(&mount.mount_path).to_owned()),
-            volume_status: None,
-        };
+    let one = |mount: &VolumeMount| VolumeMountStatus {
+        name: mount.name.clone(),
+        mount_path: mount.mount_path.clone(),
+        read_only: mount.read_only,
+        recursive_read_only: (mount.read_only == Some(true)).then(|| recursion(&mount.mount_path).to_owned()),
+        volume_status: None,
+    };
     Some(mounts.iter().map(one).collect())
 }
 
@@ -234,9 +229,9 @@ fn waiting(reason: &str, message: &str) -> ContainerState {
     ContainerState { waiting: Some(waiting), ..ContainerState::default() }
 }
 
-fn waiting_for(world: &World<'_>, why: Option<(&str, &str)>) -> ContainerState {
-    match why {
-        Some((reason, message)) => waiting(reason, message),
+fn waiting_for(world: &World<'_>, plan: &Plan, spec: &Spec) -> ContainerState {
+    match plan.waiting.get(&spec.name) {
+        Some(why) => waiting(&why.reason, &why.message),
         None if facts::init_containers(world.pod).is_empty() => waiting("ContainerCreating", ""),
         None => waiting("PodInitializing", ""),
     }
@@ -300,10 +295,7 @@ fn phase_of_containers(
         ended.or_else(|| state.waiting.as_ref().and_then(|_| last())).map(|t| t.exit_code)
     };
     let is_running = |s: &ContainerStatus| s.state.as_ref().is_some_and(|state| state.running.is_some());
-    let sidecar = |status: &ContainerStatus| {
-        facts::find_container(world.pod, &status.name).is_some_and(|spec| facts::is_sidecar(&spec))
-    };
-    let plain_inits = || inits.iter().filter(|status| !sidecar(status));
+    let plain_inits = || inits.iter().filter(|status| !is_sidecar(world, status));
     if plain_inits().any(|s| exit(s).is_some_and(|code| code != 0 && !is_due(s, code))) {
         return "Failed";
     }
@@ -459,9 +451,7 @@ fn initialized(status: &PodStatus, inits: &[ContainerStatus], world: &World<'_>)
         return Ok(());
     }
     let is_done = |status: &ContainerStatus| {
-        let sidecar =
-            facts::find_container(world.pod, &status.name).is_some_and(|spec| facts::is_sidecar(&spec));
-        if sidecar { status.started == Some(true) } else { status.ready }
+        if is_sidecar(world, status) { status.started == Some(true) } else { status.ready }
     };
     let open: Vec<&str> = inits.iter().filter(|s| !is_done(s)).map(|s| s.name.as_str()).collect();
     if open.is_empty() {
@@ -482,10 +472,7 @@ fn containers_ready(
         Some("Failed") => return Err(("PodFailed".to_owned(), String::new())),
         Some(_) | None => {}
     }
-    let sidecar = |s: &&ContainerStatus| {
-        facts::find_container(world.pod, &s.name).is_some_and(|spec| facts::is_sidecar(&spec))
-    };
-    let all = inits.iter().filter(sidecar).chain(containers);
+    let all = inits.iter().filter(|status| is_sidecar(world, status)).chain(containers);
     let unready: Vec<&str> = all.filter(|s| !s.ready).map(|s| s.name.as_str()).collect();
     if unready.is_empty() {
         return Ok(());

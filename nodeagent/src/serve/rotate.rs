@@ -28,11 +28,8 @@ pub struct Policy {
 pub async fn run(runtime: Arc<dyn Runtime>, paths: Paths, policy: Policy, shutdown: CancellationToken) {
     let mut tick = tokio::time::interval(limits::LOG_ROTATION);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            _ = tick.tick() => look(runtime.as_ref(), &paths, policy).await,
-            () = shutdown.cancelled() => return,
-        }
+    while shutdown.run_until_cancelled(tick.tick()).await.is_some() {
+        look(runtime.as_ref(), &paths, policy).await;
     }
 }
 
@@ -133,15 +130,10 @@ fn thin_out(path: &Path, policy: Policy) -> std::io::Result<()> {
 }
 
 /// Oldest first: the stamp sorts.
-#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn rotated_files(path: &Path) -> Vec<PathBuf> {
     let prefix = format!("{}.", path.file_name().map(|n| n.to_string_lossy()).unwrap_or_default());
-    let listing = path.parent().and_then(|folder| std::fs::read_dir(folder).ok());
-    let entries = listing.into_iter().flatten().flatten();
-    let mut files: Vec<_> = entries
-        .filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix))
-        .map(|entry| entry.path())
-        .collect();
+    let mut files: Vec<_> = path.parent().into_iter().flat_map(entries).collect();
+    files.retain(|file| file.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&prefix)));
     files.sort();
     files
 }

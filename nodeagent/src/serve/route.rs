@@ -37,11 +37,14 @@ pub fn sentence(status: StatusCode, text: &str) -> Response<Body> {
     response
 }
 
-fn json(value: &serde_json::Value) -> Response<Body> {
-    let mut response = Response::new(full(value.to_string()));
-    let kind = http::HeaderValue::from_static("application/json");
-    response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
+fn typed(content_type: &'static str, body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    response.headers_mut().insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static(content_type));
     response
+}
+
+fn json(value: &serde_json::Value) -> Response<Body> {
+    typed("application/json", full(value.to_string()))
 }
 
 /// A path's words and a query's pairs, decoded.
@@ -183,31 +186,20 @@ fn known_pods(context: &Context) -> Pods {
 }
 
 async fn summary(context: &Context, asked: &Asked) -> Answer {
-    if asked.all("only_cpu_and_memory") != ["true"] {
-        return context
-            .usage
-            .summary(known_pods(context))
-            .await
-            .map(|summary| json(&summary))
-            .map_err(broken);
-    }
-    let summary = stats::summary(context.runtime.as_ref(), &context.node_name).await;
-    summary.map(|summary| json(&summary)).map_err(broken)
+    let summary = match asked.all("only_cpu_and_memory") == ["true"] {
+        true => stats::summary(context.runtime.as_ref(), &context.node_name).await.map_err(broken)?,
+        false => context.usage.summary(known_pods(context)).await.map_err(broken)?,
+    };
+    Ok(json(&summary))
 }
 
 async fn metrics(context: &Context) -> Response<Body> {
     let text = context.usage.volume_metrics().await + &crate::metrics::text(&known_pods(context));
-    let mut response = Response::new(full(text));
-    let kind = http::HeaderValue::from_static(crate::metrics::CONTENT_TYPE);
-    response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
-    response
+    typed(crate::metrics::CONTENT_TYPE, full(text))
 }
 
 fn samples(text: String) -> Response<Body> {
-    let mut response = Response::new(full(text));
-    let kind = http::HeaderValue::from_static(resource_metrics::CONTENT_TYPE);
-    response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
-    response
+    typed(resource_metrics::CONTENT_TYPE, full(text))
 }
 
 fn find_pod(context: &Context, namespace: &str, name: &str) -> Result<Arc<Pod>, (StatusCode, String)> {
@@ -262,10 +254,7 @@ async fn container_logs(context: &Arc<Context>, name: Name<'_>, asked: &Asked) -
     let source = logs::Source { path, container_id: chosen.id };
     tokio::spawn(logs::copy(context.clone(), source, options, sender));
     let frames = ReceiverStream::new(receiver).map(|chunk| Ok(Frame::data(chunk)));
-    let mut response = Response::new(BodyExt::boxed(StreamBody::new(frames)));
-    let kind = http::HeaderValue::from_static("text/plain");
-    response.headers_mut().insert(http::header::CONTENT_TYPE, kind);
-    Ok(response)
+    Ok(typed("text/plain", BodyExt::boxed(StreamBody::new(frames))))
 }
 
 /// The one that the status shows as `lastState`: in a crash loop that is the newest, else the one before it.

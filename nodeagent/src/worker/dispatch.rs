@@ -271,10 +271,7 @@ impl Dispatch {
         let (link, node, stop) =
             (self.shared.link.clone(), self.shared.node.node_name.clone(), shutdown.clone());
         self.tasks.spawn(async move {
-            tokio::select! {
-                () = static_pods::make_mirror(link.as_ref(), &pod, &node) => {}
-                () = stop.cancelled() => {}
-            }
+            stop.run_until_cancelled(static_pods::make_mirror(link.as_ref(), &pod, &node)).await;
             Ended::MirrorMade(uid)
         });
     }
@@ -337,10 +334,7 @@ impl Dispatch {
             if is_orphan && self.ending_orphans.insert(uid.clone()) {
                 let (shared, stop) = (self.shared.clone(), shutdown.clone());
                 self.tasks.spawn(async move {
-                    tokio::select! {
-                        () = orphan::end(shared, uid.clone()) => {}
-                        () = stop.cancelled() => {}
-                    }
+                    stop.run_until_cancelled(orphan::end(shared, uid.clone())).await;
                     Ended::Orphan(uid)
                 });
             }

@@ -10,12 +10,12 @@ use balsa_client::{Error, ObjectKey};
 use balsa_nodeagent::api_link::{ApiLink, Change};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ConfigMap, Event, Pod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct FakeLink {
     state: Arc<Mutex<State>>,
     synced: Arc<AtomicUsize>,
@@ -39,10 +39,6 @@ impl State {
 }
 
 impl FakeLink {
-    pub fn new() -> Self {
-        Self { state: Arc::default(), synced: Arc::default() }
-    }
-
     /// The same server for the next life of the agent.
     pub fn restarted(&self) -> Self {
         self.state.lock().changes = None;
@@ -120,10 +116,7 @@ impl ApiLink for FakeLink {
     async fn write_pod_status(&self, key: &ObjectKey, uid: &str, status: Value) -> Result<Pod, Error> {
         let mut state = self.state.lock();
         state.statuses.insert(key.name.clone(), status.clone());
-        let Some(pod) = state.pods.get_mut(&key.name) else {
-            let metadata = ObjectMeta::default();
-            return Ok(Pod { metadata, ..Pod::default() });
-        };
+        let Some(pod) = state.pods.get_mut(&key.name) else { return Ok(Pod::default()) };
         pod.status = serde_json::from_value(status).ok();
         assert_eq!(pod.metadata.uid.as_deref(), Some(uid));
         let pod = pod.clone();

@@ -87,12 +87,13 @@ impl Driver {
         const CALL: &str = "NodePrepareResources";
         let (channel, request) =
             (self.channel.clone(), cri::request(Claims { claims: vec![claim.clone()] }, DRA_CALL));
-        let mut response = match self.is_beta {
-            true => answer(CALL, DRA_CALL, BetaClient::new(channel).node_prepare_resources(request)).await?,
-            false => {
-                answer(CALL, DRA_CALL, DraPluginClient::new(channel).node_prepare_resources(request)).await?
+        let sent = async {
+            match self.is_beta {
+                true => BetaClient::new(channel).node_prepare_resources(request).await,
+                false => DraPluginClient::new(channel).node_prepare_resources(request).await,
             }
         };
+        let mut response = answer(CALL, DRA_CALL, sent).await?;
         check(CALL, &claim, response.claims.get(&claim.uid).map(|it| it.error.as_str()))?;
         Ok(response.claims.remove(&claim.uid).unwrap_or_default().devices)
     }
@@ -101,15 +102,13 @@ impl Driver {
         const CALL: &str = "NodeUnprepareResources";
         let (channel, request) =
             (self.channel.clone(), cri::request(Claims { claims: vec![claim.clone()] }, DRA_CALL));
-        let response = match self.is_beta {
-            true => {
-                answer(CALL, DRA_CALL, BetaClient::new(channel).node_unprepare_resources(request)).await?
-            }
-            false => {
-                answer(CALL, DRA_CALL, DraPluginClient::new(channel).node_unprepare_resources(request))
-                    .await?
+        let sent = async {
+            match self.is_beta {
+                true => BetaClient::new(channel).node_unprepare_resources(request).await,
+                false => DraPluginClient::new(channel).node_unprepare_resources(request).await,
             }
         };
+        let response = answer(CALL, DRA_CALL, sent).await?;
         check(CALL, &claim, response.claims.get(&claim.uid).map(|it| it.error.as_str()))
     }
 }
