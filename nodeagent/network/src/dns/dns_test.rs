@@ -26,58 +26,41 @@ fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) ->
     (key, serde_json::from_value(value).expect("object"))
 }
 
+fn service(namespace: &str, name: &str, spec: Value) -> (ObjectKey, Service) {
+    object(namespace, name, json!({"spec": spec}))
+}
+
 fn zone() -> Zone {
-    let services: Vec<(ObjectKey, Service)> = vec![
-        object(
+    let services = vec![
+        service(
             "default",
             "both",
-            json!({"spec": {"clusterIP": "fd00::a1", "clusterIPs": ["fd00::a1", "10.96.1.2"], "ports": [{"port": 80}]}}),
+            json!({"clusterIP": "fd00::a1", "clusterIPs": ["fd00::a1", "10.96.1.2"], "ports": [{"port": 80}]}),
         ),
-        object(
-            "default",
-            "web",
-            json!({"spec": {"clusterIP": "10.96.1.1", "ports": [{"name": "http", "port": 80}]}}),
-        ),
-        object(
-            "default",
-            "db",
-            json!({"spec": {"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]}}),
-        ),
-        object(
-            "default",
-            "outside",
-            json!({"spec": {"type": "ExternalName", "externalName": "example.test"}}),
-        ),
-        object(
+        service("default", "web", json!({"clusterIP": "10.96.1.1", "ports": [{"name": "http", "port": 80}]})),
+        service("default", "db", json!({"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]})),
+        service("default", "outside", json!({"type": "ExternalName", "externalName": "example.test"})),
+        service(
             "other",
             "alias",
-            json!({"spec": {"type": "ExternalName", "externalName": "web.default.svc.cluster.local"}}),
+            json!({"type": "ExternalName", "externalName": "web.default.svc.cluster.local"}),
         ),
     ];
-    let slice = |service: &str, port: Value, endpoints: Value| {
-        json!({"metadata": {"labels": {"kubernetes.io/service-name": service}}, "addressType": "IPv4",
-               "ports": [port], "endpoints": endpoints})
+    let slice = |name, family: &str, port: Value, endpoints: Value| {
+        let fields = json!({"metadata": {"labels": {"kubernetes.io/service-name": "db"}}, "addressType": family,
+                            "ports": [port], "endpoints": endpoints});
+        object::<EndpointSlice>("default", name, fields)
     };
-    let mut slices: Vec<(ObjectKey, EndpointSlice)> = vec![object(
-        "default",
-        "db-1",
-        slice(
-            "db",
-            json!({"name": "sql", "port": 5432, "protocol": "TCP"}),
-            json!([
-                {"addresses": ["10.244.0.5"], "hostname": "db-0", "conditions": {"ready": true}},
-                {"addresses": ["10.244.0.6"], "conditions": {"ready": true}},
-                {"addresses": ["10.244.0.7"], "hostname": "db-2", "conditions": {"ready": false}},
-            ]),
-        ),
-    )];
-    let mut ipv6 = slice(
-        "db",
-        json!({"name": "sql", "port": 5432}),
-        json!([{"addresses": ["fd01::5"], "hostname": "db-0"}]),
-    );
-    ipv6["addressType"] = json!("IPv6");
-    slices.push(object("default", "db-2", ipv6));
+    let ipv4 = json!([
+        {"addresses": ["10.244.0.5"], "hostname": "db-0", "conditions": {"ready": true}},
+        {"addresses": ["10.244.0.6"], "conditions": {"ready": true}},
+        {"addresses": ["10.244.0.7"], "hostname": "db-2", "conditions": {"ready": false}},
+    ]);
+    let ipv6 = json!([{"addresses": ["fd01::5"], "hostname": "db-0"}]);
+    let slices = vec![
+        slice("db-1", "IPv4", json!({"name": "sql", "port": 5432, "protocol": "TCP"}), ipv4),
+        slice("db-2", "IPv6", json!({"name": "sql", "port": 5432}), ipv6),
+    ];
     Zone {
         domain: "cluster.local".into(),
         address: Ipv4Addr::new(10, 96, 0, 10).into(),
@@ -86,12 +69,12 @@ fn zone() -> Zone {
     }
 }
 
-async fn serve(zone: Zone, upstreams: Vec<SocketAddr>, shutdown: &CancellationToken) -> SocketAddr {
+/// The server ends with the test's runtime.
+async fn serve(zone: Zone, upstreams: Vec<SocketAddr>) -> SocketAddr {
     let listen = SocketAddr::from(([127, 0, 0, 1], 0));
     let server = Server::bind(DnsConfig { listen }, zone, Upstreams::fixed(upstreams)).await.expect("bound");
     let address = server.address();
-    let shutdown = shutdown.clone();
-    tokio::spawn(async move { server.run(shutdown).await });
+    tokio::spawn(server.run(CancellationToken::new()));
     address
 }
 
@@ -128,8 +111,7 @@ fn text(message: &Message) -> String {
 #[tokio::test]
 async fn names_of_the_cluster() {
     use RecordType::{A, AAAA, NS, PTR, SOA, SRV, TXT};
-    let shutdown = CancellationToken::new();
-    let server = serve(zone(), Vec::new(), &shutdown).await;
+    let server = serve(zone(), Vec::new()).await;
     let reversed = format!("1.a.{}d.f.ip6.arpa.", "0.".repeat(28));
     let table = [
         ("web.default.svc.cluster.local.", A, "A 10.96.1.1"),
@@ -176,39 +158,35 @@ async fn names_of_the_cluster() {
     let apex = ask(server, "cluster.local.", SOA).await;
     assert_eq!(apex.answers.len(), 1);
     assert!(apex.metadata.authoritative);
-    shutdown.cancel();
 }
 
 #[tokio::test]
 async fn foreign_names_and_external_names_come_from_upstream() {
-    let shutdown = CancellationToken::new();
     let mut upstream_zone = zone();
     upstream_zone.domain = "test".into();
     // `a-b-c-d.x.pod.test` is a name that this stand-in for the outside knows.
-    let upstream = serve(upstream_zone, Vec::new(), &shutdown).await;
+    let upstream = serve(upstream_zone, Vec::new()).await;
     let silent = UdpSocket::bind("127.0.0.1:0").await.expect("socket");
     let mut own = zone();
-    let outside: (ObjectKey, Service) = object(
+    let outside = service(
         "default",
         "outside",
-        json!({"spec": {"type": "ExternalName", "externalName": "192-0-2-7.x.pod.test"}}),
+        json!({"type": "ExternalName", "externalName": "192-0-2-7.x.pod.test"}),
     );
     own.services = PackedStore::fixed(vec![outside], Packed::service);
     let servers = vec![silent.local_addr().expect("address"), upstream];
-    let server = serve(own, servers, &shutdown).await;
+    let server = serve(own, servers).await;
     assert_eq!(text(&ask(server, "192-0-2-8.x.pod.test.", RecordType::A).await), "A 192.0.2.8");
     assert_eq!(text(&ask(server, "no.such.test.", RecordType::A).await), "NXDOMAIN soa");
     assert_eq!(
         text(&ask(server, "outside.default.svc.cluster.local.", RecordType::A).await),
         "A 192.0.2.7, CNAME 192-0-2-7.x.pod.test."
     );
-    shutdown.cancel();
 }
 
 #[tokio::test]
 async fn each_pod_of_a_headless_service_comes_first_at_times() {
-    let shutdown = CancellationToken::new();
-    let server = serve(zone(), Vec::new(), &shutdown).await;
+    let server = serve(zone(), Vec::new()).await;
     for record_type in [RecordType::A, RecordType::SRV] {
         let mut first = BTreeSet::new();
         // All 64 answers begin alike in one of 10¹⁹ runs.
@@ -219,13 +197,12 @@ async fn each_pod_of_a_headless_service_comes_first_at_times() {
         }
         assert_eq!(first.len(), 2, "{first:?}");
     }
-    shutdown.cancel();
 }
 
 #[tokio::test]
 async fn a_client_with_slow_queries_leaves_room_for_others() {
-    let (shutdown, upstream) = (CancellationToken::new(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
-    let server = serve(zone(), vec![upstream.local_addr().unwrap()], &shutdown).await;
+    let upstream = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let server = serve(zone(), vec![upstream.local_addr().unwrap()]).await;
     let (greedy, other) =
         (UdpSocket::bind("127.0.0.1:0").await.unwrap(), UdpSocket::bind("127.0.0.2:0").await.unwrap());
     let slow = query("slow.test.", RecordType::A);
@@ -245,13 +222,11 @@ async fn a_client_with_slow_queries_leaves_room_for_others() {
         assert!(is_forwarded(&greedy).await);
     }
     assert!(!is_forwarded(&greedy).await && is_forwarded(&other).await);
-    shutdown.cancel();
 }
 
 #[tokio::test]
 async fn too_many_connections_of_a_client_displace_its_oldest() {
-    let shutdown = CancellationToken::new();
-    let server = serve(zone(), Vec::new(), &shutdown).await;
+    let server = serve(zone(), Vec::new()).await;
     tokio::time::pause();
     let (_running, ended) = std::sync::mpsc::channel::<()>();
     tokio::task::spawn_blocking(move || ended.recv());
@@ -263,13 +238,11 @@ async fn too_many_connections_of_a_client_displace_its_oldest() {
     tokio::time::advance(crate::limits::DNS_TCP_TIMEOUT).await;
     tokio::time::resume();
     assert!(silent.last_mut().unwrap().read_u8().await.is_err());
-    shutdown.cancel();
 }
 
 #[tokio::test]
 async fn tcp_answers_too() {
-    let shutdown = CancellationToken::new();
-    let server = serve(zone(), Vec::new(), &shutdown).await;
+    let server = serve(zone(), Vec::new()).await;
     let mut stream = TcpStream::connect(server).await.expect("connected");
     let query = query("web.default.svc.cluster.local.", RecordType::A);
     let length = u16::try_from(query.len()).expect("short");
@@ -277,7 +250,6 @@ async fn tcp_answers_too() {
     let mut buffer = vec![0; usize::from(stream.read_u16().await.expect("length"))];
     stream.read_exact(&mut buffer).await.expect("answer");
     assert_eq!(text(&Message::from_vec(&buffer).expect("message")), "A 10.96.1.1");
-    shutdown.cancel();
 }
 
 #[test]

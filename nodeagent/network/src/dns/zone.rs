@@ -63,7 +63,7 @@ impl Zone {
         }
         let Some(question) = parse(&lower, &self.domain) else { return Answer::Foreign };
         if !self.is_complete() {
-            return self.not_yet();
+            return plain(ResponseCode::ServFail, Vec::new());
         }
         match question {
             Question::Apex => self.apex(&owner, record_type),
@@ -274,12 +274,7 @@ impl Zone {
         if records.is_empty() {
             return self.no_data();
         }
-        Answer::Ours {
-            code: ResponseCode::NoError,
-            records,
-            additionals: Vec::new(),
-            authorities: Vec::new(),
-        }
+        plain(ResponseCode::NoError, records)
     }
 
     fn no_data(&self) -> Answer {
@@ -304,15 +299,6 @@ impl Zone {
         self.services.is_synced() && self.slices.is_synced()
     }
 
-    fn not_yet(&self) -> Answer {
-        Answer::Ours {
-            code: ResponseCode::ServFail,
-            records: Vec::new(),
-            additionals: Vec::new(),
-            authorities: Vec::new(),
-        }
-    }
-
     fn soa(&self) -> Option<Record> {
         let domain = records::fully_qualified(&self.domain)?;
         let server = records::fully_qualified(&format!("ns.dns.{}", self.domain))?;
@@ -321,6 +307,11 @@ impl Zone {
         let serial = (self.services.revision().max(self.slices.revision()) & u64::from(u32::MAX)) as u32;
         Some(records::soa(&domain, server, contact, serial))
     }
+}
+
+/// An answer without additional and authority records.
+fn plain(code: ResponseCode, records: Vec<Record>) -> Answer {
+    Answer::Ours { code, records, additionals: Vec::new(), authorities: Vec::new() }
 }
 
 fn external_name(service: &Service) -> Option<&str> {
