@@ -52,6 +52,7 @@ fn compile_pause() {
     rustc.args(["--edition=2024", "--crate-type=bin", "--crate-name=pause", "--target", &target]);
     rustc.args(["-Cpanic=abort", "-Copt-level=s", "-Cstrip=symbols", "-Crelocation-model=static"]);
     rustc.arg("-Ctarget-feature=+crt-static");
+    rustc.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
     for argument in LINK_ARGUMENTS {
         rustc.arg(format!("-Clink-arg={argument}"));
     }
