@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{Pki, PkiOptions};
-use balsa_lab::{Process, binary, eventually, upstream, usage};
+use balsa_lab::{Process, binary, eventually, process, upstream, usage};
 use tokio::runtime::Runtime;
 
 use crate::connection::{Access, Connection};
@@ -25,9 +25,8 @@ impl Program {
     /// The first lines that the programs tell of themselves.
     pub fn version(&self) -> Result<String> {
         let first = |program: &Path| -> Result<String> {
-            let output = Command::new(program).arg("--version").output();
-            let output = output.with_context(|| format!("ask {} for its version", program.display()))?;
-            Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
+            process::version(Command::new(program))
+                .with_context(|| format!("ask {} for its version", program.display()))
         };
         match self {
             Program::Balsa => first(&binary("balsa")?),
@@ -44,22 +43,14 @@ impl Program {
 
     fn store(&self) -> Result<Command> {
         match self {
-            Program::Balsa => {
-                let mut command = Command::new(binary("balsa")?);
-                command.arg("store");
-                Ok(command)
-            }
+            Program::Balsa => balsa("store"),
             Program::Stock { etcd, .. } => Ok(Command::new(etcd)),
         }
     }
 
     fn server(&self) -> Result<Command> {
         match self {
-            Program::Balsa => {
-                let mut command = Command::new(binary("balsa")?);
-                command.arg("apiserver");
-                Ok(command)
-            }
+            Program::Balsa => balsa("apiserver"),
             Program::Stock { server, .. } => Ok(Command::new(server)),
         }
     }
@@ -158,6 +149,13 @@ impl Side {
     pub fn memory_mib(&self, of_process: fn(u32) -> f64) -> Spread {
         std::iter::once(self.pids().into_iter().map(of_process).sum()).collect()
     }
+}
+
+/// A subcommand of the binary under test.
+pub(crate) fn balsa(subcommand: &str) -> Result<Command> {
+    let mut command = Command::new(binary("balsa")?);
+    command.arg(subcommand);
+    Ok(command)
 }
 
 /// A stock program: the given one, or one built from the module of the conformance suite.

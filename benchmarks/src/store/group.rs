@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use balsa_lab::{Process, binary, eventually, usage};
+use balsa_lab::{Process, eventually, process, usage};
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse, StatusRequest};
 use tokio::runtime::Runtime;
@@ -15,6 +15,7 @@ use super::super::sample::Sample;
 use super::super::spread::Spread;
 use super::socket::channel;
 use super::wire::{self, Client};
+use crate::servers::balsa;
 
 /// Stock's own limit of a state is far below what is measured here.
 const QUOTA_BYTES: u64 = 32 << 30;
@@ -47,20 +48,14 @@ impl Program {
 
     fn command(&self) -> Result<Command> {
         match self {
-            Program::Balsa => {
-                let mut command = Command::new(binary("balsa")?);
-                command.arg("store");
-                Ok(command)
-            }
+            Program::Balsa => balsa("store"),
             Program::Stock(path) => Ok(Command::new(path)),
         }
     }
 
     /// The first line that the program tells of itself.
     pub fn version(&self) -> Result<String> {
-        let output = self.command()?.arg("--version").output();
-        let output = output.with_context(|| format!("ask {} for its version", self.name()))?;
-        Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
+        process::version(self.command()?).with_context(|| format!("ask {} for its version", self.name()))
     }
 }
 

@@ -25,18 +25,7 @@ pub struct Process {
 impl Process {
     /// Output of both streams is appended to `log`.
     pub fn start(command: &mut Command, log: &Path) -> Result<Self> {
-        let file = File::options()
-            .create(true)
-            .append(true)
-            .open(log)
-            .with_context(|| format!("open {}", log.display()))?;
-        let errors = file.try_clone().context("share the log file")?;
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(file)
-            .stderr(errors)
-            .spawn()
-            .with_context(|| format!("start {command:?}"))?;
+        let child = log_to(command, log)?.spawn().with_context(|| format!("start {command:?}"))?;
         Ok(Self { child, log: log.to_owned() })
     }
 
@@ -57,19 +46,11 @@ impl Process {
 
     /// Waits for a text in the log; a process that ends before it is an error with its last lines.
     pub fn wait_for_log(&mut self, text: &str, timeout: Duration) -> Result<()> {
-        let log = self.log.clone();
-        let child = &mut self.child;
-        let ended = |child: &mut Child| child.try_wait().ok().flatten();
-        let mut early = None;
-        eventually(&format!("{text:?} in {}", log.display()), timeout, || {
-            if std::fs::read_to_string(&log).unwrap_or_default().contains(text) {
-                return Ok(());
+        let early = eventually(&format!("{text:?} in {}", self.log.display()), timeout, || {
+            if self.log().contains(text) {
+                return Ok(None);
             }
-            if let Some(status) = ended(child) {
-                early = Some(status);
-                return Ok(());
-            }
-            bail!("not there yet")
+            self.ended().map(Some).context("not there yet")
         })?;
         match early {
             Some(status) => {
@@ -111,6 +92,20 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Appends both output streams of the command to `log`, and gives it no input.
+pub(crate) fn log_to<'a>(command: &'a mut Command, log: &Path) -> Result<&'a mut Command> {
+    let file = File::options().create(true).append(true).open(log);
+    let file = file.with_context(|| format!("open {}", log.display()))?;
+    let errors = file.try_clone().context("share the log file")?;
+    Ok(command.stdin(Stdio::null()).stdout(file).stderr(errors))
+}
+
+/// The first line that the command prints for `--version`.
+pub fn version(mut command: Command) -> std::io::Result<String> {
+    let output = command.arg("--version").output()?;
+    Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
 }
 
 /// Standard output, or an error with both streams.

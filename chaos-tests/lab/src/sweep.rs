@@ -13,6 +13,11 @@ use nix::unistd::Pid;
 
 use crate::host::remove;
 
+/// A temporary directory, named so that [`sweep`] finds the mounts that a killed run left in it.
+pub fn temp_dir() -> std::io::Result<tempfile::TempDir> {
+    tempfile::TempDir::with_prefix(format!("balsa-{}-n-", std::process::id()))
+}
+
 /// Looks once; what cannot be removed is said on standard error.
 pub fn sweep() -> Result<()> {
     clear(is_orphan)?;

@@ -109,8 +109,7 @@ fn make_a_read_stale(history: &mut History) -> String {
 /// Through the kernel, as a store would: what was synced is there after the power comes back, the rest is not.
 #[test]
 fn a_mounted_disk_forgets_what_was_not_synced() {
-    let place =
-        tempfile::Builder::new().prefix(&format!("balsa-{}-n-", std::process::id())).tempdir().unwrap();
+    let place = balsa_lab::sweep::temp_dir().unwrap();
     let dir = place.path().join("disk");
     let mut disk = ForgetfulDisk::mount(&dir, Metadata::Journaled).unwrap();
     fs::create_dir(dir.join("sub")).unwrap();

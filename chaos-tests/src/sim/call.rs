@@ -30,15 +30,13 @@ pub mod incoming {
 
     use bytes::Bytes;
     use http_body::Frame;
+    use http_body_util::StreamBody;
     use tokio::sync::mpsc;
+    use tokio_stream::wrappers::UnboundedReceiverStream;
     use tonic::Status;
     use tonic::body::Body;
 
     use super::Guard;
-
-    struct Arriving {
-        frames: mpsc::UnboundedReceiver<Result<Frame<Bytes>, Status>>,
-    }
 
     struct Guarded {
         body: Body,
@@ -47,24 +45,12 @@ pub mod incoming {
 
     pub fn body() -> (mpsc::UnboundedSender<Result<Frame<Bytes>, Status>>, Body) {
         let (sender, frames) = mpsc::unbounded_channel();
-        (sender, Body::new(Arriving { frames }))
+        (sender, Body::new(StreamBody::new(UnboundedReceiverStream::new(frames))))
     }
 
     /// Keeps the guard for as long as the body is read.
     pub fn guarded(body: Body, guard: Guard) -> Body {
         Body::new(Guarded { body, _guard: guard })
-    }
-
-    impl http_body::Body for Arriving {
-        type Data = Bytes;
-        type Error = Status;
-
-        fn poll_frame(
-            mut self: Pin<&mut Self>,
-            context: &mut Context<'_>,
-        ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-            self.frames.poll_recv(context)
-        }
     }
 
     impl http_body::Body for Guarded {

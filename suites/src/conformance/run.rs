@@ -86,10 +86,7 @@ pub(super) fn start_cluster(
     stock: StockParts,
 ) -> Result<(TempDir, KubeCluster)> {
     sweep::sweep()?;
-    let data = tempfile::Builder::new()
-        .prefix(&format!("balsa-{}-n-", std::process::id()))
-        .tempdir()
-        .context("make a data directory")?;
+    let data = sweep::temp_dir().context("make a data directory")?;
     std::fs::create_dir_all(logs).with_context(|| format!("create {}", logs.display()))?;
     let setup = Setup {
         topology: Topology { kind: Kind::Stacked, members: 1, workers: WORKERS },

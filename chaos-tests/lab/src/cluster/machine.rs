@@ -12,7 +12,7 @@
 use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use nix::sched::{CloneFlags, setns, unshare};
@@ -97,16 +97,10 @@ impl Machine {
     /// A program that runs here until it is killed or the power goes. `arguments` see the machine's own files; `log`
     /// is outside of it.
     pub fn start(&mut self, program: &Path, arguments: &[String], log: &Path) -> Result<Life> {
-        let out = File::options()
-            .create(true)
-            .append(true)
-            .open(log)
-            .with_context(|| format!("open {}", log.display()))?;
-        let errors = out.try_clone().context("share the log file")?;
         let mut command = Command::new(program);
         // A group of its own: a Ctrl-C in the terminal is for the lab.
         command.args(arguments).process_group(0).current_dir("/");
-        command.stdin(Stdio::null()).stdout(out).stderr(errors);
+        crate::process::log_to(&mut command, log)?;
         let child = self.inside(|| command.spawn())?;
         let child = child.with_context(|| format!("start {} on {}", program.display(), self.name))?;
         let life = Life::of(child.id())?;

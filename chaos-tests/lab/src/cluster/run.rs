@@ -52,10 +52,7 @@ pub fn run_with(scenario: &ClusterScenario, extras: &Extras, options: &Options) 
     sweep::sweep()?;
     // Both kube-rs and others may have chosen already; the first choice stands.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let data = tempfile::Builder::new()
-        .prefix(&format!("balsa-{}-n-", std::process::id()))
-        .tempdir()
-        .context("make a data directory")?;
+    let data = sweep::temp_dir().context("make a data directory")?;
     let setup = Setup {
         topology: scenario.topology(),
         data: data.path().to_owned(),

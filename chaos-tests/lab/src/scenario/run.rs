@@ -3,7 +3,8 @@
 //! The thread of the caller owns the cluster and the clock of the faults; clients run on the gateway's threads. A Ctrl-C
 //! ends the run early, with everything healed and a report of what there is.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use super::extras::Extras;
 use super::strikes::Strikes;
 use super::{Scenario, finish};
 use crate::workloads::{self, Context as WorkloadContext};
-use crate::{Setup, StoreCluster, Target};
+use crate::{Setup, StoreCluster, Target, process, sweep};
 
 /// Until the first member serves; a first start makes databases on a busy machine.
 const START_MAX: Duration = Duration::from_secs(60);
@@ -75,10 +76,7 @@ pub fn run_with(scenario: &Scenario, extras: &Extras, options: &Options) -> Resu
         "{} upgrades members from an older program: name it with --older-binary",
         scenario.name
     );
-    let data = tempfile::Builder::new()
-        .prefix(&format!("balsa-{}-n-", std::process::id()))
-        .tempdir()
-        .context("make a data directory")?;
+    let data = sweep::temp_dir().context("make a data directory")?;
     let mut cluster = StoreCluster::start(&Setup {
         members: scenario.members,
         target: &options.target,
@@ -129,9 +127,5 @@ pub fn version(target: &Target) -> Result<String> {
         Target::Balsa => crate::binary("balsa")?,
         Target::Etcd(path) => path.clone(),
     };
-    let output = std::process::Command::new(Path::new(&program))
-        .arg("--version")
-        .output()
-        .with_context(|| format!("run {} --version", program.display()))?;
-    Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
+    process::version(Command::new(&program)).with_context(|| format!("run {} --version", program.display()))
 }

@@ -49,7 +49,7 @@ struct Lab {
 
 #[test]
 fn a_load_balancer_address_moves_when_its_node_fails() -> Result<()> {
-    let folder = tempfile::Builder::new().prefix(&format!("balsa-{}-n-", std::process::id())).tempdir()?;
+    let folder = balsa_lab::sweep::temp_dir()?;
     let mut lab = Lab::start(folder.path())?;
     let first = eventually("the address answers", PATIENCE, || lab.answering_node())?;
     let second = WORKERS[usize::from(first == WORKERS[0])];
