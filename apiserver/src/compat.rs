@@ -9,7 +9,6 @@ pub mod cel {
 }
 
 pub mod kinds {
-    pub use crate::conversion::ConversionWebhook;
     pub use balsa_kinds::check;
     pub use balsa_kinds::kinds::*;
 }

@@ -13,7 +13,7 @@ mod versions_test;
 
 use std::sync::Arc;
 
-use balsa_kinds::kinds::Kind;
+use balsa_kinds::kinds::{ConversionWebhook, Kind};
 use balsa_schema::drop_zero_fractions;
 use balsa_schema::error::ApiError;
 use serde_json::Value;
@@ -89,7 +89,6 @@ pub(crate) async fn converted(
     mut values: Vec<Value>,
 ) -> Result<Vec<Value>, ApiError> {
     if let Some(webhook) = kind.custom.as_ref().and_then(|custom| custom.webhook.as_ref()) {
-        let webhook = webhook.downcast_ref().expect("the webhook of a custom kind is a ConversionWebhook");
         values = ask(services, kind, webhook, &values).await?;
     }
     values.iter_mut().for_each(|value| kind.adopt(value));
@@ -104,17 +103,12 @@ async fn ask(
 ) -> Result<Vec<Value>, ApiError> {
     let uid = uuid::Uuid::new_v4().to_string();
     let review = Review { version: webhook.review_version, uid, kind, objects };
-    let answer = webhook.server.ask(services, &review.request(), limits::CONVERSION_TIMEOUT).await;
+    let server: &Webhook = webhook.server.downcast_ref().expect("the server of a conversion is a Webhook");
+    let answer = server.ask(services, &review.request(), limits::CONVERSION_TIMEOUT).await;
     let converted =
         answer.map_err(|why| format!("failed: {why}")).and_then(|answer| review.converted(answer));
     converted.map_err(|why| {
         let from = objects.first().and_then(|object| object["apiVersion"].as_str()).unwrap_or_default();
         ApiError::internal(format!("conversion webhook for {from}, Kind={} {why}", kind.kind))
     })
-}
-
-pub struct ConversionWebhook {
-    pub server: Webhook,
-    /// Of `ConversionReview`: `v1` or `v1beta1`.
-    pub review_version: &'static str,
 }

@@ -63,6 +63,11 @@ impl AdmissionConfig {
         self.plugins.has(plugin)
     }
 
+    /// For a plugin that has no variant in [`Plugin`].
+    pub(super) fn runs_extra(&self, name: &'static str) -> bool {
+        self.plugins.has_extra(name)
+    }
+
     pub fn from_flags(
         enable: &[String],
         disable: &[String],

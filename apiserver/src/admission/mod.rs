@@ -250,7 +250,7 @@ pub async fn validate(
     if runs(Plugin::JobValidation) {
         pod_group::keep_gang_size(ctx, object, old)?;
     }
-    if runs(Plugin::PodResizeValidator) {
+    if ctx.config.runs_extra(plugin::POD_RESIZE_VALIDATOR) {
         pod_resize::validate(ctx, object, old)?;
     }
     pod_certificate::require_fresh(ctx, object, old)?;

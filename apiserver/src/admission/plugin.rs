@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+/// Callers may match this enum exhaustively, so newer plugins have only a name: see `EXTRA`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Plugin {
     AlwaysPullImages,
@@ -34,7 +35,6 @@ pub enum Plugin {
     TaintNodesByCondition,
     ValidatingAdmissionPolicy,
     ValidatingAdmissionWebhook,
-    PodResizeValidator,
 }
 
 use Plugin::*;
@@ -62,7 +62,6 @@ const PLUGINS: &[(Plugin, &str, bool)] = &[
     (PersistentVolumeClaimResize, "PersistentVolumeClaimResize", true),
     (PodGroupProtection, "PodGroupProtection", true),
     (PodGroupWorkloadExists, "PodGroupWorkloadExists", true),
-    (PodResizeValidator, "PodResizeValidator", true),
     (PodSecurity, "PodSecurity", true),
     (PodTopologyLabels, "PodTopologyLabels", true),
     (Priority, "Priority", true),
@@ -74,6 +73,11 @@ const PLUGINS: &[(Plugin, &str, bool)] = &[
     (ValidatingAdmissionPolicy, "ValidatingAdmissionPolicy", true),
     (ValidatingAdmissionWebhook, "ValidatingAdmissionWebhook", true),
 ];
+
+pub(super) const POD_RESIZE_VALIDATOR: &str = "PodResizeValidator";
+
+/// The plugins that have no variant in [`Plugin`], and whether each runs unless it is disabled.
+const EXTRA: &[(&str, bool)] = &[(POD_RESIZE_VALIDATOR, true)];
 
 /// Names of the stock server that nothing here answers to. To disable one of them is no mistake.
 const ABSENT: &[(&str, &str)] = &[
@@ -89,19 +93,29 @@ const ABSENT: &[(&str, &str)] = &[
     ("PodTolerationRestriction", "it is not there yet"),
 ];
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Id {
+    Variant(Plugin),
+    Extra(&'static str),
+}
+
 /// Those that run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plugins(BTreeSet<Plugin>);
+pub struct Plugins(BTreeSet<Id>);
 
 impl Default for Plugins {
     fn default() -> Plugins {
-        Plugins(PLUGINS.iter().filter(|(_, _, runs)| *runs).map(|(plugin, _, _)| *plugin).collect())
+        Plugins(all().filter(|(_, _, runs)| *runs).map(|(plugin, _, _)| plugin).collect())
     }
 }
 
 impl Plugins {
     pub fn has(&self, plugin: Plugin) -> bool {
-        self.0.contains(&plugin)
+        self.0.contains(&Id::Variant(plugin))
+    }
+
+    pub fn has_extra(&self, name: &'static str) -> bool {
+        self.0.contains(&Id::Extra(name))
     }
 
     /// The default ones, with these and without those. All complaints go to `refusals`.
@@ -138,8 +152,13 @@ impl Plugins {
     }
 }
 
-fn find(name: &str) -> Option<Plugin> {
-    PLUGINS.iter().find(|(_, known, _)| *known == name).map(|(plugin, _, _)| *plugin)
+fn all() -> impl Iterator<Item = (Id, &'static str, bool)> {
+    let extra = EXTRA.iter().map(|&(name, runs)| (Id::Extra(name), name, runs));
+    PLUGINS.iter().map(|&(plugin, name, runs)| (Id::Variant(plugin), name, runs)).chain(extra)
+}
+
+fn find(name: &str) -> Option<Id> {
+    all().find(|(_, known, _)| *known == name).map(|(plugin, _, _)| plugin)
 }
 
 /// Whether the stock server has a plugin of that name.
@@ -163,6 +182,8 @@ mod tests {
             choose("NodeRestriction,AlwaysPullImages", "PodSecurity,MutatingAdmissionWebhook");
         assert_eq!(refusals, Vec::<String>::new());
         assert!(plugins.has(AlwaysPullImages) && !plugins.has(PodSecurity) && plugins.has(ResourceQuota));
+        assert!(plugins.has_extra(POD_RESIZE_VALIDATOR));
+        assert!(!choose("", "PodResizeValidator").0.has_extra(POD_RESIZE_VALIDATOR));
         let (_, refusals) = choose("Priority,ImagePolicyWebhook,Typo", "Priority,Other");
         assert_eq!(
             refusals,

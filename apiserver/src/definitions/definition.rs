@@ -6,14 +6,13 @@ use balsa_kinds::custom::columns::{Columns, Scale, SelectableFields};
 use balsa_kinds::custom::definition::{REVIEWS, storage_version};
 use balsa_kinds::custom::schema::Structural;
 use balsa_kinds::document::Document;
-use balsa_kinds::kinds::{Custom, CustomNames, Kind};
+use balsa_kinds::kinds::{ConversionWebhook, Custom, CustomNames, Kind};
 use balsa_kinds::priority::rank;
 use balsa_kinds::walk::{flag, items, text};
 use balsa_schema::CustomTypes;
 use serde_json::{Value, json};
 use smol_str::SmolStr;
 
-use crate::conversion::ConversionWebhook;
 use crate::webhook::Webhook;
 
 /// The kinds of one definition.
@@ -57,7 +56,7 @@ fn webhook(definition: &Value, to_endpoints: bool) -> Option<Arc<ConversionWebho
     let review_version = offered.filter_map(known).next().unwrap_or(REVIEWS[0]);
     (text(conversion, "/strategy") == "Webhook").then(|| {
         let server = Webhook::new(&conversion["webhook"]["clientConfig"]).routed(to_endpoints);
-        Arc::new(ConversionWebhook { server, review_version })
+        Arc::new(ConversionWebhook { server: Box::new(server), review_version })
     })
 }
 
@@ -87,7 +86,7 @@ fn kind(
         has_status,
         scale: Scale::compile(version),
         storage,
-        webhook: webhook.map(|webhook| webhook as _),
+        webhook,
         readable: items(spec, "/versions").iter().map(|version| text(version, "/name").into()).collect(),
     };
     let names = CustomNames {

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::ExtraFeature;
 use balsa_schema::error::{ApiError, StatusDetails};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
@@ -84,7 +84,7 @@ async fn impersonate(
     info: &RequestInfo,
     audit: Option<&AuditContext>,
 ) -> Result<User, ApiError> {
-    let (user, constraint) = if api.features.has(Feature::ConstrainedImpersonation) {
+    let (user, constraint) = if api.features.has_extra(ExtraFeature::ConstrainedImpersonation) {
         let metrics = &api.metrics.impersonation;
         authn::impersonate_for(&api.authorizer, metrics, caller, headers, info).await?
     } else {

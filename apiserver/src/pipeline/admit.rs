@@ -5,7 +5,7 @@
 use std::future::Future;
 use std::time::Instant;
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::ExtraFeature;
 use balsa_kinds::kinds;
 use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
@@ -143,7 +143,7 @@ impl Api {
         [new, old]: [&Value; 2],
     ) -> Result<Vec<FieldError>, ApiError> {
         let is_status = target.subresource == "status" && target.kind.is("resource.k8s.io", "resourceclaims");
-        if !is_status || !self.features.has(Feature::DraGranularStatusAuthorization) {
+        if !is_status || !self.features.has_extra(ExtraFeature::DraGranularStatusAuthorization) {
             return Ok(Vec::new());
         }
         let (request, kind) = (target.info(verb), target.kind.working());

@@ -5,6 +5,7 @@
 //! Source: Choudhury and Hahne, dynamic queue length thresholds for shared-memory switches.
 
 use std::collections::HashMap;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 use balsa_schema::error::ApiError;
@@ -23,6 +24,9 @@ struct Inner {
     limit: Limit,
     held: Mutex<Held>,
 }
+
+// No code of a caller runs under the lock, so a caller's panic cannot leave the counts half changed.
+impl RefUnwindSafe for Inner {}
 
 #[derive(Clone, Copy, Debug)]
 enum Limit {

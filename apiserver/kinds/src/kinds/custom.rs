@@ -92,10 +92,16 @@ pub struct Custom {
     /// The version in whose form objects are stored, if it is another one.
     pub storage: Option<Arc<Kind>>,
     /// Converts between versions; without one they differ in what they know, not in what it means.
-    /// It is the server's `ConversionWebhook`, which holds connections and is opaque to this crate.
-    pub webhook: Option<Arc<dyn Any + Send + Sync>>,
+    pub webhook: Option<Arc<ConversionWebhook>>,
     /// Names of the versions in whose form objects may be stored, this one included.
     pub readable: Vec<SmolStr>,
+}
+
+pub struct ConversionWebhook {
+    /// A `balsa_apiserver::webhook::Webhook`, which holds connections and is opaque to this crate. `downcast_ref` returns it.
+    pub server: Box<dyn Any + Send + Sync>,
+    /// Of `ConversionReview`: `v1` or `v1beta1`.
+    pub review_version: &'static str,
 }
 
 impl Custom {

@@ -81,7 +81,7 @@ use smol_str::SmolStr;
 use crate::table::Printer;
 
 pub use balsa_machinery::names;
-pub use custom::{Custom, CustomNames};
+pub use custom::{ConversionWebhook, Custom, CustomNames};
 pub use gated_fields::drop_gated_fields;
 pub use index::Kinds;
 pub use lifecycle::validate_metadata;

@@ -1,6 +1,6 @@
 //! Rules that depend on the request as well as on the object: its verb, its API version, its time and the feature gates.
 
-use balsa_base::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{ExtraFeature, Features};
 use balsa_schema::error::FieldErrorKind;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -56,7 +56,7 @@ impl Kind {
         }
         let is_always_strict =
             ["ipaddresses", "servicecidrs"].iter().any(|plural| self.is("networking.k8s.io", plural));
-        if !features.has(Feature::StrictIpCidrValidation) && !is_always_strict {
+        if !features.has_extra(ExtraFeature::StrictIpCidrValidation) && !is_always_strict {
             errors.retain(|error| !address::is_strict_only(error));
         }
     }

@@ -4,39 +4,48 @@
 
 use super::super::gates;
 
-/// A gate that takes both values.
+/// A gate that takes both values. Callers may match this enum exhaustively, so new gates go into [`ExtraFeature`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
     ApiServerIdentity,
     ClusterTrustBundle,
-    ConstrainedImpersonation,
     DraDeviceTaintRules,
     DraDeviceTaints,
     DraResourcePoolStatus,
     GangScheduling,
     GenericWorkload,
     PodCertificateRequest,
-    StrictIpCidrValidation,
     StorageVersionApi,
     StorageVersionMigrator,
+}
+
+/// A further gate that takes both values. Unlike [`Feature`], this enum can grow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExtraFeature {
+    ConstrainedImpersonation,
     DraGranularStatusAuthorization,
+    StrictIpCidrValidation,
 }
 
 /// Each gate with its name and its default.
-pub(super) const SWITCHES: &[(Feature, &str, bool)] = &[
+const SWITCHES: &[(Feature, &str, bool)] = &[
     (Feature::ApiServerIdentity, "APIServerIdentity", true),
     (Feature::ClusterTrustBundle, "ClusterTrustBundle", false),
-    (Feature::ConstrainedImpersonation, "ConstrainedImpersonation", true),
     (Feature::DraDeviceTaintRules, "DRADeviceTaintRules", false),
     (Feature::DraDeviceTaints, "DRADeviceTaints", true),
-    (Feature::DraGranularStatusAuthorization, "DRAResourceClaimGranularStatusAuthorization", true),
     (Feature::DraResourcePoolStatus, "DRAResourcePoolStatus", false),
     (Feature::GangScheduling, "GangScheduling", false),
     (Feature::GenericWorkload, "GenericWorkload", false),
     (Feature::PodCertificateRequest, "PodCertificateRequest", false),
     (Feature::StorageVersionApi, "StorageVersionAPI", false),
     (Feature::StorageVersionMigrator, "StorageVersionMigrator", false),
-    (Feature::StrictIpCidrValidation, "StrictIPCIDRValidation", true),
+];
+
+const EXTRA_SWITCHES: &[(ExtraFeature, &str, bool)] = &[
+    (ExtraFeature::ConstrainedImpersonation, "ConstrainedImpersonation", true),
+    (ExtraFeature::DraGranularStatusAuthorization, "DRAResourceClaimGranularStatusAuthorization", true),
+    (ExtraFeature::StrictIpCidrValidation, "StrictIPCIDRValidation", true),
 ];
 
 /// The first gate of a pair can be on only while the second is.
@@ -57,6 +66,18 @@ impl Feature {
     }
 }
 
+impl ExtraFeature {
+    fn bit(self) -> u64 {
+        1 << (SWITCHES.len() + self as usize)
+    }
+}
+
+/// The bit in [`Features`], the name and the default of every gate.
+pub(super) fn switches() -> impl Iterator<Item = (u64, &'static str, bool)> {
+    let extra = EXTRA_SWITCHES.iter().map(|&(feature, name, default)| (feature.bit(), name, default));
+    SWITCHES.iter().map(|&(feature, name, default)| (feature.bit(), name, default)).chain(extra)
+}
+
 /// The gates that are on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Features(u64);
@@ -70,11 +91,15 @@ impl Default for Features {
 impl Features {
     /// Reads a text that [`super::gates::parse`] has passed. Gates that it does not name have their defaults.
     pub fn of(text: &str) -> Features {
-        let on = SWITCHES.iter().filter(|(_, name, default)| gates::value(text, name).unwrap_or(*default));
-        Features(on.map(|(feature, ..)| feature.bit()).sum())
+        let on = switches().filter(|(_, name, default)| gates::value(text, name).unwrap_or(*default));
+        Features(on.map(|(bit, ..)| bit).sum())
     }
 
     pub fn has(self, feature: Feature) -> bool {
+        self.0 & feature.bit() != 0
+    }
+
+    pub fn has_extra(self, feature: ExtraFeature) -> bool {
         self.0 & feature.bit() != 0
     }
 

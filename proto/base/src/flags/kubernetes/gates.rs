@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use super::super::gates::{self, Gate, gate};
-use super::features::{Features, SWITCHES};
+use super::features::{Features, switches};
 
 /// Stock takes no other value than true.
 const LOCKED_ON: &str = "\
@@ -91,7 +91,7 @@ static GATES: LazyLock<Vec<Gate>> = LazyLock::new(|| {
     let gates = |(names, value, why): (&'static str, Option<bool>, &'static str)| {
         names.split_whitespace().map(move |name| gate(name, value, why))
     };
-    let switches = SWITCHES.iter().map(|(_, name, _)| gate(name, None, ""));
+    let switches = switches().map(|(_, name, _)| gate(name, None, ""));
     all.into_iter().flat_map(gates).chain(switches).collect()
 });
 

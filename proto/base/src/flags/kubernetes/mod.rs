@@ -4,7 +4,7 @@ mod features;
 pub mod gates;
 pub mod serving;
 
-pub use features::{Feature, Features};
+pub use features::{ExtraFeature, Feature, Features};
 pub use serving::ServingFlags;
 
 use super::refused::{Refusal, no};
