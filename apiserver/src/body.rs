@@ -43,6 +43,15 @@ pub fn respond(code: StatusCode, content_type: &'static str, bytes: impl Into<By
     response
 }
 
+pub(crate) fn streamed(
+    content_type: &'static str,
+    chunks: impl Stream<Item = Result<Bytes, BoxError>> + Send + 'static,
+) -> Answer {
+    let mut answer = Response::new(stream(chunks));
+    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    answer
+}
+
 pub fn json(code: StatusCode, bytes: impl Into<Bytes>) -> Answer {
     respond(code, "application/json", bytes)
 }
@@ -201,7 +210,11 @@ where
     B::Error: Into<BoxError>,
 {
     static DRAINING: Semaphore = Semaphore::const_new(limits::DRAINED_BODIES);
-    let Ok(_permit) = DRAINING.try_acquire() else { return };
+    drain_within(&DRAINING, body).await;
+}
+
+async fn drain_within(permits: &Semaphore, body: impl http_body::Body<Data = Bytes, Error: Into<BoxError>>) {
+    let Ok(_permit) = permits.try_acquire() else { return };
     let mut body = std::pin::pin!(Limited::new(body, limits::DRAINED_BODY_BYTES));
     let rest = async { while let Some(Ok(_)) = body.frame().await {} };
     // Out of patience is as good as read: the client is told in either case.
@@ -288,6 +301,26 @@ mod tests {
         assert_eq!(arriving.read(sent(4096)).await.expect("a body").bytes().len(), 4096);
         let gave_up = waiting.pop().expect("one of them").await.expect_err("no body");
         assert_eq!((gave_up.code(), gave_up.reason()), (504, "Timeout"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn at_most_128_refused_requests_wait_for_their_bodies() {
+        // The semaphore of `drain` is shared with the tests that run at the same time.
+        let permits = Semaphore::new(limits::DRAINED_BODIES);
+        let refused = || Box::pin(drain_within(&permits, stalled(1)));
+        let mut waiting: Vec<_> = (0..128).map(|_| refused()).collect();
+        for request in &mut waiting {
+            assert!(futures::poll!(request).is_pending());
+        }
+        assert!(futures::poll!(refused()).is_ready(), "one more is answered at once");
+        waiting.pop().expect("one of them").await;
+        assert!(futures::poll!(refused()).is_pending(), "a timeout makes room");
+    }
+
+    #[test]
+    fn bodies_are_unwind_safe() {
+        fn check<T: std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}
+        check::<(Arriving, Arrived<'_>)>();
     }
 
     #[tokio::test(start_paused = true)]

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use balsa_kinds::kinds::Kind;
 use balsa_schema::error::ApiError;
 use balsa_schema::protobuf::Form;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
-use http::header::{CONTENT_TYPE, HeaderValue};
-use http::{Response, StatusCode};
+use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::render;
@@ -48,15 +47,6 @@ fn squeezed(answer: Answer, size_bytes: usize, gzip: bool) -> Answer {
     if gzip { body::gzip(answer, size_bytes) } else { answer }
 }
 
-fn streamed(
-    encoding: Encoding,
-    chunks: impl futures::Stream<Item = Result<Bytes, BoxError>> + Send + 'static,
-) -> Answer {
-    let mut answer = Response::new(body::stream(chunks));
-    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(encoding.media_type()));
-    answer
-}
-
 impl Items {
     fn json(self, metadata: &Value, objects: Vec<Arc<CachedObject>>, gzip: bool) -> Result<Answer, ApiError> {
         let encoding = self.wanted.encoding;
@@ -76,7 +66,7 @@ impl Items {
             let content = if encoding == Encoding::Yaml { render::to_yaml(&json)?.into() } else { json };
             return Ok(body::respond(StatusCode::OK, encoding.media_type(), content));
         }
-        Ok(squeezed(streamed(encoding, body::chunked(parts)), size, gzip))
+        Ok(squeezed(body::streamed(encoding.media_type(), body::chunked(parts)), size, gzip))
     }
 
     fn json_parts(self, head: String, objects: Vec<Arc<CachedObject>>) -> impl Iterator<Item = Part> + Send {
@@ -135,7 +125,7 @@ impl Items {
             });
             Ok::<_, BoxError>(stream::iter([Ok(head.freeze())]).chain(body::chunked(parts)))
         });
-        Ok(squeezed(streamed(Encoding::Protobuf, chunks.try_flatten()), size, gzip))
+        Ok(squeezed(body::streamed(Encoding::Protobuf.media_type(), chunks.try_flatten()), size, gzip))
     }
 
     async fn measure(&self, form: &Form, objects: &[Arc<CachedObject>]) -> Result<usize, ApiError> {

@@ -9,13 +9,11 @@ use std::time::Duration;
 use balsa_kinds::kinds::Kind;
 use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use bytes::{BufMut, Bytes, BytesMut};
-use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Response};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
 use super::events::Events;
-use crate::body::{self, Answer, BoxError};
+use crate::body::{self, Answer};
 use crate::cache::Cache;
 use crate::flowcontrol::Place;
 use crate::limits;
@@ -46,7 +44,10 @@ pub async fn answer(api: &Api, target: &Target, asked: Asked<'_>) -> Result<Answ
         Ok(watcher) => watcher,
         // As the stock server: a start that is too old is told inside the stream.
         Err(error) if error.code() == 410 => {
-            return Ok(streamed(events.content_type(), futures::stream::iter([Ok(events.error(&error))])));
+            return Ok(body::streamed(
+                events.content_type(),
+                futures::stream::iter([Ok(events.error(&error))]),
+            ));
         }
         Err(error) => return Err(error),
     };
@@ -71,16 +72,7 @@ pub async fn answer(api: &Api, target: &Target, asked: Asked<'_>) -> Result<Answ
         let chunk = stream.next().await?;
         Some((Ok(chunk), stream))
     });
-    Ok(streamed(content_type, chunks))
-}
-
-fn streamed(
-    content_type: &'static str,
-    chunks: impl futures::Stream<Item = Result<Bytes, BoxError>> + Send + 'static,
-) -> Answer {
-    let mut answer = Response::new(body::stream(chunks));
-    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    answer
+    Ok(body::streamed(content_type, chunks))
 }
 
 pub fn start_of(query: &Query) -> Result<Start, ApiError> {
