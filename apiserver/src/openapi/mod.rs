@@ -12,6 +12,7 @@ mod gnostic_convert;
 mod operations;
 mod parameters;
 mod parts;
+mod render;
 mod respond;
 mod v2;
 mod v3;

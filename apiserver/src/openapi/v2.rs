@@ -7,9 +7,8 @@ use balsa_kinds::kinds::Kind;
 use serde_json::{Map, Value, json};
 
 use super::definitions::{Dialect, definitions};
-use super::operations::{self, Content, Operation, Path};
-use super::parameters::{PRETTY, Parameter};
-use super::{API_LEVEL, custom_schemas};
+use super::operations::{self, Content, Operation};
+use super::{API_LEVEL, custom_schemas, render};
 
 const PRODUCED: &[&str] = &["application/json", "application/yaml"];
 const WATCHED: &[&str] = &["application/json", "application/yaml", "application/json;stream=watch"];
@@ -24,7 +23,7 @@ pub(super) fn document(kinds: &[Arc<Kind>]) -> Value {
     let paths: Map<String, Value> = kinds
         .iter()
         .flat_map(|kind| operations::paths(kind))
-        .map(|entry| (entry.path.clone(), path(&entry)))
+        .map(|entry| (entry.path.clone(), render::path(Dialect::V2, &entry, operation)))
         .collect();
     let mut definitions = definitions(Dialect::V2, |_| true);
     definitions.extend(custom_schemas(kinds, publish::OpenApi::V2));
@@ -33,83 +32,30 @@ pub(super) fn document(kinds: &[Arc<Kind>]) -> Value {
         "info": { "title": "Kubernetes", "version": API_LEVEL },
         "paths": paths,
         "definitions": definitions,
-        "securityDefinitions": {
-            "BearerToken": {
-                "type": "apiKey",
-                "description": "Bearer Token authentication",
-                "name": "authorization",
-                "in": "header",
-            },
-        },
+        "securityDefinitions": render::security_schemes(),
         "security": [{ "BearerToken": [] }],
     })
 }
 
-fn path(entry: &Path) -> Value {
-    let mut parameters: Vec<Value> = entry.parameters.iter().map(|one| parameter(one, "path")).collect();
-    parameters.push(parameter(&PRETTY, "query"));
-    let mut rendered = Map::new();
-    rendered.insert("parameters".into(), parameters.into());
-    for one in &entry.operations {
-        rendered.insert(one.method.into(), operation(one));
-    }
-    Value::Object(rendered)
-}
-
-fn parameter(parameter: &Parameter, place: &str) -> Value {
-    let mut rendered = json!({
-        "name": parameter.name,
-        "in": place,
-        "description": parameter.description,
-        "type": parameter.kind,
-        "uniqueItems": true,
-    });
-    if place == "path" {
-        rendered["required"] = true.into();
-    }
-    rendered
-}
-
 fn operation(operation: &Operation) -> Value {
-    let mut parameters: Vec<Value> = operation.query.iter().map(|one| parameter(one, "query")).collect();
-    let mut consumes = vec!["*/*"];
-    if let Some(body) = &operation.body {
-        let mut rendered = json!({ "name": "body", "in": "body", "schema": reference(&body.definition) });
-        if body.required {
-            rendered["required"] = true.into();
-        }
-        parameters.push(rendered);
-        if body.patch {
-            consumes = PATCHES.to_vec();
-        }
-    }
     let (produces, schema) = match &operation.answer {
         Content::Definition(name) if operation.action == "list" => (WATCHED, reference(name)),
         Content::Definition(name) => (PRODUCED, reference(name)),
         Content::Text => (["*/*"].as_slice(), json!({ "type": "string" })),
     };
-    let mut responses: Map<String, Value> = operation
-        .success
-        .iter()
-        .map(|(code, text)| ((*code).to_owned(), json!({ "description": text, "schema": schema })))
-        .collect();
-    responses.insert("401".into(), json!({ "description": "Unauthorized" }));
-    json!({
-        "tags": [operation.tag],
-        "description": operation.description,
-        "operationId": operation.id,
-        "consumes": consumes,
-        "produces": produces,
-        "schemes": ["https"],
-        "parameters": parameters,
-        "responses": responses,
-        "x-kubernetes-action": operation.action,
-        "x-kubernetes-group-version-kind": {
-            "group": operation.group,
-            "kind": operation.kind,
-            "version": operation.version,
-        },
-    })
+    let mut rendered = render::operation(Dialect::V2, operation, &json!({ "schema": schema }));
+    let is_patch = operation.body.as_ref().is_some_and(|body| body.patch);
+    rendered["consumes"] = if is_patch { json!(PATCHES) } else { json!(["*/*"]) };
+    rendered["produces"] = json!(produces);
+    rendered["schemes"] = json!(["https"]);
+    if let Some(body) = &operation.body {
+        let mut parameter = json!({ "name": "body", "in": "body", "schema": reference(&body.definition) });
+        if body.required {
+            parameter["required"] = true.into();
+        }
+        rendered["parameters"].as_array_mut().expect("parameters are a list").push(parameter);
+    }
+    rendered
 }
 
 fn reference(name: &str) -> Value {

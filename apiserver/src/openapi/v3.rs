@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use balsa_kinds::custom::publish;
 use balsa_kinds::kinds::Kind;
-use balsa_schema::builtin;
 use serde_json::{Map, Value, json};
 
 use super::definitions::{Dialect, definitions};
 use super::operations::{self, Content, Operation, Path};
-use super::parameters::{PRETTY, Parameter};
-use super::{API_LEVEL, base_path, custom_schemas};
+use super::{API_LEVEL, base_path, custom_schemas, render};
 
 const JSON: &[&str] = &["application/json", "application/yaml"];
 const WATCHABLE: &[&str] = &["application/json", "application/json;stream=watch", "application/yaml"];
@@ -32,24 +30,16 @@ pub(super) fn document(group: &str, version: &str, kinds: &[Arc<Kind>]) -> Value
     });
     schemas.extend(custom_schemas(kinds, publish::OpenApi::V3));
     let base = format!("/{}/", base_path(group, version));
-    let mut rendered: Map<String, Value> =
-        paths.into_iter().map(|entry| (entry.path.clone(), path(&entry))).collect();
+    let mut rendered: Map<String, Value> = paths
+        .into_iter()
+        .map(|entry| (entry.path.clone(), render::path(Dialect::V3, &entry, operation)))
+        .collect();
     rendered.insert(base, resources(group, version));
     json!({
         "openapi": "3.0.0",
         "info": { "title": "Kubernetes", "version": API_LEVEL },
         "paths": rendered,
-        "components": {
-            "schemas": schemas,
-            "securitySchemes": {
-                "BearerToken": {
-                    "type": "apiKey",
-                    "description": "Bearer Token authentication",
-                    "name": "authorization",
-                    "in": "header",
-                },
-            },
-        },
+        "components": { "schemas": schemas, "securitySchemes": render::security_schemes() },
     })
 }
 
@@ -60,53 +50,8 @@ fn definition_of(operation: &Operation) -> Option<String> {
     }
 }
 
-fn path(entry: &Path) -> Value {
-    let mut parameters: Vec<Value> = entry.parameters.iter().map(|one| parameter(one, "path")).collect();
-    parameters.push(parameter(&PRETTY, "query"));
-    let mut rendered = Map::new();
-    rendered.insert("parameters".into(), parameters.into());
-    for one in &entry.operations {
-        rendered.insert(one.method.into(), operation(one));
-    }
-    Value::Object(rendered)
-}
-
-fn parameter(parameter: &Parameter, place: &str) -> Value {
-    let mut rendered = json!({
-        "name": parameter.name,
-        "in": place,
-        "description": parameter.description,
-        "schema": { "type": parameter.kind, "uniqueItems": true },
-    });
-    if place == "path" {
-        rendered["required"] = true.into();
-    }
-    rendered
-}
-
 fn operation(operation: &Operation) -> Value {
-    let query: Vec<Value> = operation.query.iter().map(|one| parameter(one, "query")).collect();
-    let mut responses: Map<String, Value> = operation
-        .success
-        .iter()
-        .map(|(code, text)| {
-            ((*code).to_owned(), json!({ "description": text, "content": answer(operation) }))
-        })
-        .collect();
-    responses.insert("401".into(), json!({ "description": "Unauthorized" }));
-    let mut rendered = json!({
-        "tags": [operation.tag],
-        "description": operation.description,
-        "operationId": operation.id,
-        "parameters": query,
-        "responses": responses,
-        "x-kubernetes-action": operation.action,
-        "x-kubernetes-group-version-kind": {
-            "group": operation.group,
-            "kind": operation.kind,
-            "version": operation.version,
-        },
-    });
+    let mut rendered = render::operation(Dialect::V3, operation, &json!({ "content": answer(operation) }));
     if let Some(body) = &operation.body {
         let media = if body.patch { PATCHES } else { &["*/*"] };
         let mut request = json!({ "content": content(media, &reference(&body.definition)) });
