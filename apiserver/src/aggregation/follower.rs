@@ -20,7 +20,7 @@ use crate::backends::aggregated::Documents;
 use crate::backends::backend::Backend;
 use crate::cache::CachedObject;
 use crate::limits;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{SharedApi, Target, Writer};
 
 const RETRY: Backoff = Backoff { first: limits::BACKEND_PAUSE, longest: limits::BACKEND_INTERVAL };
@@ -129,13 +129,7 @@ impl Follower {
             return Ok(());
         }
         let writer = Writer::apiserver();
-        let change = Change {
-            target: &target,
-            writer: &writer,
-            aspect: Aspect::Status,
-            ownership: Ownership::Track,
-            seen: Seen::Object,
-        };
+        let change = Change::tracked(&target, &writer, Aspect::Status);
         let modify = |_: &CachedObject, old: &Value| {
             let mut new = old.clone();
             if let Some(conditions) = finding.noted(items(old, "/status/conditions"), now) {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::attributes::text;
 use super::rule::Rule;
 use crate::request::{RequestInfo, User};
 
@@ -279,8 +280,4 @@ fn denial_reason(errors: &[String]) -> String {
         [one] => format!("RBAC: {one}"),
         many => format!("RBAC: [{}]", many.join(", ")),
     }
-}
-
-fn text(value: &Value, field: &str) -> String {
-    value[field].as_str().unwrap_or_default().to_owned()
 }

@@ -4,7 +4,6 @@
 //! that of the front proxy, so that it believes whom we name. A request that changes the protocol has a connection of its own.
 
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
@@ -15,9 +14,8 @@ use http::header::HOST;
 use http::uri::{PathAndQuery, Uri};
 use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
-use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper_rustls::MaybeHttpsStream;
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use rustls::client::danger::ServerCertVerifier;
@@ -27,7 +25,6 @@ use rustls::pki_types::ServerName;
 use rustls::sign::CertifiedKey;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 
 use crate::body::Body;
 use crate::{limits, trust};
@@ -123,10 +120,13 @@ impl Link {
         let path = uri.into_parts().path_and_query.unwrap_or(PathAndQuery::from_static("/"));
         *request.uri_mut() = Uri::from(path);
         let mut sender =
-            http_client::handshake(stream.0.into_inner()).await.map_err(|error| error.to_string())?;
+            http_client::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
         sender.send_request(request).await.map_err(|error| error.to_string())
     }
 }
+
+/// Always TLS. It tells the client which HTTP was agreed on.
+type Stream = MaybeHttpsStream<TokioIo<TcpStream>>;
 
 #[derive(Clone)]
 struct Connector {
@@ -151,12 +151,12 @@ impl Connector {
                 io::Error::new(error.kind(), format!("dial tcp {host}:{port}: {why}"))
             })?;
             stream.set_nodelay(true)?;
-            self.tls.connect(self.name, stream).await
+            self.tls.connect(self.name, TokioIo::new(TokioIo::new(stream))).await
         };
         let late = || io::Error::new(io::ErrorKind::TimedOut, format!("dial tcp {host}:{port}: i/o timeout"));
         let stream =
             tokio::time::timeout(limits::UPSTREAM_CONNECT_TIMEOUT, made).await.map_err(|_| late())??;
-        Ok(Stream(TokioIo::new(stream)))
+        Ok(Stream::Https(TokioIo::new(stream)))
     }
 }
 
@@ -171,40 +171,5 @@ impl tower::Service<Uri> for Connector {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         Box::pin(self.clone().connect(uri))
-    }
-}
-
-/// Tells the client which HTTP was agreed on.
-struct Stream(TokioIo<TlsStream<TcpStream>>);
-
-impl Connection for Stream {
-    fn connected(&self) -> Connected {
-        let (_, session) = self.0.inner().get_ref();
-        let connected = Connected::new();
-        if session.alpn_protocol() == Some(b"h2") { connected.negotiated_h2() } else { connected }
-    }
-}
-
-impl Read for Stream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        into: ReadBufCursor<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, into)
-    }
-}
-
-impl Write for Stream {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, from: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, from)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
     }
 }

@@ -18,7 +18,7 @@ use super::{Facts, ensure, target};
 use crate::authn::RequestHeaders;
 use crate::cache::CachedObject;
 use crate::limits;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
 
 const END: &str = "-----END CERTIFICATE-----";
@@ -88,13 +88,7 @@ async fn sync(api: &Api, place: &Target, trust: &Trust) -> Result<(), ApiError> 
         return Ok(());
     }
     let writer = Writer::apiserver();
-    let change = Change {
-        target: place,
-        writer: &writer,
-        aspect: Aspect::Object,
-        ownership: Ownership::Track,
-        seen: Seen::Object,
-    };
+    let change = Change::tracked(place, &writer, Aspect::Object);
     let modify = |_: &CachedObject, old: &Value| {
         let mut new = old.clone();
         new["data"] = merged(&old["data"], trust).into();

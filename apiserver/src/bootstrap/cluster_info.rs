@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Facts, amend, ensure, target};
 use crate::cache::CachedObject;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
 use crate::verbs::update;
 
@@ -62,13 +62,7 @@ async fn ensure_token_tracking(api: &Api) -> Result<(), ApiError> {
         return Ok(());
     }
     let writer = Writer::apiserver();
-    let change = Change {
-        target: &place,
-        writer: &writer,
-        aspect: Aspect::Object,
-        ownership: Ownership::Track,
-        seen: Seen::Object,
-    };
+    let change = Change::tracked(&place, &writer, Aspect::Object);
     let modify = |_: &CachedObject, old: &Value| {
         let mut new = old.clone();
         new["data"]["since"] = json!(since);

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Facts, ensure, target};
 use crate::limits;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
 #[cfg(doc)]
 use crate::storage::Store;
@@ -162,13 +162,7 @@ async fn write(api: &Api, place: &Target, object: Value, fields: &[&str]) -> Res
         return Ok(());
     }
     let writer = Writer::apiserver();
-    let change = Change {
-        target: place,
-        writer: &writer,
-        aspect: Aspect::Exact,
-        ownership: Ownership::Track,
-        seen: Seen::Object,
-    };
+    let change = Change::tracked(place, &writer, Aspect::Exact);
     let modify = |_: &crate::cache::CachedObject, old: &Value| {
         let mut new = old.clone();
         for field in fields {

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{ensure, target};
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
 
 const GROUP: &str = "internal.apiserver.k8s.io";
@@ -48,13 +48,9 @@ async fn write(api: &Api, name: &str, entry: &Value) -> Result<(), ApiError> {
     }
     let empty = json!({ "apiVersion": place.kind.api_version(), "kind": "StorageVersion", "metadata": { "name": name } });
     ensure(api, &place, empty).await?;
-    let change = Change {
-        target: &Target { subresource: "status".to_owned(), ..place },
-        writer: &Writer::apiserver(),
-        aspect: Aspect::Status,
-        ownership: Ownership::Track,
-        seen: Seen::Object,
-    };
+    let status = Target { subresource: "status".to_owned(), ..place };
+    let writer = Writer::apiserver();
+    let change = Change::tracked(&status, &writer, Aspect::Status);
     change.run(api, |_, old| Ok(with_entry(old, entry, Timestamp::now()))).await.map(drop)
 }
 

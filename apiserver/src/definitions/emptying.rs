@@ -17,7 +17,7 @@ use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 
 use crate::limits;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, SharedApi, Target, Writer};
 use crate::request::{DeleteOptions, Preconditions};
 use crate::verbs::delete::delete;
@@ -75,13 +75,7 @@ async fn empty(api: &Api, definition: &Target, uid: &str, all: &Target) -> Resul
 /// Tells the stage; with the last one the definition is let go. Does nothing if another apiserver has done that.
 async fn advance(api: &Api, definition: &Target, uid: &str, stage: Stage) -> Result<(), ApiError> {
     let writer = Writer::apiserver();
-    let change = Change {
-        target: definition,
-        writer: &writer,
-        aspect: Aspect::Exact,
-        ownership: Ownership::Track,
-        seen: Seen::Object,
-    };
+    let change = Change::tracked(definition, &writer, Aspect::Exact);
     let advanced = change.run(api, |_, old| {
         let mut new = old.clone();
         let mut finalizers = items(old, "/metadata/finalizers").to_vec();

@@ -32,7 +32,7 @@ use super::emptying;
 use crate::backends::aggregated::Aggregated;
 use crate::cache::{CachedObject, ResourceCache};
 use crate::limits;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{SharedApi, Target, Writer};
 use crate::registry::Registry;
 
@@ -323,13 +323,7 @@ impl Keeper {
         let target = Target { subresource: "status".into(), ..target };
         let taken = self.taken(&target.name, &known.group);
         let writer = Writer::apiserver();
-        let change = Change {
-            target: &target,
-            writer: &writer,
-            aspect: Aspect::Exact,
-            ownership: Ownership::Track,
-            seen: Seen::Object,
-        };
+        let change = Change::tracked(&target, &writer, Aspect::Exact);
         let modify = |_: &CachedObject, old: &Value| {
             let mut new = old.clone();
             if meta::text(old, "uid") == known.uid {

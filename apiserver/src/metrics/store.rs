@@ -14,6 +14,7 @@ use prometheus_client::registry::Registry;
 use smol_str::SmolStr;
 
 use super::Buckets;
+use super::requests::SECONDS;
 
 /// As stock servers name them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,11 +32,6 @@ struct Labels {
     group: String,
     resource: String,
 }
-
-const SECONDS: Buckets = Buckets(&[
-    0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0,
-    20.0, 30.0, 45.0, 60.0,
-]);
 
 /// Group and plural by the prefix of their keys.
 static RESOURCES: LazyLock<HashMap<SmolStr, (SmolStr, SmolStr)>> = LazyLock::new(|| {

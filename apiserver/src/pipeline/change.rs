@@ -109,7 +109,12 @@ pub(super) fn track(target: &Target, writer: &Writer, new: &mut Value, old: Opti
     metadata.extend(meta::metadata_mut(&mut served).remove_entry("managedFields"));
 }
 
-impl Change<'_> {
+impl<'a> Change<'a> {
+    /// The usual change: admission sees the object, and the writer owns the fields that differ.
+    pub(crate) fn tracked(target: &'a Target, writer: &'a Writer, aspect: Aspect) -> Self {
+        Change { target, writer, aspect, ownership: Ownership::Track, seen: Seen::Object }
+    }
+
     /// `modify` gets the present object in its working version, and returns the wanted one in the same.
     pub async fn run(
         &self,

@@ -133,13 +133,7 @@ impl Eviction<'_> {
     async fn spend(&self, name: &str) -> Result<(), ApiError> {
         let target = self.budget(name)?;
         let writer = Writer { dry_run: self.writer.dry_run, ..Writer::apiserver() };
-        let change = Change {
-            target: &target,
-            writer: &writer,
-            aspect: Aspect::Status,
-            ownership: Ownership::Track,
-            seen: Seen::Object,
-        };
+        let change = Change::tracked(&target, &writer, Aspect::Status);
         let mut attempts = 1..limits::EVICTION_ATTEMPTS;
         loop {
             let spent = change.run(self.api, |_, old| budget::spent(old, &self.pod.name, Timestamp::now()));

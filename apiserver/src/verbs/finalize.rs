@@ -7,7 +7,7 @@ use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use crate::cache::CachedObject;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
 
 pub async fn finalize(
@@ -16,8 +16,7 @@ pub async fn finalize(
     writer: &Writer,
     namespace: &Value,
 ) -> Result<Arc<CachedObject>, ApiError> {
-    let change =
-        Change { target, writer, aspect: Aspect::Exact, ownership: Ownership::Track, seen: Seen::Object };
+    let change = Change::tracked(target, writer, Aspect::Exact);
     let modify = |base: &CachedObject, old: &Value| {
         if let Some(version) = meta::resource_version(namespace)?
             && version != base.revision

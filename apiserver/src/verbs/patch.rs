@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::update;
 use crate::cache::CachedObject;
 use crate::limits;
-use crate::pipeline::change::{Change, Ownership, Seen};
+use crate::pipeline::change::Change;
 use crate::pipeline::{Api, Target, Writer, body};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,13 +35,7 @@ pub async fn patch(
     patch: &Patch<'_>,
 ) -> Result<(Arc<CachedObject>, Vec<String>), ApiError> {
     refuse_strategic(target, patch)?;
-    let change = Change {
-        target,
-        writer,
-        aspect: update::aspect_of(target),
-        ownership: Ownership::Track,
-        seen: Seen::Object,
-    };
+    let change = Change::tracked(target, writer, update::aspect_of(target));
     let warnings = parking_lot::Mutex::new(Vec::new());
     let modify = |base: &CachedObject, old: &Value| {
         let work = || patched(target, patch, base, old);

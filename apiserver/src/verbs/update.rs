@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::create;
 use crate::cache::CachedObject;
-use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
+use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer, Written, new_object};
 
 const UID_PRECONDITION: &str = "Precondition failed: UID in precondition: ";
@@ -24,8 +24,7 @@ pub async fn update(
     let may_create = target.kind.traits.create_on_update && target.subresource.is_empty();
     let sent = may_create.then(|| object.clone());
     target.kind.default_and_convert(&mut object);
-    let change =
-        Change { target, writer, aspect: aspect_of(target), ownership: Ownership::Track, seen: Seen::Object };
+    let change = Change::tracked(target, writer, aspect_of(target));
     match (change.run(api, |base, _| replacement(target, &object, base)).await, sent) {
         (Err(error), Some(mut sent)) if target.is_absent(&error) => {
             require_create(api, target, writer).await?;

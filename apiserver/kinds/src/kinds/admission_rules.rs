@@ -59,15 +59,18 @@ pub(super) fn rule(rule: &Value, path: &str, errors: &mut Errors) {
     check::one_of(rule, path, "scope", &["*", "Cluster", "Namespaced"], errors);
 }
 
-fn words<'v>(rule: &'v Value, field: &str) -> Vec<&'v str> {
-    items(rule, &format!("/{field}")).iter().filter_map(Value::as_str).collect()
+pub(super) fn words<'v>(rule: &'v Value, field: &str) -> Vec<&'v str> {
+    rule[field].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 /// A list that has something in it, and nothing beside `*`.
 fn named(rule: &Value, path: &str, field: &str, what: &str, errors: &mut Errors) {
-    if !check::required(rule, path, field, errors) {
-        return;
+    if check::required(rule, path, field, errors) {
+        lone_star(rule, path, field, what, errors);
     }
+}
+
+pub(super) fn lone_star(rule: &Value, path: &str, field: &str, what: &str, errors: &mut Errors) {
     let words = words(rule, field);
     if words.len() > 1 && words.contains(&"*") {
         let detail = format!("if '*' is present, must not specify other {what}");

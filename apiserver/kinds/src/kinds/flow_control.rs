@@ -6,6 +6,7 @@ use balsa_machinery::names;
 use balsa_schema::error::FieldError;
 use serde_json::{Value, json};
 
+use super::admission_rules::{lone_star, words};
 use super::cursor::judge_change;
 use super::default_rules::Constant::*;
 use super::default_rules::{Rule, fill, fill_zeros};
@@ -195,18 +196,6 @@ fn validate_verbs(rule: &Value, at: &str, errors: &mut Errors) {
         lone_star(rule, at, "verbs", "verbs", errors);
     } else if !verbs.iter().all(|verb| VERBS.contains(verb)) {
         errors.push(FieldError::not_supported(join(at, "verbs"), rule["verbs"].clone(), &VERBS));
-    }
-}
-
-fn words<'v>(rule: &'v Value, field: &str) -> Vec<&'v str> {
-    rule[field].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
-}
-
-fn lone_star(rule: &Value, at: &str, field: &str, what: &str, errors: &mut Errors) {
-    let words = words(rule, field);
-    if words.len() > 1 && words.contains(&"*") {
-        let detail = format!("if '*' is present, must not specify other {what}");
-        errors.push(FieldError::invalid(join(at, field), rule[field].clone(), detail));
     }
 }
 

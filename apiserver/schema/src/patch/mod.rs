@@ -42,7 +42,7 @@ fn decoded(patch: &[u8], go_type: &str, is_of_type: fn(&Value) -> bool) -> Resul
 }
 
 /// Removes the members that are null, at any depth.
-fn drop_nulls(value: &mut Value) {
+pub fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(members) => {
             members.retain(|_, member| !member.is_null());

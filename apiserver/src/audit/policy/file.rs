@@ -64,7 +64,7 @@ impl Policy {
         let mut document: Value =
             serde_saphyr::from_str(text).map_err(|error| format!("failed decoding: {error}"))?;
         // An empty member in YAML is one that is not there.
-        remove_nulls(&mut document);
+        balsa_schema::patch::drop_nulls(&mut document);
         let file: PolicyFile =
             serde_json::from_value(document).map_err(|error| format!("failed decoding: {error}"))?;
         if file.api_version != "audit.k8s.io/v1" || file.kind != "Policy" {
@@ -187,15 +187,4 @@ fn stage_errors(stages: &[String], place: &str) -> Vec<FieldError> {
     unknown
         .map(|(at, stage)| FieldError::invalid(format!("{place}[{at}]"), &**stage, allowed.as_str()))
         .collect()
-}
-
-fn remove_nulls(value: &mut Value) {
-    match value {
-        Value::Object(members) => {
-            members.retain(|_, member| !member.is_null());
-            members.values_mut().for_each(remove_nulls);
-        }
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
-        _ => {}
-    }
 }
