@@ -150,8 +150,10 @@ fn decode(bytes: &[u8], node_name: &str) -> Result<Pod, String> {
 }
 
 fn parse(text: &str, node_name: &str) -> Result<Pod, String> {
+    let options = serde_saphyr::options! { legacy_octal_numbers: true };
     // Not through a JSON value: only the field's type tells that an unquoted `1.10` or `yes` is a string.
-    let mut pod: Pod = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+    let mut pod: Pod =
+        serde_saphyr::from_str_with_options(text, options).map_err(|error| error.to_string())?;
     let hash = format!("{:x}", Sha256::digest(format!("{node_name}\n{text}")))[..32].to_owned();
     let metadata = &mut pod.metadata;
     metadata.name = metadata.name.take().map(|name| format!("{name}-{node_name}"));
@@ -226,5 +228,12 @@ mod tests {
         let text = "{metadata: {name: a}, spec: {containers: [{args: [3600, 1.10, true, yes, 0644]}]}}";
         let args = parse(text, "n").unwrap().spec.unwrap().containers.remove(0).args;
         assert_eq!(args.unwrap(), ["3600", "1.10", "true", "yes", "0644"]);
+    }
+
+    #[test]
+    fn a_file_mode_may_be_octal() {
+        let text = "{metadata: {name: a}, spec: {containers: [{name: a}], volumes: [{name: v, downwardAPI: {defaultMode: 0644}}]}}";
+        let volume = parse(text, "n").unwrap().spec.unwrap().volumes.unwrap().remove(0);
+        assert_eq!(volume.downward_api.unwrap().default_mode, Some(0o644));
     }
 }
