@@ -1,84 +1,28 @@
 //! Answers about leases: the header's fields stand beside their own.
 
 use balsa_wire::etcd::etcdserverpb as pb;
-use serde::Serialize;
 
-use super::{Header, base64};
+use super::{Object, array, base64, header_fields};
 
-#[derive(Serialize)]
-pub(super) struct Grant<'a> {
-    #[serde(flatten)]
-    header: Header,
-    #[serde(rename = "ID")]
-    id: i64,
-    #[serde(rename = "TTL")]
-    ttl: i64,
-    #[serde(rename = "Error")]
-    error: &'a str,
+pub(super) fn grant(lease: &pb::LeaseGrantResponse) -> Object {
+    header_fields(lease.header).field("ID", lease.id).field("TTL", lease.ttl).field("Error", &lease.error)
 }
 
-#[derive(Serialize)]
-pub(super) struct KeepAlive {
-    #[serde(flatten)]
-    header: Header,
-    #[serde(rename = "ID")]
-    id: i64,
-    #[serde(rename = "TTL")]
-    ttl: i64,
+pub(super) fn keep_alive(lease: &pb::LeaseKeepAliveResponse) -> Object {
+    header_fields(lease.header).field("ID", lease.id).field("TTL", lease.ttl)
 }
 
-#[derive(Serialize)]
-pub(super) struct TimeToLive {
-    #[serde(flatten)]
-    header: Header,
-    id: i64,
-    ttl: i64,
-    #[serde(rename = "granted-ttl")]
-    granted_ttl: i64,
-    /// `null` without keys.
-    keys: Option<Vec<String>>,
+/// `keys` is `null` without keys.
+pub(super) fn time_to_live(lease: &pb::LeaseTimeToLiveResponse) -> Object {
+    let keys: Vec<String> = lease.keys.iter().map(|key| base64(key)).collect();
+    header_fields(lease.header)
+        .field("id", lease.id)
+        .field("ttl", lease.ttl)
+        .field("granted-ttl", lease.granted_ttl)
+        .field("keys", (!keys.is_empty()).then_some(keys))
 }
 
-impl From<&pb::LeaseTimeToLiveResponse> for TimeToLive {
-    fn from(response: &pb::LeaseTimeToLiveResponse) -> Self {
-        let keys: Vec<String> = response.keys.iter().map(|key| base64(key)).collect();
-        Self {
-            header: Header::from(&response.header),
-            id: response.id,
-            ttl: response.ttl,
-            granted_ttl: response.granted_ttl,
-            keys: (!keys.is_empty()).then_some(keys),
-        }
-    }
-}
-
-#[derive(Serialize)]
-struct LeaseId {
-    id: i64,
-}
-
-#[derive(Serialize)]
-pub(super) struct Leases {
-    #[serde(flatten)]
-    header: Header,
-    leases: Vec<LeaseId>,
-}
-
-impl<'a> From<&'a pb::LeaseGrantResponse> for Grant<'a> {
-    fn from(lease: &'a pb::LeaseGrantResponse) -> Self {
-        Self { header: Header::from(&lease.header), id: lease.id, ttl: lease.ttl, error: &lease.error }
-    }
-}
-
-impl From<&pb::LeaseKeepAliveResponse> for KeepAlive {
-    fn from(lease: &pb::LeaseKeepAliveResponse) -> Self {
-        Self { header: Header::from(&lease.header), id: lease.id, ttl: lease.ttl }
-    }
-}
-
-impl From<&pb::LeaseLeasesResponse> for Leases {
-    fn from(response: &pb::LeaseLeasesResponse) -> Self {
-        let leases = response.leases.iter().map(|lease| LeaseId { id: lease.id }).collect();
-        Self { header: Header::from(&response.header), leases }
-    }
+pub(super) fn list(response: &pb::LeaseLeasesResponse) -> Object {
+    let leases = response.leases.iter().map(|lease| Object::default().field("id", lease.id));
+    header_fields(response.header).encoded("leases", &array(leases))
 }
