@@ -15,12 +15,14 @@ pub mod watchers;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use balsa_wire::etcd::etcdserverpb::PutRequest;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use bytes::Bytes;
 use clap::Subcommand;
 
-use super::connect::Connection;
+use super::connect::{self, Connection};
 use super::failure::Failure;
 use super::flags::Flags;
+use super::progress::Progress;
 use super::report::Report;
 use super::{endpoint, load, say};
 
@@ -99,6 +101,17 @@ impl Bench<'_> {
     /// The plan of a load; a rate of 0 is as fast as it goes.
     fn plan(&self, total: u64, rate: u64) -> load::Plan {
         load::Plan { clients: self.common.clients, total, time: None, rate: (rate > 0).then_some(rate) }
+    }
+
+    /// Sends `total` requests to the KV service. `act` gets a client and the number of the request.
+    async fn load_kv<F, A>(&self, name: &'static str, total: u64, rate: u64, act: A) -> Report
+    where
+        F: Future<Output = Result<(), tonic::Status>> + Send + 'static,
+        A: Fn(KvClient<Connection>, u64) -> F + Clone + Send + 'static,
+    {
+        let flags = self.flags.clone();
+        let act = move |connection, number| act(connect::kv(&flags, connection), number);
+        load::run(self.plan(total, rate), &self.connections, Progress::new(name, total), act).await
     }
 
     /// Prints the report. Requests that failed make the bench fail: its figures are not what was asked for.

@@ -6,8 +6,7 @@ use balsa_wire::etcd::etcdserverpb::{CompactionRequest, RangeRequest};
 
 use super::{Bench, Keys};
 use crate::failure::Failure;
-use crate::progress::Progress;
-use crate::{connect, duration, endpoint, load};
+use crate::{connect, duration, endpoint};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -42,14 +41,10 @@ pub struct Args {
 
 pub async fn run(bench: &Bench<'_>, args: Args) -> Result<(), Failure> {
     let keys = Keys { bytes: args.key_size, space: args.key_space_size, sequential: args.sequential_keys };
-    let (flags, value_bytes) = (bench.flags.clone(), args.val_size);
-    let plan = bench.plan(args.total, args.rate);
-    let load =
-        load::run(plan, &bench.connections, Progress::new("put", args.total), move |connection, number| {
-            let mut kv = connect::kv(&flags, connection);
-            let request = keys.put(number, value_bytes);
-            async move { kv.put(request).await.map(drop) }
-        });
+    let load = bench.load_kv("put", args.total, args.rate, move |mut kv, number| {
+        let request = keys.put(number, args.val_size);
+        async move { kv.put(request).await.map(drop) }
+    });
     let report = if args.compact_interval.is_zero() {
         load.await
     } else {

@@ -5,11 +5,9 @@ use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use tonic::Status;
 
 use super::Bench;
-use crate::connect::{self, Connection};
+use crate::connect::Connection;
 use crate::failure::Failure;
 use crate::get::{Spread, keys};
-use crate::load;
-use crate::progress::Progress;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -60,15 +58,9 @@ pub async fn run(bench: &Bench<'_>, args: Args) -> Result<(), Failure> {
         keys_only: args.keys_only,
         ..RangeRequest::default()
     };
-    let (flags, how) = (bench.flags.clone(), How { stream: args.stream, paginate: args.paginate });
-    let plan = bench.plan(args.total, args.rate);
-    let progress = Progress::new("range", args.total);
-    let report = load::run(plan, &bench.connections, progress, move |connection, _| {
-        let kv = connect::kv(&flags, connection);
-        let request = request.clone();
-        async move { ask(kv, request, how).await }
-    })
-    .await;
+    let how = How { stream: args.stream, paginate: args.paginate };
+    let report =
+        bench.load_kv("range", args.total, args.rate, move |kv, _| ask(kv, request.clone(), how)).await;
     bench.tell(&report)
 }
 

@@ -9,10 +9,8 @@ use bytes::Bytes;
 use tonic::Status;
 
 use super::{Bench, numbered};
-use crate::connect::{self, Connection};
+use crate::connect::Connection;
 use crate::failure::Failure;
-use crate::load;
-use crate::progress::Progress;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -84,14 +82,7 @@ pub async fn run(bench: &Bench<'_>, args: Args) -> Result<(), Failure> {
         writes: (args.keys_per_txn * args.txn_wr_percent).div_ceil(100),
         value_bytes: args.val_size,
     };
-    let flags = bench.flags.clone();
-    let plan = bench.plan(args.total, args.rate);
-    let progress = Progress::new("stm", args.total);
-    let report = load::run(plan, &bench.connections, progress, move |connection, _| {
-        let kv = connect::kv(&flags, connection);
-        async move { transaction(kv, shape).await }
-    })
-    .await;
+    let report = bench.load_kv("stm", args.total, args.rate, move |kv, _| transaction(kv, shape)).await;
     bench.tell(&report)
 }
 

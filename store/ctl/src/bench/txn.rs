@@ -5,8 +5,6 @@ use balsa_wire::etcd::etcdserverpb::request_op::Request;
 
 use super::{Bench, Keys, range};
 use crate::failure::Failure;
-use crate::progress::Progress;
-use crate::{connect, load};
 
 #[derive(Debug, clap::Args)]
 pub struct PutArgs {
@@ -70,28 +68,21 @@ pub async fn run_put(bench: &Bench<'_>, args: PutArgs) -> Result<(), Failure> {
         return Err(Failure::bad_args(text));
     }
     let keys = Keys { bytes: args.key_size, space: args.key_space_size, sequential: true };
-    let (flags, ops, value_bytes) = (bench.flags.clone(), args.txn_ops, args.val_size);
-    let plan = bench.plan(args.total, args.rate);
-    let progress = Progress::new("txn-put", args.total);
-    let report = load::run(plan, &bench.connections, progress, move |connection, number| {
-        let mut kv = connect::kv(&flags, connection);
+    let (ops, value_bytes) = (args.txn_ops, args.val_size);
+    let load = bench.load_kv("txn-put", args.total, args.rate, move |mut kv, number| {
         let puts = (0..ops).map(|op| Request::RequestPut(keys.put(number * ops + op, value_bytes)));
         let request = txn(puts.collect());
         async move { kv.txn(request).await.map(drop) }
-    })
-    .await;
-    bench.tell(&report)
+    });
+    bench.tell(&load.await)
 }
 
 pub async fn run_mixed(bench: &Bench<'_>, args: MixedArgs) -> Result<(), Failure> {
     let serializable = range::is_serializable(&args.consistency)?;
     let keys = Keys { bytes: args.key_size, space: args.key_space_size, sequential: false };
     let reads = args.rw_ratio / (1.0 + args.rw_ratio);
-    let (flags, value_bytes, limit) = (bench.flags.clone(), args.val_size, args.limit);
-    let plan = bench.plan(args.total, args.rate);
-    let progress = Progress::new("txn-mixed", args.total);
-    let report = load::run(plan, &bench.connections, progress, move |connection, number| {
-        let mut kv = connect::kv(&flags, connection);
+    let (value_bytes, limit) = (args.val_size, args.limit);
+    let load = bench.load_kv("txn-mixed", args.total, args.rate, move |mut kv, number| {
         let op = if rand::random::<f64>() < reads {
             let key = args.words.first().map_or_else(|| keys.key(number), |key| key.clone().into());
             let range_end = args.words.get(1).cloned().unwrap_or_default().into();
@@ -107,9 +98,8 @@ pub async fn run_mixed(bench: &Bench<'_>, args: MixedArgs) -> Result<(), Failure
         };
         let request = txn(vec![op]);
         async move { kv.txn(request).await.map(drop) }
-    })
-    .await;
-    bench.tell(&report)
+    });
+    bench.tell(&load.await)
 }
 
 fn txn(ops: Vec<Request>) -> pb::TxnRequest {

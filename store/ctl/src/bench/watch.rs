@@ -10,7 +10,7 @@ use super::{Bench, Keys, numbered};
 use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::report::Report;
-use crate::{connect, load, say};
+use crate::say;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -94,16 +94,11 @@ async fn deliver(bench: &Bench<'_>, streams: Vec<WatchStream>, args: &Args, expe
         })
         .collect();
     let keys = Keys { bytes: args.key_size, space: watched, sequential: true };
-    let flags = bench.flags.clone();
-    let plan = bench.plan(args.put_total, args.put_rate);
-    let progress = Progress::new("put", args.put_total);
-    let puts = load::run(plan, &bench.connections, progress, move |connection, number| {
-        let mut kv = connect::kv(&flags, connection);
+    let puts = bench.load_kv("put", args.put_total, args.put_rate, move |mut kv, number| {
         let request = keys.put(number, 8);
         async move { kv.put(request).await.map(drop) }
-    })
-    .await;
-    let mut report = Report { errors: puts.errors, ..Report::default() };
+    });
+    let mut report = Report { errors: puts.await.errors, ..Report::default() };
     for reader in readers {
         report.merge(reader.await.expect("a reader does not panic"));
     }
