@@ -1,7 +1,6 @@
-//! Which of the clients that the CA vouches for may come in: by common name or by the names of the certificate.
+//! Which of the clients that the CA vouches for may come in: those that are not revoked and have an allowed name.
 
-use std::sync::Arc;
-
+use balsa_base::client_cert::{Authority, ClientVerifier};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -10,28 +9,35 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
+use super::TlsError;
+use super::revocation::UnrevokedClients;
+use crate::config::PemFiles;
+
 #[derive(Debug)]
-pub struct NamedClients {
-    inner: Arc<dyn ClientCertVerifier>,
+pub struct AllowedClients {
+    /// Knows no revocations.
+    inner: ClientVerifier,
+    /// Verifies certificates in place of `inner` if there is a revocation list.
+    unrevoked: Option<UnrevokedClients>,
     common_names: Vec<String>,
     hostnames: Vec<String>,
 }
 
-impl NamedClients {
-    /// Without names, every client that `inner` accepts is let in.
-    pub fn wrap(
-        inner: Arc<dyn ClientCertVerifier>,
-        common_names: &[String],
-        hostnames: &[String],
-    ) -> Arc<dyn ClientCertVerifier> {
-        if common_names.is_empty() && hostnames.is_empty() {
-            return inner;
-        }
-        Arc::new(NamedClients { inner, common_names: common_names.to_vec(), hostnames: hostnames.to_vec() })
+impl AllowedClients {
+    pub fn open(authority: Authority, files: &PemFiles) -> Result<Self, TlsError> {
+        let inner = authority.verifier(Vec::new());
+        Ok(AllowedClients {
+            unrevoked: files.crl.clone().map(|list| UnrevokedClients::open(list, authority)).transpose()?,
+            inner: inner?,
+            common_names: files.allowed_cns.clone(),
+            hostnames: files.allowed_hostnames.clone(),
+        })
     }
 
+    /// Without names, every name is allowed.
     fn is_named(&self, certificate: &CertificateDer<'_>) -> bool {
-        self.has_hostname(certificate) || self.has_common_name(certificate)
+        let allows_all = self.common_names.is_empty() && self.hostnames.is_empty();
+        allows_all || self.has_hostname(certificate) || self.has_common_name(certificate)
     }
 
     /// Certificates of version 1 name no hosts, and cannot be parsed here.
@@ -50,7 +56,7 @@ impl NamedClients {
     }
 }
 
-impl ClientCertVerifier for NamedClients {
+impl ClientCertVerifier for AllowedClients {
     fn offer_client_auth(&self) -> bool {
         self.inner.offer_client_auth()
     }
@@ -69,7 +75,9 @@ impl ClientCertVerifier for NamedClients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.inner.verify_client_cert(end_entity, intermediates, now)?;
+        let unrevoked = self.unrevoked.as_ref().map(UnrevokedClients::verifier);
+        let verifier = unrevoked.as_deref().unwrap_or(&self.inner);
+        let verified = verifier.verify_client_cert(end_entity, intermediates, now)?;
         if self.is_named(end_entity) {
             return Ok(verified);
         }

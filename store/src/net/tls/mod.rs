@@ -26,8 +26,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 pub use self::origin::{ForeignOrigin, check_origin};
 pub use self::self_signed::complete;
 
-use self::clients::NamedClients;
-use self::revocation::UnrevokedClients;
+use self::clients::AllowedClients;
 use crate::config::PemFiles;
 
 #[derive(Debug, thiserror::Error)]
@@ -86,11 +85,7 @@ fn client_verifier(
     let roots = Arc::new(files::roots(ca)?);
     // etcd, too, asks for a certificate as soon as it has a CA, and insists only when told to.
     let authority = Authority { roots, provider, is_mandatory: files.require_client_cert };
-    let verifier: Arc<dyn ClientCertVerifier> = match &files.crl {
-        None => Arc::new(authority.verifier(Vec::new())?),
-        Some(list) => Arc::new(UnrevokedClients::open(list.clone(), authority)?),
-    };
-    Ok(NamedClients::wrap(verifier, &files.allowed_cns, &files.allowed_hostnames))
+    Ok(Arc::new(AllowedClients::open(authority, files)?))
 }
 
 /// For connections to other members, whose certificate serves as this side's. `None` without any file.

@@ -9,10 +9,6 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use balsa_base::client_cert::{Authority, ClientVerifier};
 use balsa_base::reloading_cert::{Stamp, stamp};
-use rustls::client::danger::HandshakeSignatureValid;
-use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use super::TlsError;
 use super::files;
@@ -21,8 +17,6 @@ use super::files;
 pub struct UnrevokedClients {
     list: PathBuf,
     authority: Authority,
-    /// Names of the authorities, which tell a client with several certificates which one to show.
-    hints: Vec<DistinguishedName>,
     current: ArcSwap<Loaded>,
 }
 
@@ -36,16 +30,16 @@ impl UnrevokedClients {
     pub fn open(list: PathBuf, authority: Authority) -> Result<Self, TlsError> {
         let stamp = stamp(&list);
         let verifier = Arc::new(authority.verifier(files::revocations(&list)?)?);
-        let hints = verifier.root_hint_subjects().to_vec();
         let current = ArcSwap::from_pointee(Loaded { stamp, verifier });
-        Ok(UnrevokedClients { list, authority, hints, current })
+        Ok(UnrevokedClients { list, authority, current })
     }
 
     fn load(&self) -> Result<Arc<ClientVerifier>, TlsError> {
         Ok(Arc::new(self.authority.verifier(files::revocations(&self.list)?)?))
     }
 
-    fn verifier(&self) -> Arc<ClientVerifier> {
+    /// Verifies with the list as it is now.
+    pub fn verifier(&self) -> Arc<ClientVerifier> {
         let stamp = stamp(&self.list);
         let current = self.current.load();
         if current.stamp == stamp {
@@ -63,50 +57,5 @@ impl UnrevokedClients {
                 current.verifier.clone()
             }
         }
-    }
-}
-
-impl ClientCertVerifier for UnrevokedClients {
-    fn offer_client_auth(&self) -> bool {
-        self.current.load().verifier.offer_client_auth()
-    }
-
-    fn client_auth_mandatory(&self) -> bool {
-        self.authority.is_mandatory
-    }
-
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &self.hints
-    }
-
-    fn verify_client_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        self.verifier().verify_client_cert(end_entity, intermediates, now)
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.current.load().verifier.verify_tls12_signature(message, cert, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.current.load().verifier.verify_tls13_signature(message, cert, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.current.load().verifier.supported_verify_schemes()
     }
 }
