@@ -23,7 +23,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
-use super::Shared;
+use super::{Answer, Shared};
 use crate::accounts::{AuthState, ROOT};
 use crate::apply::Reply;
 use crate::auth::password_checks::PasswordChecks;
@@ -155,36 +155,24 @@ fn root_or(permit: Permit<'_>, may: impl FnOnce(&str) -> bool) -> Result<(), Err
 
 #[tonic::async_trait]
 impl Auth for AuthService {
-    async fn auth_status(
-        &self,
-        request: Request<AuthStatusRequest>,
-    ) -> Result<Response<AuthStatusResponse>, Status> {
+    async fn auth_status(&self, request: Request<AuthStatusRequest>) -> Answer<AuthStatusResponse> {
         let (header, state) = self.look(&request, |permit| permit.root()).await?;
         let (enabled, auth_revision) = (state.is_enabled(), state.revision());
         Ok(Response::new(AuthStatusResponse { header, enabled, auth_revision }))
     }
 
-    async fn auth_enable(
-        &self,
-        request: Request<AuthEnableRequest>,
-    ) -> Result<Response<AuthEnableResponse>, Status> {
+    async fn auth_enable(&self, request: Request<AuthEnableRequest>) -> Answer<AuthEnableResponse> {
         let header = self.change(request, Op::AuthEnable).await?;
         Ok(Response::new(AuthEnableResponse { header }))
     }
 
-    async fn auth_disable(
-        &self,
-        request: Request<AuthDisableRequest>,
-    ) -> Result<Response<AuthDisableResponse>, Status> {
+    async fn auth_disable(&self, request: Request<AuthDisableRequest>) -> Answer<AuthDisableResponse> {
         let header = self.change(request, Op::AuthDisable).await?;
         Ok(Response::new(AuthDisableResponse { header }))
     }
 
     /// A token is only worth something if the password still stood when it was given out.
-    async fn authenticate(
-        &self,
-        request: Request<AuthenticateRequest>,
-    ) -> Result<Response<AuthenticateResponse>, Status> {
+    async fn authenticate(&self, request: Request<AuthenticateRequest>) -> Answer<AuthenticateResponse> {
         let AuthenticateRequest { name, password } = request.into_inner();
         self.context.consensus.read_barrier().await?;
         loop {
@@ -198,10 +186,7 @@ impl Auth for AuthService {
         }
     }
 
-    async fn user_add(
-        &self,
-        request: Request<AuthUserAddRequest>,
-    ) -> Result<Response<AuthUserAddResponse>, Status> {
+    async fn user_add(&self, request: Request<AuthUserAddRequest>) -> Answer<AuthUserAddResponse> {
         let credentials = Credentials::of(&request);
         let mut request = request.into_inner();
         request.hashed_password = String::new();
@@ -213,10 +198,7 @@ impl Auth for AuthService {
         Ok(Response::new(AuthUserAddResponse { header }))
     }
 
-    async fn user_get(
-        &self,
-        request: Request<AuthUserGetRequest>,
-    ) -> Result<Response<AuthUserGetResponse>, Status> {
+    async fn user_get(&self, request: Request<AuthUserGetRequest>) -> Answer<AuthUserGetResponse> {
         let wanted = request.get_ref().name.clone();
         let myself = |permit: Permit<'_>| root_or(permit, |caller| caller == wanted);
         let (header, state) = self.look(&request, myself).await?;
@@ -224,18 +206,12 @@ impl Auth for AuthService {
         Ok(Response::new(AuthUserGetResponse { header, roles }))
     }
 
-    async fn user_list(
-        &self,
-        request: Request<AuthUserListRequest>,
-    ) -> Result<Response<AuthUserListResponse>, Status> {
+    async fn user_list(&self, request: Request<AuthUserListRequest>) -> Answer<AuthUserListResponse> {
         let (header, state) = self.look(&request, |permit| permit.root()).await?;
         Ok(Response::new(AuthUserListResponse { header, users: state.user_names() }))
     }
 
-    async fn user_delete(
-        &self,
-        request: Request<AuthUserDeleteRequest>,
-    ) -> Result<Response<AuthUserDeleteResponse>, Status> {
+    async fn user_delete(&self, request: Request<AuthUserDeleteRequest>) -> Answer<AuthUserDeleteResponse> {
         let header = self.change(request, Op::UserDelete).await?;
         Ok(Response::new(AuthUserDeleteResponse { header }))
     }
@@ -244,7 +220,7 @@ impl Auth for AuthService {
     async fn user_change_password(
         &self,
         request: Request<AuthUserChangePasswordRequest>,
-    ) -> Result<Response<AuthUserChangePasswordResponse>, Status> {
+    ) -> Answer<AuthUserChangePasswordResponse> {
         let credentials = Credentials::of(&request);
         let mut request = request.into_inner();
         request.hashed_password = String::new();
@@ -259,7 +235,7 @@ impl Auth for AuthService {
     async fn user_grant_role(
         &self,
         request: Request<AuthUserGrantRoleRequest>,
-    ) -> Result<Response<AuthUserGrantRoleResponse>, Status> {
+    ) -> Answer<AuthUserGrantRoleResponse> {
         let header = self.change(request, Op::UserGrantRole).await?;
         Ok(Response::new(AuthUserGrantRoleResponse { header }))
     }
@@ -267,23 +243,17 @@ impl Auth for AuthService {
     async fn user_revoke_role(
         &self,
         request: Request<AuthUserRevokeRoleRequest>,
-    ) -> Result<Response<AuthUserRevokeRoleResponse>, Status> {
+    ) -> Answer<AuthUserRevokeRoleResponse> {
         let header = self.change(request, Op::UserRevokeRole).await?;
         Ok(Response::new(AuthUserRevokeRoleResponse { header }))
     }
 
-    async fn role_add(
-        &self,
-        request: Request<AuthRoleAddRequest>,
-    ) -> Result<Response<AuthRoleAddResponse>, Status> {
+    async fn role_add(&self, request: Request<AuthRoleAddRequest>) -> Answer<AuthRoleAddResponse> {
         let header = self.change(request, Op::RoleAdd).await?;
         Ok(Response::new(AuthRoleAddResponse { header }))
     }
 
-    async fn role_get(
-        &self,
-        request: Request<AuthRoleGetRequest>,
-    ) -> Result<Response<AuthRoleGetResponse>, Status> {
+    async fn role_get(&self, request: Request<AuthRoleGetRequest>) -> Answer<AuthRoleGetResponse> {
         let wanted = request.get_ref().role.clone();
         let mine = |permit: Permit<'_>| {
             let has = |caller: &str| permit.state.user(caller).is_some_and(|user| user.has_role(&wanted));
@@ -294,18 +264,12 @@ impl Auth for AuthService {
         Ok(Response::new(AuthRoleGetResponse { header, perm }))
     }
 
-    async fn role_list(
-        &self,
-        request: Request<AuthRoleListRequest>,
-    ) -> Result<Response<AuthRoleListResponse>, Status> {
+    async fn role_list(&self, request: Request<AuthRoleListRequest>) -> Answer<AuthRoleListResponse> {
         let (header, state) = self.look(&request, |permit| permit.root()).await?;
         Ok(Response::new(AuthRoleListResponse { header, roles: state.role_names() }))
     }
 
-    async fn role_delete(
-        &self,
-        request: Request<AuthRoleDeleteRequest>,
-    ) -> Result<Response<AuthRoleDeleteResponse>, Status> {
+    async fn role_delete(&self, request: Request<AuthRoleDeleteRequest>) -> Answer<AuthRoleDeleteResponse> {
         let header = self.change(request, Op::RoleDelete).await?;
         Ok(Response::new(AuthRoleDeleteResponse { header }))
     }
@@ -313,7 +277,7 @@ impl Auth for AuthService {
     async fn role_grant_permission(
         &self,
         request: Request<AuthRoleGrantPermissionRequest>,
-    ) -> Result<Response<AuthRoleGrantPermissionResponse>, Status> {
+    ) -> Answer<AuthRoleGrantPermissionResponse> {
         let header = self.change(request, Op::RoleGrantPermission).await?;
         Ok(Response::new(AuthRoleGrantPermissionResponse { header }))
     }
@@ -321,7 +285,7 @@ impl Auth for AuthService {
     async fn role_revoke_permission(
         &self,
         request: Request<AuthRoleRevokePermissionRequest>,
-    ) -> Result<Response<AuthRoleRevokePermissionResponse>, Status> {
+    ) -> Answer<AuthRoleRevokePermissionResponse> {
         let header = self.change(request, Op::RoleRevokePermission).await?;
         Ok(Response::new(AuthRoleRevokePermissionResponse { header }))
     }

@@ -11,9 +11,9 @@ use balsa_wire::etcd::etcdserverpb::{
     MemberUpdateResponse, ResponseHeader,
 };
 use balsa_wire::store::MemberRecord;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
-use super::Shared;
+use super::{Answer, Shared};
 use crate::config::parse_urls;
 use crate::context::MemberContext;
 use crate::error::Error;
@@ -123,10 +123,7 @@ fn peer_urls(urls: &[String]) -> Result<Vec<String>, Error> {
 
 #[tonic::async_trait]
 impl Cluster for ClusterService {
-    async fn member_list(
-        &self,
-        request: Request<MemberListRequest>,
-    ) -> Result<Response<MemberListResponse>, Status> {
+    async fn member_list(&self, request: Request<MemberListRequest>) -> Answer<MemberListResponse> {
         if request.into_inner().linearizable {
             self.context.consensus.read_barrier().await?;
         }
@@ -134,10 +131,7 @@ impl Cluster for ClusterService {
         Ok(Response::new(MemberListResponse { header: self.header(), members }))
     }
 
-    async fn member_add(
-        &self,
-        request: Request<MemberAddRequest>,
-    ) -> Result<Response<MemberAddResponse>, Status> {
+    async fn member_add(&self, request: Request<MemberAddRequest>) -> Answer<MemberAddResponse> {
         let MemberAddRequest { peer_ur_ls, is_learner } = request.into_inner();
         let peer_urls = peer_urls(&peer_ur_ls)?;
         let change = Change::Add { peer_urls: peer_urls.clone(), is_learner };
@@ -146,28 +140,19 @@ impl Cluster for ClusterService {
         Ok(Response::new(MemberAddResponse { header: self.header(), member: added, members }))
     }
 
-    async fn member_remove(
-        &self,
-        request: Request<MemberRemoveRequest>,
-    ) -> Result<Response<MemberRemoveResponse>, Status> {
+    async fn member_remove(&self, request: Request<MemberRemoveRequest>) -> Answer<MemberRemoveResponse> {
         let members = members(self.remove(request.into_inner().id).await?);
         Ok(Response::new(MemberRemoveResponse { header: self.header(), members }))
     }
 
-    async fn member_update(
-        &self,
-        request: Request<MemberUpdateRequest>,
-    ) -> Result<Response<MemberUpdateResponse>, Status> {
+    async fn member_update(&self, request: Request<MemberUpdateRequest>) -> Answer<MemberUpdateResponse> {
         let MemberUpdateRequest { id, peer_ur_ls } = request.into_inner();
         let change = Change::Update { id, peer_urls: peer_urls(&peer_ur_ls)? };
         let members = members(self.change(change).await?);
         Ok(Response::new(MemberUpdateResponse { header: self.header(), members }))
     }
 
-    async fn member_promote(
-        &self,
-        request: Request<MemberPromoteRequest>,
-    ) -> Result<Response<MemberPromoteResponse>, Status> {
+    async fn member_promote(&self, request: Request<MemberPromoteRequest>) -> Answer<MemberPromoteResponse> {
         let members = members(self.change(Change::Promote(request.into_inner().id)).await?);
         self.context.consensus.metrics().promotions.inc();
         Ok(Response::new(MemberPromoteResponse { header: self.header(), members }))

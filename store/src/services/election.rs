@@ -16,8 +16,8 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::Shared;
 use super::lock_queue::{self, LockQueue};
+use super::{Answer, Shared};
 use crate::limits::STREAM_BUFFER;
 use crate::mvcc::prefix_end;
 use crate::watch::WatchStream;
@@ -59,10 +59,7 @@ impl Drop for Candidacy {
 impl Election for ElectionService {
     type ObserveStream = BoxStream<'static, Result<LeaderResponse, Status>>;
 
-    async fn campaign(
-        &self,
-        request: Request<CampaignRequest>,
-    ) -> Result<Response<CampaignResponse>, Status> {
+    async fn campaign(&self, request: Request<CampaignRequest>) -> Answer<CampaignResponse> {
         let queue = self.queue.of(&request);
         let CampaignRequest { name, lease, value } = request.into_inner();
         let lease = queue.lease(lease).await?;
@@ -89,10 +86,7 @@ impl Election for ElectionService {
         Ok(Response::new(CampaignResponse { header: entered.header, leader: Some(leader) }))
     }
 
-    async fn proclaim(
-        &self,
-        request: Request<ProclaimRequest>,
-    ) -> Result<Response<ProclaimResponse>, Status> {
+    async fn proclaim(&self, request: Request<ProclaimRequest>) -> Answer<ProclaimResponse> {
         let queue = self.queue.of(&request);
         let ProclaimRequest { leader, value } = request.into_inner();
         let leader = leader.ok_or_else(|| Status::unknown(NO_LEADER_FIELD))?;
@@ -100,7 +94,7 @@ impl Election for ElectionService {
         Ok(Response::new(ProclaimResponse { header }))
     }
 
-    async fn leader(&self, request: Request<LeaderRequest>) -> Result<Response<LeaderResponse>, Status> {
+    async fn leader(&self, request: Request<LeaderRequest>) -> Answer<LeaderResponse> {
         let queue = self.queue.of(&request);
         let prefix = lock_queue::prefix(&request.into_inner().name);
         let found = queue.range(lock_queue::first(prefix, SortOrder::Ascend)).await?;
@@ -110,10 +104,7 @@ impl Election for ElectionService {
         }
     }
 
-    async fn observe(
-        &self,
-        request: Request<LeaderRequest>,
-    ) -> Result<Response<Self::ObserveStream>, Status> {
+    async fn observe(&self, request: Request<LeaderRequest>) -> Answer<Self::ObserveStream> {
         let queue = self.queue.of(&request);
         let prefix = lock_queue::prefix(&request.into_inner().name);
         let (leaders, stream) = mpsc::channel(STREAM_BUFFER);
@@ -132,7 +123,7 @@ impl Election for ElectionService {
         Ok(Response::new(ReceiverStream::new(stream).boxed()))
     }
 
-    async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
+    async fn resign(&self, request: Request<ResignRequest>) -> Answer<ResignResponse> {
         let queue = self.queue.of(&request);
         let leader = request.into_inner().leader.ok_or_else(|| Status::unknown(NO_LEADER_FIELD))?;
         let header = resign(&queue, leader).await?;

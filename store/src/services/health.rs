@@ -8,7 +8,7 @@ use futures::stream::{self, BoxStream};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
-use super::Shared;
+use super::{Answer, Shared};
 
 /// The only service that is known by name: all of them.
 const ALL_SERVICES: &str = "";
@@ -35,20 +35,14 @@ fn answer(status: ServingStatus) -> HealthCheckResponse {
 impl Health for HealthService {
     type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
-    async fn check(
-        &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<HealthCheckResponse>, Status> {
+    async fn check(&self, request: Request<HealthCheckRequest>) -> Answer<HealthCheckResponse> {
         if request.get_ref().service != ALL_SERVICES {
             return Err(Status::not_found("unknown service"));
         }
         Ok(Response::new(answer(self.now())))
     }
 
-    async fn watch(
-        &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(&self, request: Request<HealthCheckRequest>) -> Answer<Self::WatchStream> {
         if request.get_ref().service != ALL_SERVICES {
             // It may become known, so that the stream stays open.
             let unknown = stream::once(async { Ok(answer(ServingStatus::ServiceUnknown)) });

@@ -4,7 +4,7 @@ use balsa_wire::store::history_server::History;
 use balsa_wire::store::{CommitTimesRequest, CommitTimesResponse};
 use tonic::{Request, Response, Status};
 
-use super::Shared;
+use super::{Answer, Shared};
 use crate::limits::MAX_COMMIT_TIMES;
 use crate::mvcc::{Mvcc, times};
 
@@ -20,10 +20,7 @@ impl HistoryService {
 
 #[tonic::async_trait]
 impl History for HistoryService {
-    async fn commit_times(
-        &self,
-        request: Request<CommitTimesRequest>,
-    ) -> Result<Response<CommitTimesResponse>, Status> {
+    async fn commit_times(&self, request: Request<CommitTimesRequest>) -> Answer<CommitTimesResponse> {
         let revisions = request.into_inner().revisions;
         if revisions.len() > MAX_COMMIT_TIMES {
             let text = format!("at most {MAX_COMMIT_TIMES} revisions may be asked for at once");

@@ -14,7 +14,7 @@ use futures::stream::BoxStream;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
-use super::{Shared, range_stream};
+use super::{Answer, Shared, range_stream};
 use crate::apply::{Reply, check, txn};
 use crate::auth::Caller;
 use crate::authorizer::Authorizer;
@@ -133,23 +133,20 @@ fn mismatch(reply: Reply) -> ! {
 impl Kv for KvService {
     type RangeStreamStream = BoxStream<'static, Result<RangeStreamResponse, Status>>;
 
-    async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
+    async fn range(&self, request: Request<RangeRequest>) -> Answer<RangeResponse> {
         let mut response = self.read_range(request, |mvcc, request| mvcc.range(request)).await?;
         self.context.fill(&mut response.header);
         Ok(Response::new(response))
     }
 
-    async fn range_stream(
-        &self,
-        request: Request<RangeRequest>,
-    ) -> Result<Response<Self::RangeStreamStream>, Status> {
+    async fn range_stream(&self, request: Request<RangeRequest>) -> Answer<Self::RangeStreamStream> {
         let (request, _) = self.admit_range(request).await?;
         range_stream::check(&request)?;
         let chunks = range_stream::chunks(self.context.clone(), request, self.max_request_bytes);
         Ok(Response::new(Box::pin(chunks)))
     }
 
-    async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
+    async fn put(&self, request: Request<PutRequest>) -> Answer<PutResponse> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();
         check::put(&request)?;
@@ -163,10 +160,7 @@ impl Kv for KvService {
         }
     }
 
-    async fn delete_range(
-        &self,
-        request: Request<DeleteRangeRequest>,
-    ) -> Result<Response<DeleteRangeResponse>, Status> {
+    async fn delete_range(&self, request: Request<DeleteRangeRequest>) -> Answer<DeleteRangeResponse> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();
         check::delete_range(&request)?;
@@ -180,7 +174,7 @@ impl Kv for KvService {
         }
     }
 
-    async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
+    async fn txn(&self, request: Request<TxnRequest>) -> Answer<TxnResponse> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();
         check::txn(&request, self.max_txn_ops)?;
@@ -204,10 +198,7 @@ impl Kv for KvService {
         Ok(Response::new(response))
     }
 
-    async fn compact(
-        &self,
-        request: Request<CompactionRequest>,
-    ) -> Result<Response<CompactionResponse>, Status> {
+    async fn compact(&self, request: Request<CompactionRequest>) -> Answer<CompactionResponse> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();
         let (physical, revision) = (request.physical, request.revision);

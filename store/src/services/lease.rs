@@ -21,7 +21,7 @@ use rand::RngExt;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::Shared;
+use super::{Answer, Shared};
 use crate::apply::Reply;
 use crate::auth::Permit;
 use crate::authorizer::Authorizer;
@@ -140,10 +140,7 @@ impl LeaseService {
 impl Lease for LeaseService {
     type LeaseKeepAliveStream = BoxStream<'static, Result<LeaseKeepAliveResponse, Status>>;
 
-    async fn lease_grant(
-        &self,
-        request: Request<LeaseGrantRequest>,
-    ) -> Result<Response<LeaseGrantResponse>, Status> {
+    async fn lease_grant(&self, request: Request<LeaseGrantRequest>) -> Answer<LeaseGrantResponse> {
         let credentials = Credentials::of(&request);
         let mut request = request.into_inner();
         if request.ttl > MAX_LEASE_TTL_SECONDS {
@@ -163,10 +160,7 @@ impl Lease for LeaseService {
         }
     }
 
-    async fn lease_revoke(
-        &self,
-        request: Request<LeaseRevokeRequest>,
-    ) -> Result<Response<LeaseRevokeResponse>, Status> {
+    async fn lease_revoke(&self, request: Request<LeaseRevokeRequest>) -> Answer<LeaseRevokeResponse> {
         let credentials = Credentials::of(&request);
         match self.authorizer.propose(&credentials, Op::LeaseRevoke(request.into_inner())).await? {
             Reply::LeaseRevoke(mut response) => {
@@ -182,7 +176,7 @@ impl Lease for LeaseService {
     async fn lease_keep_alive(
         &self,
         request: Request<Streaming<LeaseKeepAliveRequest>>,
-    ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
+    ) -> Answer<Self::LeaseKeepAliveStream> {
         let wanted = need_leader::wants_leader(request.metadata().as_ref());
         let lost = need_leader::lost(wanted, self.context.consensus.clone(), self.election_timeout);
         let shutdown = self.shutdown.clone();
@@ -200,7 +194,7 @@ impl Lease for LeaseService {
     async fn lease_time_to_live(
         &self,
         request: Request<LeaseTimeToLiveRequest>,
-    ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
+    ) -> Answer<LeaseTimeToLiveResponse> {
         let credentials = Credentials::of(&request);
         self.authorizer.admit_user(&credentials).await?;
         let mut response = self.time_to_live(request.into_inner()).await?;
@@ -215,10 +209,7 @@ impl Lease for LeaseService {
         Ok(Response::new(response))
     }
 
-    async fn lease_leases(
-        &self,
-        request: Request<LeaseLeasesRequest>,
-    ) -> Result<Response<LeaseLeasesResponse>, Status> {
+    async fn lease_leases(&self, request: Request<LeaseLeasesRequest>) -> Answer<LeaseLeasesResponse> {
         self.context.consensus.read_barrier().await?;
         let credentials = Credentials::of(&request);
         self.authorizer.admit_user(&credentials).await?;

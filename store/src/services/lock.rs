@@ -10,8 +10,8 @@ use balsa_wire::etcd::v3lockpb::{LockRequest, LockResponse, UnlockRequest, Unloc
 use bytes::Bytes;
 use tonic::{Request, Response, Status};
 
-use super::Shared;
 use super::lock_queue::{self, LockQueue};
+use super::{Answer, Shared};
 
 /// Stock etcd's words.
 const SESSION_EXPIRED: &str = "mutex: session is expired";
@@ -49,7 +49,7 @@ impl Drop for Waiting {
 
 #[tonic::async_trait]
 impl Lock for LockService {
-    async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
+    async fn lock(&self, request: Request<LockRequest>) -> Answer<LockResponse> {
         let queue = self.queue.of(&request);
         let LockRequest { name, lease } = request.into_inner();
         let lease = queue.lease(lease).await?;
@@ -58,7 +58,7 @@ impl Lock for LockService {
         Ok(Response::new(LockResponse { header, key }))
     }
 
-    async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
+    async fn unlock(&self, request: Request<UnlockRequest>) -> Answer<UnlockResponse> {
         let queue = self.queue.of(&request);
         let header = queue.delete(request.into_inner().key).await?;
         Ok(Response::new(UnlockResponse { header }))

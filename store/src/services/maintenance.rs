@@ -16,7 +16,7 @@ use futures::stream::BoxStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
-use super::{Shared, snapshot};
+use super::{Answer, Shared, snapshot};
 use crate::apply::Reply;
 use crate::authorizer::Authorizer;
 use crate::consensus::snapshot::SnapshotRoot;
@@ -61,7 +61,7 @@ fn is_version(text: &str) -> bool {
 impl Maintenance for MaintenanceService {
     type SnapshotStream = BoxStream<'static, Result<SnapshotResponse, Status>>;
 
-    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+    async fn status(&self, request: Request<StatusRequest>) -> Answer<StatusResponse> {
         let mut response = Response::new(self.context.status());
         if overview::is_wanted(request.metadata()) {
             Overview::of(&self.context, &self.data_dir).attach(response.metadata_mut());
@@ -69,7 +69,7 @@ impl Maintenance for MaintenanceService {
         Ok(response)
     }
 
-    async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
+    async fn alarm(&self, request: Request<AlarmRequest>) -> Answer<AlarmResponse> {
         let credentials = Credentials::of(&request);
         let request = request.into_inner();
         let MemberContext { consensus, mvcc, .. } = &self.context;
@@ -87,10 +87,7 @@ impl Maintenance for MaintenanceService {
         }
     }
 
-    async fn move_leader(
-        &self,
-        request: Request<MoveLeaderRequest>,
-    ) -> Result<Response<MoveLeaderResponse>, Status> {
+    async fn move_leader(&self, request: Request<MoveLeaderRequest>) -> Answer<MoveLeaderResponse> {
         let target = request.into_inner().target_id;
         let table = self.context.mvcc.members();
         if table.is_witness(target) {
@@ -104,15 +101,12 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(MoveLeaderResponse { header: Some(self.context.header()) }))
     }
 
-    async fn defragment(
-        &self,
-        _: Request<DefragmentRequest>,
-    ) -> Result<Response<DefragmentResponse>, Status> {
+    async fn defragment(&self, _: Request<DefragmentRequest>) -> Answer<DefragmentResponse> {
         self.defragmenter.run(&self.context).await?;
         Ok(Response::new(DefragmentResponse { header: Some(self.context.header()) }))
     }
 
-    async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
+    async fn hash(&self, _: Request<HashRequest>) -> Answer<HashResponse> {
         let mvcc = self.context.mvcc.clone();
         let began = Instant::now();
         let hash = host::spawn_blocking(move || mvcc.hash_all()).await;
@@ -121,21 +115,18 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(HashResponse { header: Some(self.context.header()), hash }))
     }
 
-    async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
+    async fn hash_kv(&self, request: Request<HashKvRequest>) -> Answer<HashKvResponse> {
         Ok(Response::new(hash::answer(&self.context, request.into_inner().revision).await?))
     }
 
-    async fn snapshot(&self, _: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
+    async fn snapshot(&self, _: Request<SnapshotRequest>) -> Answer<Self::SnapshotStream> {
         let snapshots = snapshot::stream(self.context.clone(), self.snapshots.clone(), self.shutdown.clone());
         Ok(Response::new(Box::pin(snapshots)))
     }
 
     /// The storage has one version, which no older release reads: nothing can be downgraded to, no job ever runs, and none
     /// needs to be stopped (which stock 3.6.5 says of a cluster without a job, too).
-    async fn downgrade(
-        &self,
-        request: Request<DowngradeRequest>,
-    ) -> Result<Response<DowngradeResponse>, Status> {
+    async fn downgrade(&self, request: Request<DowngradeRequest>) -> Answer<DowngradeResponse> {
         let request = request.into_inner();
         let action = DowngradeAction::try_from(request.action);
         match action.map_err(|_| Status::unknown("etcdserver: unknown method"))? {

@@ -47,6 +47,9 @@ use crate::maintenance::quota::Quota;
 use crate::membership::LeaderMembers;
 use crate::watch::WatchHub;
 
+/// The result of a gRPC method.
+type Answer<T> = Result<tonic::Response<T>, tonic::Status>;
+
 /// The handles and settings that all services share.
 #[derive(Clone)]
 pub struct Shared {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::Shared;
+use super::{Answer, Shared};
 use crate::auth::Permit;
 use crate::authorizer::Authorizer;
 use crate::context::MemberContext;
@@ -55,10 +55,7 @@ impl WatchService {
 impl Watch for WatchService {
     type WatchStream = BoxStream<'static, Result<WatchResponse, Status>>;
 
-    async fn watch(
-        &self,
-        request: Request<Streaming<WatchRequest>>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(&self, request: Request<Streaming<WatchRequest>>) -> Answer<Self::WatchStream> {
         let wanted = need_leader::wants_leader(request.metadata().as_ref());
         let lost = need_leader::lost(wanted, self.context.consensus.clone(), self.election_timeout);
         let options = StreamOptions {
