@@ -1,10 +1,11 @@
 //! Access control over whole members: what it keeps through restarts and snapshots, and who is recognised where.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::authority::Authority;
+use crate::harness::{Cluster, PATIENCE, connect, eventually, with_token};
 use balsa_store::auth::TokenOptions;
 use balsa_wire::etcd::authpb::Permission;
 use balsa_wire::etcd::etcdserverpb as pb;
@@ -15,8 +16,8 @@ use balsa_wire::store::history_client::HistoryClient;
 use futures::StreamExt;
 use http_body_util::{BodyExt, StreamBody};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tonic::Status;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
-use tonic::{Request, Status};
 use tower::ServiceExt;
 
 const EMPTY_USER: &str = "etcdserver: user name is empty";
@@ -46,15 +47,9 @@ async fn login(cluster: &Cluster, member: usize, name: &str) -> String {
     cluster.auth(member).authenticate(request).await.unwrap().into_inner().token
 }
 
-fn with<T>(token: &str, message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    request.metadata_mut().insert("token", token.parse().unwrap());
-    request
-}
-
 async fn put(mut kv: KvClient<Channel>, token: &str, key: &str) -> Result<(), String> {
     let request = pb::PutRequest { key: key.to_owned().into(), ..Default::default() };
-    text(kv.put(with(token, request)).await)
+    text(kv.put(with_token(token, request)).await)
 }
 
 fn text<T>(answer: Result<T, Status>) -> Result<(), String> {
@@ -64,10 +59,7 @@ fn text<T>(answer: Result<T, Status>) -> Result<(), String> {
 /// What a member says for itself, without asking the others.
 async fn local_read(cluster: &Cluster, member: usize, token: Option<&str>, key: &str) -> Result<(), String> {
     let request = pb::RangeRequest { key: key.to_owned().into(), serializable: true, ..Default::default() };
-    let request = match token {
-        Some(token) => with(token, request),
-        None => Request::new(request),
-    };
+    let request = with_token(token.unwrap_or_default(), request);
     text(cluster.kv(member).range(request).await)
 }
 
@@ -82,12 +74,7 @@ fn a_token_of_one_member_is_good_on_all() {
                 // Through followers too: the leader applies it in alice's name.
                 assert_eq!(put(cluster.kv(other), &token, "a1").await, Ok(()));
                 assert_eq!(put(cluster.kv(other), &token, "b1").await, Err(DENIED.into()));
-                assert_eq!(
-                    text(
-                        cluster.kv(other).put(pb::PutRequest { key: "a".into(), ..Default::default() }).await
-                    ),
-                    Err(EMPTY_USER.into())
-                );
+                assert_eq!(put(cluster.kv(other), "", "a").await, Err(EMPTY_USER.into()));
             }
         }
     });
@@ -108,10 +95,7 @@ fn a_stream_of_a_range_needs_the_permission_to_read_all_of_it() {
                 range_end: range_end.to_owned().into(),
                 ..Default::default()
             };
-            let request = match token {
-                Some(token) => with(token, request),
-                None => Request::new(request),
-            };
+            let request = with_token(token.unwrap_or_default(), request);
             let mut chunks = cluster.kv(0).range_stream(request).await?.into_inner();
             let mut keys = 0;
             while let Some(chunk) = chunks.message().await? {
@@ -140,12 +124,11 @@ fn times_of_revisions_are_for_users() {
         cluster.put(0, "b", "x").await.unwrap();
         set_up(cluster.auth(0)).await;
         let alice = login(cluster, 0, "alice").await;
-        let channel = Endpoint::from_shared(cluster.endpoint(0)).unwrap().timeout(PATIENCE).connect_lazy();
-        let mut history = HistoryClient::new(channel);
+        let mut history = HistoryClient::new(connect(&cluster.endpoint(0)));
         let request = || CommitTimesRequest { revisions: vec![2] };
         let refused = history.commit_times(request()).await;
         assert_eq!(text(refused), Err(EMPTY_USER.into()));
-        let times = history.commit_times(with(&alice, request())).await.unwrap().into_inner().unix_ms;
+        let times = history.commit_times(with_token(&alice, request())).await.unwrap().into_inner().unix_ms;
         assert!(times.len() == 1 && times[0] > 0, "{times:?}");
     });
 }
@@ -161,7 +144,7 @@ fn a_permission_counts_everywhere_once_it_is_given() {
             let key = format!("k{n}");
             let perm = Permission { perm_type: 2, key: key.clone().into(), range_end: Default::default() };
             let grant = pb::AuthRoleGrantPermissionRequest { name: "r".into(), perm: Some(perm) };
-            cluster.auth(n % 3).role_grant_permission(with(&root, grant)).await.unwrap();
+            cluster.auth(n % 3).role_grant_permission(with_token(&root, grant)).await.unwrap();
             assert_eq!(put(cluster.kv((n + 1) % 3), &alice, &key).await, Ok(()), "{key}");
         }
     });
@@ -227,12 +210,12 @@ fn bug_15814_a_lease_ends_while_access_control_is_on() {
         set_up(cluster.auth(0)).await;
         let token = login(cluster, 0, "alice").await;
         let grant = pb::LeaseGrantRequest { ttl: 2, id: 7 };
-        cluster.leases(0).lease_grant(with(&token, grant)).await.unwrap();
+        cluster.leases(0).lease_grant(with_token(&token, grant)).await.unwrap();
         let request = pb::PutRequest { key: "a".into(), lease: 7, ..Default::default() };
-        cluster.kv(0).put(with(&token, request)).await.unwrap();
+        cluster.kv(0).put(with_token(&token, request)).await.unwrap();
         eventually("the key is gone with its lease", Duration::from_secs(15), async || {
             let request = pb::RangeRequest { key: "a".into(), ..Default::default() };
-            let found = cluster.kv(0).range(with(&token, request)).await.unwrap().into_inner();
+            let found = cluster.kv(0).range(with_token(&token, request)).await.unwrap().into_inner();
             found.count == 0
         })
         .await;
@@ -243,7 +226,7 @@ fn bug_15814_a_lease_ends_while_access_control_is_on() {
 fn a_signed_token_is_bound_to_the_users_that_it_was_made_for() {
     let dir = tempfile::tempdir().unwrap();
     let key = dir.path().join("key");
-    openssl(&["genpkey", "-algorithm", "ED25519", "-out", text_of(&key)]);
+    openssl(&["genpkey", "-algorithm", "ED25519", "-out", key.to_str().unwrap()]);
     let options = format!("jwt,sign-method=EdDSA,priv-key={}", key.display());
     let cluster = Cluster::start(3, |config| config.access.tokens = TokenOptions::parse(&options).unwrap());
     cluster.block_on(async |cluster| {
@@ -256,7 +239,7 @@ fn a_signed_token_is_bound_to_the_users_that_it_was_made_for() {
         }
         let root = login(cluster, 0, "root").await;
         let change = pb::AuthRoleAddRequest { name: "another".into() };
-        cluster.auth(0).role_add(with(&root, change)).await.unwrap();
+        cluster.auth(0).role_add(with_token(&root, change)).await.unwrap();
         for member in 0..3 {
             assert_eq!(put(cluster.kv(member), &token, "a").await, Err(OLD.into()));
         }
@@ -274,73 +257,30 @@ fn a_signed_token_is_bound_to_the_users_that_it_was_made_for() {
 #[test]
 fn the_name_in_a_client_certificate_is_a_user() {
     let dir = tempfile::tempdir().unwrap();
-    let ca = Ca::new(dir.path());
-    let (server_cert, server_key) = ca.issue("server");
+    let ca = Authority::new(dir.path(), "ca");
     let cluster = Cluster::start(1, |config| {
         for url in config.listen_client_urls.iter_mut().chain(&mut config.advertise_client_urls) {
             url.tls = true;
         }
-        config.client_tls.cert = Some(server_cert.clone());
-        config.client_tls.key = Some(server_key.clone());
-        config.client_tls.trusted_ca = Some(ca.cert.clone());
-        config.client_tls.require_client_cert = true;
+        config.client_tls = ca.issue("server");
     });
     let address = cluster.config(0).listen_client_urls[0].to_string();
     let channel = |name: &str| {
-        let (cert, key) = ca.issue(name);
-        let read = |path: &Path| std::fs::read(path).unwrap();
+        let files = ca.issue(name);
+        let read = |path: Option<PathBuf>| std::fs::read(path.unwrap()).unwrap();
         let tls = ClientTlsConfig::new()
-            .ca_certificate(Certificate::from_pem(read(&ca.cert)))
-            .identity(Identity::from_pem(read(&cert), read(&key)));
+            .ca_certificate(Certificate::from_pem(read(files.trusted_ca)))
+            .identity(Identity::from_pem(read(files.cert), read(files.key)));
         Endpoint::from_shared(address.clone()).unwrap().tls_config(tls).unwrap()
     };
     let (alice, stranger) = (channel("alice"), channel("stranger"));
     cluster.block_on(async |_| {
         set_up(AuthClient::new(alice.connect_lazy())).await;
-        let put = async |endpoint: &Endpoint, key: &str| {
-            let request = pb::PutRequest { key: key.to_owned().into(), ..Default::default() };
-            text(KvClient::new(endpoint.connect_lazy()).put(request).await)
-        };
+        let put = |endpoint: &Endpoint, key| put(KvClient::new(endpoint.connect_lazy()), "", key);
         assert_eq!(put(&alice, "a").await, Ok(()));
         assert_eq!(put(&alice, "b").await, Err(DENIED.into()));
         assert_eq!(put(&stranger, "a").await, Err(DENIED.into()));
     });
-}
-
-struct Ca {
-    dir: PathBuf,
-    cert: PathBuf,
-    key: PathBuf,
-}
-
-impl Ca {
-    fn new(dir: &Path) -> Self {
-        let ca = Ca { dir: dir.to_owned(), cert: dir.join("ca.crt"), key: dir.join("ca.key") };
-        let subject = ["-subj", "/CN=ca", "-days", "1", "-nodes"];
-        let curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"];
-        let files = ["-keyout", text_of(&ca.key), "-out", text_of(&ca.cert)];
-        openssl(&[&["req", "-x509"][..], &curve, &files, &subject].concat());
-        ca
-    }
-
-    /// For a server on loopback and for a client of that name alike.
-    fn issue(&self, name: &str) -> (PathBuf, PathBuf) {
-        let path = |suffix: &str| self.dir.join(format!("{name}.{suffix}"));
-        let (cert, key, request, extensions) = (path("crt"), path("key"), path("csr"), path("ext"));
-        let subject = format!("/CN={name}");
-        let curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
-        let files = ["-keyout", text_of(&key), "-out", text_of(&request), "-subj", &subject];
-        openssl(&[&["req"][..], &curve, &files].concat());
-        std::fs::write(&extensions, "subjectAltName=IP:127.0.0.1,DNS:localhost\n").unwrap();
-        let signer = ["-CA", text_of(&self.cert), "-CAkey", text_of(&self.key), "-CAcreateserial"];
-        let files = ["-in", text_of(&request), "-out", text_of(&cert), "-extfile", text_of(&extensions)];
-        openssl(&[&["x509", "-req", "-days", "1"][..], &signer, &files].concat());
-        (cert, key)
-    }
-}
-
-fn text_of(path: &Path) -> &str {
-    path.to_str().unwrap()
 }
 
 fn openssl(args: &[&str]) {
@@ -385,7 +325,7 @@ fn a_large_message_is_read_only_from_a_user() {
 
         let token = login(cluster, 0, "alice").await;
         let large = pb::PutRequest { key: "a".into(), value: vec![0; 1 << 20].into(), ..Default::default() };
-        cluster.kv(0).put(with(&token, large)).await.unwrap();
+        cluster.kv(0).put(with_token(&token, large)).await.unwrap();
 
         // The last byte passes the limit, so the server has read all that was sent when it answers.
         let json = format!(r#"{{"key":"YQ==","value":"{}"}}"#, "A".repeat(100_000));
@@ -414,8 +354,9 @@ fn a_write_without_permission_raises_no_alarm() {
         set_up(cluster.auth(0)).await;
         let (root, alice) = (login(cluster, 0, "root").await, login(cluster, 0, "alice").await);
         let large = pb::PutRequest { key: "b".into(), value: vec![0; 1 << 20].into(), ..Default::default() };
-        assert_eq!(text(cluster.kv(0).put(with(&alice, large)).await), Err(DENIED.into()));
-        let alarms = cluster.maintenance(0).alarm(with(&root, pb::AlarmRequest::default())).await.unwrap();
+        assert_eq!(text(cluster.kv(0).put(with_token(&alice, large)).await), Err(DENIED.into()));
+        let alarms =
+            cluster.maintenance(0).alarm(with_token(&root, pb::AlarmRequest::default())).await.unwrap();
         assert!(alarms.get_ref().alarms.is_empty(), "{alarms:?}");
     });
 }

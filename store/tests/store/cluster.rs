@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use crate::harness::{self, Cluster, eventually};
 use balsa_store::limits::MAX_PEER_MESSAGE_BYTES;
 use balsa_wire::etcd::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberListRequest, PutRequest,
-    StatusRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+    DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, WatchCreateRequest,
+    WatchRequest, watch_request::RequestUnion,
 };
 use futures::StreamExt;
 
@@ -47,8 +47,7 @@ fn every_member_takes_writes_and_reads() {
                 assert_eq!(cluster.get(reader, &key, false).await.unwrap().as_deref(), Some("x"));
             }
         }
-        let members = cluster.members(1).member_list(MemberListRequest { linearizable: true }).await.unwrap();
-        let members = members.into_inner().members;
+        let members = cluster.member_list(1).await;
         assert_eq!(members.len(), 3);
         assert!(
             members.iter().all(|member| !member.name.is_empty() && member.client_ur_ls.len() == 1),
@@ -107,10 +106,7 @@ fn nothing_acknowledged_is_lost_when_the_leader_dies() {
     let survivor = (leader + 1) % 3;
     let killed = Instant::now();
     cluster.block_on(async |cluster| {
-        eventually("a write after the leader's death", Duration::from_secs(10), async || {
-            cluster.put(survivor, "after", "x").await.is_ok()
-        })
-        .await;
+        cluster.put_within(survivor, "after", "x", Duration::from_secs(10)).await;
     });
     println!("writes went on after {:?}", killed.elapsed());
     acknowledged.push("after".to_owned());
@@ -118,10 +114,7 @@ fn nothing_acknowledged_is_lost_when_the_leader_dies() {
     cluster.block_on(async |cluster| {
         for member in 0..3 {
             for key in &acknowledged {
-                eventually(key, Duration::from_secs(10), async || {
-                    cluster.get(member, key, true).await.is_ok_and(|value| value.as_deref() == Some("x"))
-                })
-                .await;
+                cluster.wait_for_value(member, key, "x", Duration::from_secs(10)).await;
             }
         }
         assert_eq!(cluster.get(leader, "after", false).await.unwrap().as_deref(), Some("x"));
@@ -141,10 +134,7 @@ fn five_members_go_on_without_two() {
     cluster.kill(leader);
     cluster.kill(other);
     cluster.block_on(async |cluster| {
-        eventually("a write after two deaths", Duration::from_secs(10), async || {
-            cluster.put(survivor, "after", "x").await.is_ok()
-        })
-        .await;
+        cluster.put_within(survivor, "after", "x", Duration::from_secs(10)).await;
         for member in 0..5 {
             let value = cluster.get(survivor, &format!("before-{member}"), false).await.unwrap();
             assert_eq!(value.as_deref(), Some("x"));
@@ -173,11 +163,7 @@ fn a_member_behind_the_purged_log_gets_a_snapshot() {
     cluster.restart(behind);
     cluster.block_on(async |cluster| {
         for i in [0, 199, 399] {
-            eventually("the key on the member that was behind", Duration::from_secs(20), async || {
-                let value = cluster.get(behind, &format!("k{i:03}"), true).await;
-                value.is_ok_and(|value| value.as_deref() == Some("x"))
-            })
-            .await;
+            cluster.wait_for_value(behind, &format!("k{i:03}"), "x", Duration::from_secs(20)).await;
         }
         // Counted a moment after its state is readable.
         eventually("a snapshot is counted", Duration::from_secs(10), async || {
@@ -268,7 +254,7 @@ fn without_a_majority_there_is_no_leader_and_nothing_is_acknowledged() {
     cluster.kill((leader + 2) % 3);
     cluster.block_on(async |cluster| {
         eventually("the leader notices", Duration::from_secs(10), async || {
-            let status = cluster.maintenance(leader).status(StatusRequest {}).await.unwrap().into_inner();
+            let status = cluster.status(leader).await;
             status.leader == 0
         })
         .await;

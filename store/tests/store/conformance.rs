@@ -19,11 +19,10 @@ mod range_stream;
 mod run;
 #[path = "../../src/mvcc/script_syntax.rs"]
 mod script_syntax;
-mod servers;
 
 use std::path::{Path, PathBuf};
 
-use self::servers::{Ours, Stock};
+use crate::harness::servers::{Ours, Stock};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ours_conforms() {

@@ -17,19 +17,23 @@ use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_wire::etcd::etcdserverpb::{MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest};
+use balsa_wire::etcd::etcdserverpb::{
+    self as pb, MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
+use tonic::{Request, Status};
 
 /// How long a call may go unanswered before the test fails: a call without an end would keep everything that waits for the tests.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
+pub mod authority;
 mod link;
+pub mod servers;
 
 /// The program is built by the root package, into the folder above this test's.
 pub fn balsactl() -> &'static str {
@@ -74,6 +78,19 @@ pub fn free_port() -> u16 {
 
 pub fn local_url() -> Url {
     Url::tcp("127.0.0.1", free_port())
+}
+
+pub fn connect(endpoint: &str) -> Channel {
+    Endpoint::from_shared(endpoint.to_owned()).unwrap().timeout(PATIENCE).connect_lazy()
+}
+
+/// An empty token is not sent.
+pub fn with_token<T>(token: &str, message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    if !token.is_empty() {
+        request.metadata_mut().insert("token", token.parse().unwrap());
+    }
+    request
 }
 
 /// Waits for `condition`, or fails with what was waited for.
@@ -176,8 +193,7 @@ impl Cluster {
             };
             adjust(&mut config);
             prepare(&config);
-            let channel =
-                Endpoint::from_shared(client_url.to_string()).unwrap().timeout(PATIENCE).connect_lazy();
+            let channel = connect(&client_url.to_string());
             Member { config, runtime: None, channel, outcome: None }
         };
         let mut members: Vec<Member> = names.iter().map(member).collect();
@@ -258,7 +274,7 @@ impl Cluster {
             ..self.members[0].config.clone()
         };
         adjust(&mut config);
-        let channel = Endpoint::from_shared(client_url.to_string()).unwrap().timeout(PATIENCE).connect_lazy();
+        let channel = connect(&client_url.to_string());
         let mut member = Member { config, runtime: None, channel, outcome: None };
         member.start();
         self.members.push(member);
@@ -286,7 +302,7 @@ impl Cluster {
             loop {
                 for member in &running {
                     let status = self.maintenance(*member).status(StatusRequest {}).await;
-                    let leads = |status: &balsa_wire::etcd::etcdserverpb::StatusResponse| {
+                    let leads = |status: &pb::StatusResponse| {
                         status.leader != 0 && status.leader == status.header.as_ref().unwrap().member_id
                     };
                     if status.is_ok_and(|status| leads(status.get_ref())) {
@@ -322,7 +338,40 @@ impl Cluster {
 
     /// Repeats a write until it is acknowledged.
     pub async fn put_patiently(&self, member: usize, key: &str) {
-        eventually("a write", PATIENCE, async || self.put(member, key, "x").await.is_ok()).await;
+        self.put_within(member, key, "x", PATIENCE).await;
+    }
+
+    pub async fn put_within(&self, member: usize, key: &str, value: &str, bound: Duration) {
+        let is_written = async || self.put(member, key, value).await.is_ok();
+        eventually(&format!("m{member} takes a write of {key}"), bound, is_written).await;
+    }
+
+    /// Waits until the member's own state has the value.
+    pub async fn wait_for_value(&self, member: usize, key: &str, value: &str, bound: Duration) {
+        let has_it =
+            async || self.get(member, key, true).await.is_ok_and(|has| has.as_deref() == Some(value));
+        eventually(&format!("m{member} has the value of {key}"), bound, has_it).await;
+    }
+
+    pub async fn status(&self, member: usize) -> pb::StatusResponse {
+        self.maintenance(member).status(StatusRequest {}).await.unwrap().into_inner()
+    }
+
+    pub async fn id_of(&self, member: usize) -> u64 {
+        self.status(member).await.header.unwrap().member_id
+    }
+
+    pub async fn add_member(&self, asked: usize, url: &Url, is_learner: bool) -> Result<pb::Member, Status> {
+        let request = pb::MemberAddRequest { peer_ur_ls: vec![url.to_string()], is_learner };
+        let response = self.members(asked).member_add(request).await?.into_inner();
+        let member = response.member.unwrap();
+        assert!(response.members.contains(&member), "the list has the new member");
+        Ok(member)
+    }
+
+    pub async fn member_list(&self, asked: usize) -> Vec<pb::Member> {
+        let request = pb::MemberListRequest { linearizable: true };
+        self.members(asked).member_list(request).await.unwrap().into_inner().members
     }
 
     /// The revision of the write.

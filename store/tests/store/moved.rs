@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use balsa_wire::etcd::etcdserverpb::{MemberAddRequest, MemberListRequest};
+use balsa_wire::etcd::etcdserverpb::MemberListRequest;
 
-use crate::harness::{Cluster, eventually, local_url};
+use crate::harness::{Cluster, local_url};
 
 /// Starts the dead member 0 on another port.
 fn come_back_elsewhere(cluster: &mut Cluster, asked: usize) {
@@ -56,8 +56,7 @@ fn as_leader_or_follower_of_two() {
 fn as_a_learner() {
     let mut cluster = Cluster::start(1, |_| {});
     let (before, after) = (local_url(), local_url());
-    let add = MemberAddRequest { peer_ur_ls: vec![before.to_string()], is_learner: true };
-    cluster.block_on(async |cluster| cluster.members(0).member_add(add).await.unwrap());
+    cluster.block_on(async |cluster| cluster.add_member(0, &before, true).await.unwrap());
     let learner = cluster.join("m1", &before, |_| {});
     cluster.ready(learner).unwrap();
     cluster.kill(learner);
@@ -67,7 +66,6 @@ fn as_a_learner() {
     });
     cluster.block_on(async |cluster| {
         cluster.put_patiently(0, "after").await;
-        let has_it = async || cluster.get(learner, "after", true).await.is_ok_and(|value| value.is_some());
-        eventually("the learner gets a new write", Duration::from_secs(10), has_it).await;
+        cluster.wait_for_value(learner, "after", "x", Duration::from_secs(10)).await;
     });
 }

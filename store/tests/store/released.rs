@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Command;
 
 use balsa_wire::etcd::etcdserverpb as pb;
-use tonic::{Request, Status};
+use tonic::Status;
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, with_token};
 
 /// A member on the directory that `archive` holds.
 fn opened(archive: &str) -> Cluster {
@@ -19,14 +19,6 @@ fn opened(archive: &str) -> Cluster {
     })
 }
 
-fn with<T>(token: &str, message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    if !token.is_empty() {
-        request.metadata_mut().insert("token", token.parse().unwrap());
-    }
-    request
-}
-
 async fn login(cluster: &Cluster, name: &str, password: &str) -> String {
     let request = pb::AuthenticateRequest { name: name.into(), password: password.into() };
     cluster.auth(0).authenticate(request).await.unwrap().into_inner().token
@@ -34,7 +26,7 @@ async fn login(cluster: &Cluster, name: &str, password: &str) -> String {
 
 /// Revision of the last change, the revision compacted at, and the hash of all that there is.
 async fn hash(cluster: &Cluster, token: &str) -> (i64, i64, u32) {
-    let request = with(token, pb::HashKvRequest { revision: 0 });
+    let request = with_token(token, pb::HashKvRequest { revision: 0 });
     let answer = cluster.maintenance(0).hash_kv(request).await.unwrap().into_inner();
     (answer.header.unwrap().revision, answer.compact_revision, answer.hash)
 }
@@ -46,7 +38,7 @@ async fn list(cluster: &Cluster, token: &str, prefix: &str) -> Result<Vec<(Strin
     let request =
         pb::RangeRequest { key: prefix.to_owned().into(), range_end: range_end.into(), ..Default::default() };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let answer = cluster.kv(0).range(with(token, request)).await?.into_inner();
+    let answer = cluster.kv(0).range(with_token(token, request)).await?.into_inner();
     Ok(answer.kvs.iter().map(|kv| (text(&kv.key), text(&kv.value), kv.lease)).collect())
 }
 
@@ -66,7 +58,7 @@ fn a_member_of_2e134a4_with_users_and_leases() {
             assert_eq!(list(cluster, &root, "t/").await.unwrap().len(), 2);
 
             let leased = list(cluster, &root, "leased").await.unwrap().remove(0).2;
-            let leases = cluster.leases(0).lease_leases(with(&root, pb::LeaseLeasesRequest {})).await;
+            let leases = cluster.leases(0).lease_leases(with_token(&root, pb::LeaseLeasesRequest {})).await;
             let leases: Vec<i64> = leases.unwrap().into_inner().leases.iter().map(|lease| lease.id).collect();
             assert!(leases.len() == 2 && leases.contains(&leased), "{leases:x?} and {leased:x}");
         });

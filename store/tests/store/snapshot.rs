@@ -6,7 +6,8 @@ mod users;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::servers::Stock;
+use crate::harness::{Cluster, connect, eventually};
 use balsa_store::Config;
 use balsa_store::snapshot_file::restore;
 use balsa_wire::etcd::etcdserverpb::alarm_request::AlarmAction;
@@ -20,7 +21,7 @@ use balsa_wire::etcd::etcdserverpb::{
     watch_request::RequestUnion,
 };
 use futures::StreamExt;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 /// A history with every kind of record: several versions, deletes, a compaction, leases of both signs, a value over many
 /// pages, and enough keys for branches of two levels.
@@ -86,10 +87,6 @@ async fn what_clients_see(channel: &Channel) -> String {
     out + &users::describe(channel).await
 }
 
-fn connect(endpoint: &str) -> Channel {
-    Endpoint::from_shared(endpoint.to_owned()).unwrap().timeout(PATIENCE).connect_lazy()
-}
-
 /// One line, so that a difference can be read.
 fn assert_same(ours: &str, theirs: &str) {
     let differs = ours.lines().zip(theirs.lines()).find(|(a, b)| a != b);
@@ -107,9 +104,9 @@ fn a_snapshot_of_ours_starts_a_stock_etcd() {
         tools::etcdctl(&["--endpoints", &cluster.authority(0), "snapshot", "save", path(&file)]);
         let status = tools::etcdctl(&["snapshot", "status", path(&file), "-w", "json"]);
         assert!(status.contains("\"revision\":608"), "{status}");
-        let stock = tools::Stock::restored(&file);
+        let stock = tools::restored_stock(&file);
         let theirs = connect(&stock.endpoint);
-        eventually("the stock server serves", Duration::from_secs(60), async || serves(&theirs).await).await;
+        stock.wait_until_serving().await;
         assert_same(&what_clients_see(&ours).await, &what_clients_see(&theirs).await);
         users::enable(&theirs).await;
         users::counts_whom_it_knows(&theirs).await;
@@ -120,11 +117,10 @@ fn a_snapshot_of_ours_starts_a_stock_etcd() {
 fn bug_16029_a_snapshot_of_a_stock_etcd_starts_ours_and_the_revision_can_be_raised() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("snapshot.db");
-    let stock = tools::Stock::fresh();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let theirs = runtime.block_on(async {
+        let stock = Stock::start().await;
         let channel = connect(&stock.endpoint);
-        eventually("the stock server serves", Duration::from_secs(60), async || serves(&channel).await).await;
         write_history(&channel).await;
         tools::balsactl(&["--endpoints", &stock.endpoint, "snapshot", "save", path(&file)]);
         what_clients_see(&channel).await
@@ -158,11 +154,10 @@ fn access_control_that_is_on_is_on_after_a_restore() {
     let dir = tempfile::tempdir().unwrap();
     let (ours_file, theirs_file) = (dir.path().join("ours.db"), dir.path().join("theirs.db"));
     let as_root = ["--user", "root:root-password", "snapshot", "save"];
-    let (cluster, stock) = (Cluster::start(1, |_| {}), tools::Stock::fresh());
+    let cluster = Cluster::start(1, |_| {});
     cluster.block_on(async |cluster| {
-        let theirs = connect(&stock.endpoint);
-        eventually("the stock server serves", Duration::from_secs(60), async || serves(&theirs).await).await;
-        for channel in [theirs, connect(&cluster.endpoint(0))] {
+        let stock = Stock::start().await;
+        for channel in [connect(&stock.endpoint), connect(&cluster.endpoint(0))] {
             users::add(&channel).await;
             users::enable(&channel).await;
         }
@@ -170,7 +165,7 @@ fn access_control_that_is_on_is_on_after_a_restore() {
             &[&["--endpoints", &cluster.authority(0)], &as_root[..], &[path(&ours_file)]].concat(),
         );
         tools::balsactl(&[&["--endpoints", &stock.endpoint], &as_root[..], &[path(&theirs_file)]].concat());
-        let stock = tools::Stock::restored(&ours_file);
+        let stock = tools::restored_stock(&ours_file);
         let theirs = connect(&stock.endpoint);
         eventually("the stock server serves", Duration::from_secs(60), async || {
             users::asks_who_it_is(&theirs).await
@@ -189,13 +184,7 @@ fn access_control_that_is_on_is_on_after_a_restore() {
 /// A member that joins without the restored state must get it as a snapshot, and never the log alone.
 #[test]
 fn a_restored_cluster_gives_its_state_to_a_member_that_has_none() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("snapshot.db");
-    let source = Cluster::start(1, |_| {});
-    source.block_on(async |cluster| {
-        cluster.put(0, "a", "1").await.unwrap();
-        tools::balsactl(&["--endpoints", &cluster.endpoint(0), "snapshot", "save", path(&file)]);
-    });
+    let (_dir, file) = snapshot_of_one_key();
     let cluster = Cluster::prepared(3, |config| {
         if config.name != "m2" {
             tools::restore(config, &file, &[]);
@@ -203,11 +192,8 @@ fn a_restored_cluster_gives_its_state_to_a_member_that_has_none() {
     });
     cluster.block_on(async |cluster| {
         cluster.put(0, "b", "2").await.unwrap();
-        for key in ["a", "b"] {
-            eventually(key, Duration::from_secs(20), async || {
-                cluster.get(2, key, true).await.is_ok_and(|value| value.is_some())
-            })
-            .await;
+        for (key, value) in [("a", "1"), ("b", "2")] {
+            cluster.wait_for_value(2, key, value, Duration::from_secs(20)).await;
         }
     });
 }
@@ -215,13 +201,7 @@ fn a_restored_cluster_gives_its_state_to_a_member_that_has_none() {
 /// As etcd's documents start it after a disaster: the directory says what the flags of the restore were.
 #[test]
 fn a_restored_member_is_started_without_the_flags_of_the_restore() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("snapshot.db");
-    let source = Cluster::start(1, |_| {});
-    source.block_on(async |cluster| {
-        cluster.put(0, "a", "1").await.unwrap();
-        tools::balsactl(&["--endpoints", &cluster.endpoint(0), "snapshot", "save", path(&file)]);
-    });
+    let (_dir, file) = snapshot_of_one_key();
     let cluster = Cluster::prepared(1, |config| {
         let restored = Config { initial_cluster_token: "of the restore".into(), ..config.clone() };
         tools::restore(&restored, &file, &[]);
@@ -233,13 +213,7 @@ fn a_restored_member_is_started_without_the_flags_of_the_restore() {
 
 #[test]
 fn a_damaged_snapshot_is_refused_in_a_sentence() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("snapshot.db");
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
-        cluster.put(0, "a", "1").await.unwrap();
-        tools::balsactl(&["--endpoints", &cluster.endpoint(0), "snapshot", "save", path(&file)]);
-    });
+    let (dir, file) = snapshot_of_one_key();
     let whole = std::fs::read(&file).unwrap();
     let mut flipped = whole.clone();
     flipped[9000] ^= 1;
@@ -270,9 +244,14 @@ async fn first_of_watch(channel: &Channel, start_revision: i64) -> WatchResponse
     answers.message().await.unwrap().unwrap()
 }
 
-async fn serves(channel: &Channel) -> bool {
-    let request = RangeRequest { key: "health".into(), ..Default::default() };
-    KvClient::new(channel.clone()).range(request).await.is_ok()
+/// A snapshot file in which `a` is `1`, and its folder.
+fn snapshot_of_one_key() -> (tempfile::TempDir, std::path::PathBuf) {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("snapshot.db");
+    let source = Cluster::start(1, |_| {});
+    source.block_on(async |source| source.put(0, "a", "1").await.unwrap());
+    tools::balsactl(&["--endpoints", &source.endpoint(0), "snapshot", "save", path(&file)]);
+    (dir, file)
 }
 
 fn path(path: &Path) -> &str {
@@ -289,21 +268,13 @@ fn a_restore_can_leave_keys_out() {
     }
     tools::balsactl(&["--endpoints", &source.endpoint(0), "snapshot", "save", snapshot.to_str().unwrap()]);
     let restored = Cluster::prepared(1, |config| {
-        let Config {
-            data_dir,
-            name,
-            initial_cluster,
-            initial_cluster_token,
-            initial_advertise_peer_urls,
-            ..
-        } = config.clone();
         let options = restore::Options {
             snapshot: snapshot.clone(),
-            data_dir,
-            name,
-            initial_cluster,
-            initial_cluster_token,
-            initial_advertise_peer_urls,
+            data_dir: config.data_dir.clone(),
+            name: config.name.clone(),
+            initial_cluster: config.initial_cluster.clone(),
+            initial_cluster_token: config.initial_cluster_token.clone(),
+            initial_advertise_peer_urls: config.initial_advertise_peer_urls.clone(),
             skip_hash_check: false,
             bump_revision: 0,
         };

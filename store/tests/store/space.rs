@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::harness::{Cluster, eventually};
 use balsa_wire::etcd::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest, HashKvRequest,
-    LeaseGrantRequest, PutRequest, RequestOp, StatusRequest, TxnRequest, request_op::Request,
+    LeaseGrantRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
 };
 use tonic::Code;
 
@@ -39,7 +39,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
         let alarms = cluster.maintenance(2).alarm(AlarmRequest { action: GET, ..Default::default() }).await;
         let alarms = alarms.unwrap().into_inner().alarms;
         assert!(alarms.len() == 1 && alarms[0].alarm() == AlarmType::Nospace, "{alarms:?}");
-        let status = cluster.maintenance(leader).status(StatusRequest {}).await.unwrap().into_inner();
+        let status = cluster.status(leader).await;
         assert_eq!(status.errors, [format!("memberID:{} alarm:NOSPACE ", alarms[0].member_id)]);
         assert_eq!(status.db_size_quota, QUOTA_BYTES);
 
@@ -73,8 +73,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
             // The other members remove in their own time.
             eventually("the space is given back", Duration::from_secs(20), async || {
                 cluster.maintenance(member).defragment(DefragmentRequest {}).await.unwrap();
-                let status = cluster.maintenance(member).status(StatusRequest {}).await.unwrap();
-                status.into_inner().db_size < QUOTA_BYTES / 2
+                cluster.status(member).await.db_size < QUOTA_BYTES / 2
             })
             .await;
         }
@@ -154,7 +153,7 @@ fn hashes_are_those_of_stock() {
                 .await;
             }
         }
-        let status = cluster.maintenance(0).status(StatusRequest {}).await.unwrap().into_inner();
+        let status = cluster.status(0).await;
         assert_eq!(status.errors, Vec::<String>::new(), "nobody disagrees");
     });
 }
@@ -180,7 +179,7 @@ fn a_member_with_other_data_raises_the_corrupt_alarm_or_does_not_start() {
     cluster.restart(damaged);
     cluster.block_on(async |cluster| {
         eventually("the alarm is raised", Duration::from_secs(20), async || {
-            let status = cluster.maintenance(damaged).status(StatusRequest {}).await.unwrap().into_inner();
+            let status = cluster.status(damaged).await;
             status.errors.iter().any(|error| error.contains("alarm:CORRUPT"))
         })
         .await;

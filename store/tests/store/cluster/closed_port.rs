@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, PATIENCE};
 
 /// Long enough that a busy machine causes no election, which would hide the fault.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -60,10 +60,7 @@ fn no_write_is_applied_twice_while_the_port_opens_and_closes() {
                 if round % 2 == 0 { cluster.link(leader).cut() } else { cluster.link(leader).heal() }
             };
             acknowledged += tokio::join!(writes, change).0.into_iter().filter(|is_ok| *is_ok).count();
-            eventually("a follower writes", PATIENCE, async || {
-                cluster.put((leader + 1) % 3, "k", "").await.is_ok()
-            })
-            .await;
+            cluster.put_within((leader + 1) % 3, "k", "", PATIENCE).await;
         }
         let all = RangeRequest { key: "once/".into(), range_end: "once0".into(), ..Default::default() };
         let kvs = cluster.kv(leader).range(all).await.unwrap().into_inner().kvs;

@@ -7,30 +7,11 @@ use balsa_store::config::Url;
 use balsa_wire::etcd::etcdserverpb::{
     LeaseGrantRequest, LeaseTimeToLiveRequest, Member, MemberAddRequest, MemberListRequest,
     MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest,
-    StatusRequest,
 };
 use tonic::{Code, Status};
 
-async fn add(cluster: &Cluster, asked: usize, url: &Url, is_learner: bool) -> Result<Member, Status> {
-    let request = MemberAddRequest { peer_ur_ls: vec![url.to_string()], is_learner };
-    let response = cluster.members(asked).member_add(request).await?.into_inner();
-    let member = response.member.unwrap();
-    assert!(response.members.contains(&member), "the list has the new member");
-    Ok(member)
-}
-
 async fn remove(cluster: &Cluster, asked: usize, id: u64) -> Result<Vec<Member>, Status> {
     Ok(cluster.members(asked).member_remove(MemberRemoveRequest { id }).await?.into_inner().members)
-}
-
-async fn list(cluster: &Cluster, asked: usize) -> Vec<Member> {
-    let list = cluster.members(asked).member_list(MemberListRequest { linearizable: true }).await.unwrap();
-    list.into_inner().members
-}
-
-async fn id_of(cluster: &Cluster, member: usize) -> u64 {
-    let status = cluster.maintenance(member).status(StatusRequest {}).await.unwrap().into_inner();
-    status.header.unwrap().member_id
 }
 
 fn text<T>(result: Result<T, Status>) -> String {
@@ -48,12 +29,12 @@ fn a_lone_member_grows_to_three_and_shrinks_again() {
     });
     for name in ["m1", "m2"] {
         let url = local_url();
-        let added = cluster.block_on(async |cluster| add(cluster, 0, &url, false).await.unwrap());
+        let added = cluster.block_on(async |cluster| cluster.add_member(0, &url, false).await.unwrap());
         assert!(added.name.is_empty() && !added.is_learner, "{added:?}");
         let joined = cluster.join(name, &url, |_| {});
         cluster.ready(joined).unwrap();
         cluster.block_on(async |cluster| {
-            assert_eq!(id_of(cluster, joined).await, added.id);
+            assert_eq!(cluster.id_of(joined).await, added.id);
             assert_eq!(cluster.get(joined, "k00", false).await.unwrap().as_deref(), Some("x"));
             cluster.put(joined, name, "x").await.unwrap();
         });
@@ -68,12 +49,9 @@ fn a_lone_member_grows_to_three_and_shrinks_again() {
     });
     cluster.kill(0);
     cluster.block_on(async |cluster| {
-        eventually("a write without the first member", Duration::from_secs(10), async || {
-            cluster.put(1, "without", "x").await.is_ok()
-        })
-        .await;
+        cluster.put_within(1, "without", "x", Duration::from_secs(10)).await;
         assert_eq!(cluster.get(2, "m1", false).await.unwrap().as_deref(), Some("x"));
-        let members = list(cluster, 2).await;
+        let members = cluster.member_list(2).await;
         let dead = members.iter().find(|member| member.name == "m0").unwrap().id;
         assert_eq!(remove(cluster, 1, dead).await.unwrap().len(), 2);
     });
@@ -81,7 +59,7 @@ fn a_lone_member_grows_to_three_and_shrinks_again() {
     cluster.restart_with(0, |_| {}).unwrap();
     cluster.block_on(async |cluster| {
         assert!(cluster.put(0, "pretends", "x").await.is_err(), "it has ended");
-        assert_eq!(list(cluster, 1).await.len(), 2);
+        assert_eq!(cluster.member_list(1).await.len(), 2);
     });
 }
 
@@ -92,14 +70,17 @@ fn bug_21736_changes_are_judged_as_etcd_does() {
     cluster.block_on(async |cluster| {
         let url = local_url();
         let known = cluster.config(0).listen_peer_urls[0].clone();
-        let own = id_of(cluster, follower).await;
-        assert_eq!(text(add(cluster, follower, &known, false).await), "etcdserver: Peer URLs already exists");
+        let own = cluster.id_of(follower).await;
+        assert_eq!(
+            text(cluster.add_member(follower, &known, false).await),
+            "etcdserver: Peer URLs already exists"
+        );
         let bad = MemberAddRequest { peer_ur_ls: vec!["nonsense".into()], is_learner: false };
         let refused = cluster.members(follower).member_add(bad).await;
         assert_eq!(text(refused), "etcdserver: given member URLs are invalid");
 
-        let learner = add(cluster, follower, &url, true).await.unwrap();
-        let second = add(cluster, follower, &local_url(), true).await;
+        let learner = cluster.add_member(follower, &url, true).await.unwrap();
+        let second = cluster.add_member(follower, &local_url(), true).await;
         assert_eq!(text(second), "etcdserver: too many learner members in cluster");
 
         let promote =
@@ -120,14 +101,14 @@ fn bug_21736_changes_are_judged_as_etcd_does() {
         let elsewhere = local_url();
         assert_eq!(update(learner.id, &elsewhere).await, "done");
         let updated =
-            list(cluster, follower).await.into_iter().find(|member| member.id == learner.id).unwrap();
+            cluster.member_list(follower).await.into_iter().find(|member| member.id == learner.id).unwrap();
         assert_eq!(updated.peer_ur_ls, [elsewhere.to_string()]);
         assert!(updated.is_learner, "an update does not promote (etcd #21736)");
 
         assert_eq!(text(remove(cluster, follower, 77).await), "etcdserver: member not found");
         assert_eq!(text(remove(cluster, follower, learner.id).await), "done");
         assert_eq!(text(remove(cluster, follower, learner.id).await), "etcdserver: member not found");
-        assert_eq!(list(cluster, follower).await.len(), 3);
+        assert_eq!(cluster.member_list(follower).await.len(), 3);
     });
 }
 
@@ -135,7 +116,7 @@ fn bug_21736_changes_are_judged_as_etcd_does() {
 fn the_last_member_stays() {
     let cluster = Cluster::start(1, |config| config.strict_reconfig_check = false);
     cluster.block_on(async |cluster| {
-        let own = id_of(cluster, 0).await;
+        let own = cluster.id_of(0).await;
         let refused = remove(cluster, 0, own).await;
         assert_eq!(text(refused), "etcdserver: re-configuration failed due to not enough started members");
         cluster.put(0, "a", "1").await.unwrap();
@@ -146,9 +127,9 @@ fn the_last_member_stays() {
 fn one_that_never_starts_costs_no_majority() {
     let mut cluster = Cluster::start(1, |_| {});
     let id = cluster.block_on(async |cluster| {
-        let id = add(cluster, 0, &local_url(), false).await.unwrap().id;
+        let id = cluster.add_member(0, &local_url(), false).await.unwrap().id;
         cluster.put(0, "a", "1").await.unwrap();
-        let third = add(cluster, 0, &local_url(), false).await;
+        let third = cluster.add_member(0, &local_url(), false).await;
         assert_eq!(text(third), "etcdserver: re-configuration failed due to not enough started members");
         id
     });
@@ -157,7 +138,7 @@ fn one_that_never_starts_costs_no_majority() {
     cluster.block_on(async |cluster| {
         cluster.put(0, "b", "1").await.unwrap();
         remove(cluster, 0, id).await.unwrap();
-        assert_eq!(list(cluster, 0).await.len(), 1);
+        assert_eq!(cluster.member_list(0).await.len(), 1);
     });
 }
 
@@ -168,7 +149,7 @@ fn a_lone_voter_goes_on_whatever_its_learner_does() {
         // The end of a lease needs a leader, and comes after a longer silence than any that a leader bears.
         let lease = LeaseGrantRequest { ttl: 1, id: 7 };
         cluster.leases(0).lease_grant(lease).await.unwrap();
-        add(cluster, 0, &local_url(), true).await.unwrap();
+        cluster.add_member(0, &local_url(), true).await.unwrap();
         eventually("the end of the lease", Duration::from_secs(10), async || {
             let request = LeaseTimeToLiveRequest { id: 7, keys: false };
             let left = cluster.leases(0).lease_time_to_live(request).await;
@@ -185,7 +166,7 @@ fn bug_19557_a_learner_serves_little_and_is_promoted_for_good() {
     let url = local_url();
     let id = cluster.block_on(async |cluster| {
         cluster.put(0, "a", "1").await.unwrap();
-        add(cluster, 0, &url, true).await.unwrap().id
+        cluster.add_member(0, &url, true).await.unwrap().id
     });
     let learner = cluster.join("m1", &url, |_| {});
     cluster.ready(learner).unwrap();
@@ -196,7 +177,7 @@ fn bug_19557_a_learner_serves_little_and_is_promoted_for_good() {
         assert_eq!(cluster.get(learner, "a", true).await.unwrap().as_deref(), Some("1"));
         let listed = cluster.members(learner).member_list(MemberListRequest::default()).await;
         assert_eq!(text(listed), refused);
-        let status = cluster.maintenance(learner).status(StatusRequest {}).await.unwrap().into_inner();
+        let status = cluster.status(learner).await;
         assert!(status.is_learner);
         assert!(cluster.page(learner, "/readyz").await.contains("[-]non_learner failed"));
         let target = MoveLeaderRequest { target_id: id };
@@ -208,10 +189,7 @@ fn bug_19557_a_learner_serves_little_and_is_promoted_for_good() {
         })
         .await;
         // It hears of it a moment later itself.
-        eventually("a write through it", Duration::from_secs(10), async || {
-            cluster.put(learner, "b", "1").await.is_ok()
-        })
-        .await;
+        cluster.put_within(learner, "b", "1", Duration::from_secs(10)).await;
         let again = cluster.members(0).member_promote(MemberPromoteRequest { id }).await;
         assert_eq!(text(again), "etcdserver: can only promote a learner member");
     });
@@ -221,7 +199,7 @@ fn bug_19557_a_learner_serves_little_and_is_promoted_for_good() {
     }
     assert!(cluster.restart_both(0, learner).is_ok());
     cluster.block_on(async |cluster| {
-        assert!(list(cluster, learner).await.iter().all(|member| !member.is_learner));
+        assert!(cluster.member_list(learner).await.iter().all(|member| !member.is_learner));
         cluster.put(learner, "c", "1").await.unwrap();
     });
 }
@@ -232,16 +210,13 @@ fn a_leader_can_be_removed_and_stops() {
     let leader = cluster.leader();
     let follower = (leader + 1) % 3;
     cluster.block_on(async |cluster| {
-        let id = id_of(cluster, leader).await;
+        let id = cluster.id_of(leader).await;
         assert_eq!(remove(cluster, leader, id).await.unwrap().len(), 2);
     });
     cluster.ended(leader).unwrap();
     cluster.block_on(async |cluster| {
-        eventually("a write without it", Duration::from_secs(10), async || {
-            cluster.put(follower, "a", "1").await.is_ok()
-        })
-        .await;
-        assert_eq!(list(cluster, follower).await.len(), 2);
+        cluster.put_within(follower, "a", "1", Duration::from_secs(10)).await;
+        assert_eq!(cluster.member_list(follower).await.len(), 2);
     });
 }
 
@@ -253,7 +228,7 @@ fn one_of_two_voters_may_be_killed_once_its_removal_is_answered() {
         let member = |is_leader| if is_leader { leader } else { 1 - leader };
         let removed = member(removes_leader);
         cluster.block_on(async |cluster| {
-            remove(cluster, member(asks_leader), id_of(cluster, removed).await).await.unwrap();
+            remove(cluster, member(asks_leader), cluster.id_of(removed).await).await.unwrap();
         });
         cluster.kill(removed);
         cluster.block_on(async |cluster| cluster.put_patiently(1 - removed, "a").await);
@@ -265,7 +240,7 @@ fn a_removed_learner_stops_even_if_it_missed_the_news() {
     for misses_it in [false, true] {
         let mut cluster = Cluster::start(1, |_| {});
         let url = local_url();
-        let id = cluster.block_on(async |cluster| add(cluster, 0, &url, true).await.unwrap().id);
+        let id = cluster.block_on(async |cluster| cluster.add_member(0, &url, true).await.unwrap().id);
         let learner = cluster.join("m1", &url, |_| {});
         cluster.ready(learner).unwrap();
         if misses_it {
@@ -286,7 +261,7 @@ fn a_dead_member_is_replaced() {
     let asked = (dead + 1) % 3;
     let (url, id) = cluster.block_on(async |cluster| {
         cluster.put(asked, "a", "1").await.unwrap();
-        (cluster.config(dead).listen_peer_urls[0].clone(), id_of(cluster, dead).await)
+        (cluster.config(dead).listen_peer_urls[0].clone(), cluster.id_of(dead).await)
     });
     cluster.kill(dead);
     let added = cluster.block_on(async |cluster| {
@@ -294,24 +269,18 @@ fn a_dead_member_is_replaced() {
             remove(cluster, asked, id).await.is_ok()
         })
         .await;
-        let mut added = None;
         eventually("the new member is taken", Duration::from_secs(10), async || {
-            add(cluster, asked, &url, false).await.is_ok()
+            cluster.add_member(asked, &url, false).await.is_ok()
         })
         .await;
-        for member in list(cluster, asked).await {
-            if member.name.is_empty() {
-                added = Some(member.id);
-            }
-        }
-        added.unwrap()
+        cluster.member_list(asked).await.iter().find(|member| member.name.is_empty()).unwrap().id
     });
     assert_ne!(added, id, "the same machine comes back as another member");
     let joined = cluster.join("again", &url, |_| {});
     cluster.ready(joined).unwrap();
     cluster.block_on(async |cluster| {
         assert_eq!(cluster.get(joined, "a", false).await.unwrap().as_deref(), Some("1"));
-        assert_eq!(list(cluster, joined).await.len(), 3);
+        assert_eq!(cluster.member_list(joined).await.len(), 3);
     });
 }
 
@@ -356,15 +325,15 @@ fn the_last_one_of_three_goes_on_alone_when_forced() {
     cluster.block_on(async |cluster| {
         assert_eq!(cluster.get(1, "a", false).await.unwrap().as_deref(), Some("1"));
         cluster.put(1, "b", "1").await.unwrap();
-        assert_eq!(list(cluster, 1).await.len(), 1);
+        assert_eq!(cluster.member_list(1).await.len(), 1);
     });
     cluster.kill(1);
     cluster.restart_with(1, |config| config.force_new_cluster = false).unwrap();
     cluster.block_on(async |cluster| {
         cluster.put(1, "c", "1").await.unwrap();
-        assert_eq!(list(cluster, 1).await.len(), 1, "nobody is left over");
+        assert_eq!(cluster.member_list(1).await.len(), 1, "nobody is left over");
         // It grows again as any other.
-        assert_eq!(text(add(cluster, 1, &local_url(), true).await), "done");
+        assert_eq!(text(cluster.add_member(1, &local_url(), true).await), "done");
     });
 }
 
@@ -374,7 +343,7 @@ fn leadership_moves_where_it_is_sent() {
     let leader = cluster.leader();
     let heir = (leader + 1) % 3;
     cluster.block_on(async |cluster| {
-        let target_id = id_of(cluster, heir).await;
+        let target_id = cluster.id_of(heir).await;
         let elsewhere = cluster.maintenance(heir).move_leader(MoveLeaderRequest { target_id }).await;
         assert_eq!(elsewhere.unwrap_err().code(), Code::FailedPrecondition);
         cluster.maintenance(leader).move_leader(MoveLeaderRequest { target_id }).await.unwrap();
@@ -390,7 +359,7 @@ fn moving_leadership_to_the_leader_changes_nothing() {
         let cluster = Cluster::start(count, |_| {});
         let leader = cluster.leader();
         cluster.block_on(async |cluster| {
-            let target_id = id_of(cluster, leader).await;
+            let target_id = cluster.id_of(leader).await;
             cluster.maintenance(leader).move_leader(MoveLeaderRequest { target_id }).await.unwrap();
             cluster.put(leader, "a", "1").await.unwrap();
             assert!(cluster.leads(leader).await, "{count} members");

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use balsa_wire::etcd::etcdserverpb::StatusRequest;
-
 use crate::harness::{Cluster, eventually, local_url};
 
 const NOT_FOUND: &str = "404 page not found\n";
@@ -184,8 +182,7 @@ fn what_goes_between_members_is_counted() {
     let ids = cluster.block_on(async |cluster| {
         let mut ids = Vec::new();
         for member in 0..3 {
-            let status = cluster.maintenance(member).status(StatusRequest {}).await.unwrap().into_inner();
-            ids.push(format!("{:x}", status.header.unwrap().member_id));
+            ids.push(format!("{:x}", cluster.id_of(member).await));
         }
         cluster.put(leader, "a", &"x".repeat(20_000)).await.unwrap();
         eventually("all of it is true of the leader", Duration::from_secs(20), async || {

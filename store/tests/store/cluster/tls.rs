@@ -3,84 +3,28 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use balsa_base::{server_cert, tls_client};
 use balsa_store::Config;
 use balsa_store::config::{Address, PemFiles, Url};
-use balsa_wire::etcd::etcdserverpb::MemberAddRequest;
-use rcgen::{
-    BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType, IsCa,
-    KeyIdMethod, KeyPair, RevokedCertParams, SerialNumber, date_time_ymd,
-};
+use rcgen::SerialNumber;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 
 use super::closed_port::{ELECTION_TIMEOUT, all_serve};
-use crate::harness::{Cluster, eventually, local_url};
-
-struct Authority {
-    issuer: CertifiedIssuer<'static, KeyPair>,
-    dir: PathBuf,
-}
-
-impl Authority {
-    fn new(dir: &Path, name: &str) -> Authority {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, name);
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let dir = dir.join(name);
-        std::fs::create_dir_all(&dir).unwrap();
-        std::fs::write(dir.join("ca.crt"), issuer.pem()).unwrap();
-        Authority { issuer, dir }
-    }
-
-    /// For this machine, with this common name. Serial numbers tell certificates of one name apart.
-    fn issue(&self, common_name: &str) -> PemFiles {
-        self.issue_for(common_name, &["127.0.0.1", "localhost"])
-    }
-
-    fn issue_for(&self, common_name: &str, hosts: &[&str]) -> PemFiles {
-        let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
-        let mut params = CertificateParams::new(hosts).unwrap();
-        params.distinguished_name.push(DnType::CommonName, common_name);
-        let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        let file = |name: &str| self.dir.join(format!("{common_name}.{name}"));
-        std::fs::write(file("key"), key.serialize_pem()).unwrap();
-        std::fs::write(file("crt"), certificate.pem()).unwrap();
-        PemFiles {
-            cert: Some(file("crt")),
-            key: Some(file("key")),
-            trusted_ca: Some(self.dir.join("ca.crt")),
-            require_client_cert: true,
-            ..PemFiles::default()
-        }
-    }
-
-    /// Writes the list of the certificates that count no more.
-    fn revoke(&self, list: &Path, serials: &[SerialNumber]) {
-        let long_ago = date_time_ymd(2020, 1, 1);
-        let revoked = |serial: &SerialNumber| RevokedCertParams {
-            serial_number: serial.clone(),
-            revocation_time: long_ago,
-            reason_code: None,
-            invalidity_date: None,
-        };
-        let params = CertificateRevocationListParams {
-            this_update: long_ago,
-            next_update: date_time_ymd(2100, 1, 1),
-            crl_number: SerialNumber::from(serials.len() as u64),
-            issuing_distribution_point: None,
-            revoked_certs: serials.iter().map(revoked).collect(),
-            key_identifier_method: KeyIdMethod::Sha256,
-        };
-        std::fs::write(list, params.signed_by(&self.issuer).unwrap().pem().unwrap()).unwrap();
-    }
-}
+use crate::harness::authority::Authority;
+use crate::harness::{Cluster, local_url};
 
 fn with_tls(urls: &mut [Url]) {
     urls.iter_mut().for_each(|url| url.tls = true);
+}
+
+/// One member whose client port speaks TLS.
+fn serving_tls(files: &PemFiles) -> Cluster {
+    Cluster::start(1, |config| {
+        with_tls(&mut config.listen_client_urls);
+        config.client_tls = files.clone();
+    })
 }
 
 fn peers_over_tls(config: &mut Config, files: PemFiles) {
@@ -110,10 +54,7 @@ fn members_talk_over_tls_and_a_stranger_is_left_out() {
         cluster.start_with(left_out, |config| config.peer_tls = files.clone());
         cluster.block_on(async |cluster| {
             let key = "without";
-            eventually("the others go on", Duration::from_secs(10), async || {
-                cluster.put(asked, key, "x").await.is_ok()
-            })
-            .await;
+            cluster.put_within(asked, key, "x", Duration::from_secs(10)).await;
             let served = tokio::time::timeout(Duration::from_secs(1), cluster.get(left_out, key, true)).await;
             assert!(!matches!(served, Ok(Ok(_))), "it must not come to serve");
         });
@@ -148,8 +89,7 @@ fn a_member_joins_over_tls_if_its_certificate_is_known() {
     let url = Url { tls: true, ..local_url() };
     cluster.block_on(async |cluster| {
         cluster.put(0, "a", "1").await.unwrap();
-        let request = MemberAddRequest { peer_ur_ls: vec![url.to_string()], is_learner: false };
-        cluster.members(0).member_add(request).await.unwrap();
+        cluster.add_member(0, &url, false).await.unwrap();
     });
     let stranger = cluster.join("stranger", &url, |config| config.peer_tls = foreign.issue("peer"));
     let refused = cluster.ended(stranger).unwrap_err();
@@ -185,17 +125,8 @@ fn certificates_of_their_own_making_suffice_when_asked_for() {
 /// The certificate that the client port shows.
 async fn shown(url: &Url, files: &PemFiles) -> CertificateDer<'static> {
     let read = |path: &Option<PathBuf>| std::fs::read(path.as_ref().unwrap()).unwrap();
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(&read(&files.trusted_ca)).unwrap()).unwrap();
-    let chain = vec![CertificateDer::from_pem_slice(&read(&files.cert)).unwrap()];
-    let key = PrivateKeyDer::from_pem_slice(&read(&files.key)).unwrap();
-    let provider = std::sync::Arc::new(tokio_rustls::rustls::crypto::aws_lc_rs::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots)
-        .with_client_auth_cert(chain, key)
-        .unwrap();
+    let verifier = server_cert::verifier(server_cert::roots(&read(&files.trusted_ca)).unwrap());
+    let config = tls_client::config(verifier, Some((&read(&files.cert), &read(&files.key)))).unwrap();
     let stream = tokio::net::TcpStream::connect(url.authority()).await.unwrap();
     let name = ServerName::try_from("127.0.0.1").unwrap();
     let stream = TlsConnector::from(std::sync::Arc::new(config)).connect(name, stream).await.unwrap();
@@ -207,10 +138,7 @@ fn a_renewed_certificate_is_shown_without_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let ours = Authority::new(dir.path(), "ours");
     let (server, client) = (ours.issue("server"), ours.issue("client"));
-    let cluster = Cluster::start(1, |config| {
-        with_tls(&mut config.listen_client_urls);
-        config.client_tls = server.clone();
-    });
+    let cluster = serving_tls(&server);
     cluster.block_on(async |cluster| {
         let url = &cluster.config(0).listen_client_urls[0];
         let before = shown(url, &client).await;
@@ -244,10 +172,7 @@ fn who_is_revoked_stays_out_from_then_on() {
         SerialNumber::from_slice(certificate.raw_serial())
     };
     ours.revoke(&list, &[]);
-    let cluster = Cluster::start(1, |config| {
-        with_tls(&mut config.listen_client_urls);
-        config.client_tls = PemFiles { crl: Some(list.clone()), ..server.clone() };
-    });
+    let cluster = serving_tls(&PemFiles { crl: Some(list.clone()), ..server });
     let endpoint = cluster.endpoint(0);
     let get = |files: &PemFiles| get(crate::harness::balsactl(), &endpoint, files, dir.path());
     let put = std::process::Command::new(crate::harness::balsactl())
@@ -288,10 +213,7 @@ fn a_socket_of_the_file_system_carries_tls() {
 fn balsactl_says_what_to_change() {
     let dir = tempfile::tempdir().unwrap();
     let files = Authority::new(dir.path(), "ours").issue("both");
-    let cluster = Cluster::start(1, |config| {
-        with_tls(&mut config.listen_client_urls);
-        config.client_tls = files.clone();
-    });
+    let cluster = serving_tls(&files);
     let [ca, cert, key] =
         [files.trusted_ca, files.cert, files.key].map(|path| path.unwrap().display().to_string());
     let secure = cluster.endpoint(0);

@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::run::PATIENCE;
-use super::servers::{Ours, Stock, spawn_stock};
 use crate::harness::free_port;
 use crate::harness::local_url;
+use crate::harness::servers::{Ours, Stock, spawn_stock};
 
 /// What our store says when it does not start.
 async fn refusal(config: Config) -> String {

@@ -36,13 +36,6 @@ pub const PATIENCE: Duration = Duration::from_secs(20);
 /// How long nothing must come for a stream to count as silent.
 const SILENCE: Duration = Duration::from_millis(400);
 
-/// Whether the server answers a linearizable read.
-pub async fn serves(endpoint: &str) -> bool {
-    let Ok(channel) = connect(endpoint).await else { return false };
-    let request = pb::RangeRequest { key: "health".into(), ..pb::RangeRequest::default() };
-    KvClient::new(channel).range(request).await.is_ok()
-}
-
 async fn connect(endpoint: &str) -> Result<Channel, tonic::transport::Error> {
     Endpoint::from_shared(endpoint.to_owned()).expect("an address").timeout(PATIENCE).connect().await
 }

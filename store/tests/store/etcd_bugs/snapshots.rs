@@ -8,13 +8,16 @@ use balsa_wire::etcd::etcdserverpb::{
     CompactionRequest, DefragmentRequest, HashKvRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 
-use super::watcher::{Watcher, event_revisions};
+use super::watcher::Watcher;
 use crate::harness::{Cluster, eventually};
 
 const BOUND: Duration = Duration::from_secs(30);
 
-fn cluster() -> Cluster {
-    Cluster::start_linked(3, |config| config.snapshot_count = 40)
+/// The cluster, its leader, and a follower.
+fn start() -> (Cluster, usize, usize) {
+    let cluster = Cluster::start_linked(3, |config| config.snapshot_count = 40);
+    let leader = cluster.leader();
+    (cluster, leader, (leader + 1) % 3)
 }
 
 /// Enough that the log is purged beyond a member that is cut off. The last revision.
@@ -35,17 +38,13 @@ async fn wait_for_snapshots(cluster: &Cluster, member: usize, count: u64) {
 /// revision heard of older ones.
 #[test]
 fn bug_15271_and_20221_watches_through_a_snapshot() {
-    let cluster = cluster();
-    let leader = cluster.leader();
-    let behind = (leader + 1) % 3;
+    let (cluster, leader, behind) = start();
     cluster.block_on(async |cluster| {
         let first = cluster.put(leader, "k", "x").await.unwrap();
-        let mut watcher = Watcher::open(cluster, behind).await;
-        watcher.create(first).await;
+        let mut watcher = Watcher::since(cluster, behind, first).await;
         assert_eq!(watcher.revisions_until(first).await, [first]);
         let future = first + 310;
-        let mut waiting = Watcher::open(cluster, behind).await;
-        waiting.create(future).await;
+        let mut waiting = Watcher::since(cluster, behind, future).await;
 
         cluster.link(behind).cut();
         let last = write_many(cluster, leader).await;
@@ -65,20 +64,14 @@ fn bug_15271_and_20221_watches_through_a_snapshot() {
 /// 18055: two snapshots in quick succession.
 #[test]
 fn bug_18055_one_snapshot_after_the_other() {
-    let cluster = cluster();
-    let leader = cluster.leader();
-    let behind = (leader + 1) % 3;
+    let (cluster, leader, behind) = start();
     cluster.block_on(async |cluster| {
         for round in 1..=3 {
             cluster.link(behind).cut();
             let last = write_many(cluster, leader).await;
             cluster.link(behind).heal();
             wait_for_snapshots(cluster, behind, round).await;
-            eventually("the follower has what was written", BOUND, async || {
-                let value = cluster.get(behind, "k19", true).await;
-                value.is_ok_and(|value| value.as_deref() == Some("299"))
-            })
-            .await;
+            cluster.wait_for_value(behind, "k19", "299", BOUND).await;
             let next = cluster.put(behind, "again", "x").await.unwrap();
             assert_eq!(next, last + 1, "no revision is skipped or given twice");
         }
@@ -95,9 +88,7 @@ fn bug_18055_one_snapshot_after_the_other() {
 /// other for as long as clients write. Source: etcd v3.6 `etcdserver/server.go`, `inflightSnapshots`.
 #[test]
 fn a_state_that_takes_long_to_send_is_sent_once() {
-    let cluster = cluster();
-    let leader = cluster.leader();
-    let behind = (leader + 1) % 3;
+    let (cluster, leader, behind) = start();
     cluster.block_on(async |cluster| {
         cluster.link(behind).cut();
         for i in 0..20 {
@@ -127,9 +118,7 @@ fn a_state_that_takes_long_to_send_is_sent_once() {
 /// differently far. Everything that is stored must be the same on all of them.
 #[test]
 fn bug_18667_apply_does_not_look_at_local_progress() {
-    let mut cluster = cluster();
-    let leader = cluster.leader();
-    let behind = (leader + 1) % 3;
+    let (mut cluster, leader, behind) = start();
     let last = cluster.block_on(async |cluster| {
         let last = write_many(cluster, leader).await;
         cluster.kv(leader).compact(CompactionRequest { revision: last - 5, physical: false }).await.unwrap();
@@ -145,10 +134,7 @@ fn bug_18667_apply_does_not_look_at_local_progress() {
     cluster.restart(behind);
     cluster.block_on(async |cluster| {
         for member in 0..3 {
-            eventually("the member has applied everything", BOUND, async || {
-                cluster.get(member, "end", true).await.is_ok_and(|value| value.is_some())
-            })
-            .await;
+            cluster.wait_for_value(member, "end", "x", BOUND).await;
             assert_eq!(cluster.get(member, "half", true).await.unwrap(), None, "all or nothing");
         }
         assert_eq!(cluster.put(behind, "end", "y").await.unwrap(), last + 1);
@@ -159,53 +145,31 @@ fn bug_18667_apply_does_not_look_at_local_progress() {
 /// it is told that it is gone.
 #[test]
 fn bug_15271_a_watch_that_had_fallen_behind() {
-    let cluster = cluster();
-    let leader = cluster.leader();
-    let behind = (leader + 1) % 3;
+    let (cluster, leader, behind) = start();
     cluster.block_on(async |cluster| {
-        let mut slow = Watcher::open(cluster, behind).await;
-        slow.create(2).await;
+        let mut slow = Watcher::since(cluster, behind, 2).await;
         // Nobody reads; more than the connection and every queue between can hold.
         let big = "x".repeat(200_000);
         let mut seen = 1;
         for i in 0..300 {
             seen = cluster.put(leader, &format!("big{}", i % 5), &big).await.unwrap();
         }
-        eventually("the follower has all of it", BOUND, async || {
-            cluster.get(behind, "big4", true).await.is_ok_and(|value| value.is_some())
-        })
-        .await;
+        cluster.wait_for_value(behind, "big4", &big, BOUND).await;
         cluster.link(behind).cut();
         let last = write_many(cluster, leader).await;
         let compaction = CompactionRequest { revision: seen + 100, physical: true };
         cluster.kv(leader).compact(compaction).await.unwrap();
         cluster.link(behind).heal();
         wait_for_snapshots(cluster, behind, 1).await;
-        let mut expected = 2;
-        loop {
-            let response = slow.next().await;
-            if response.canceled {
-                assert_eq!(response.compact_revision, seen + 100);
-                assert!(expected < seen + 100, "canceled although it had everything");
-                return;
-            }
-            for at in event_revisions(&response) {
-                assert_eq!(at, expected, "once each, in order");
-                expected += 1;
-            }
-            if expected > last {
-                return;
-            }
-        }
+        let missed = slow.first_missed(last, seen + 100).await;
+        assert!(missed.is_none_or(|at| at < seen + 100), "canceled although it had everything");
     });
 }
 
 /// 20650: a snapshot that was installed during a defragmentation, or a compaction, damaged the database.
 #[test]
 fn bug_20650_a_snapshot_comes_while_the_member_defragments() {
-    let cluster = cluster();
-    let leader = cluster.leader();
-    let behind = (leader + 1) % 3;
+    let (cluster, leader, behind) = start();
     cluster.block_on(async |cluster| {
         for round in 1..=2 {
             cluster.link(behind).cut();
@@ -224,10 +188,7 @@ fn bug_20650_a_snapshot_comes_while_the_member_defragments() {
                 installed.store(true, Ordering::Relaxed);
             };
             tokio::join!(defragment, install);
-            eventually("the follower has what was written", BOUND, async || {
-                cluster.get(behind, "k19", true).await.is_ok_and(|value| value.as_deref() == Some("299"))
-            })
-            .await;
+            cluster.wait_for_value(behind, "k19", "299", BOUND).await;
             let mut hashes = Vec::new();
             for member in [leader, behind] {
                 let request = HashKvRequest { revision: last };

@@ -28,6 +28,13 @@ impl Watcher {
         Watcher { requests, responses }
     }
 
+    /// A stream with one watch of everything.
+    pub async fn since(cluster: &Cluster, member: usize, start_revision: i64) -> Watcher {
+        let mut watcher = Watcher::open(cluster, member).await;
+        watcher.create(start_revision).await;
+        watcher
+    }
+
     /// Watches everything from `start_revision` and returns the response that says so.
     pub async fn create(&mut self, start_revision: i64) -> WatchResponse {
         let create = WatchCreateRequest {
@@ -57,6 +64,24 @@ impl Watcher {
     pub async fn next(&mut self) -> WatchResponse {
         let response = tokio::time::timeout(PATIENCE, self.responses.message()).await;
         response.expect("a response in time").unwrap().expect("the stream goes on")
+    }
+
+    /// Expects every revision from 2 to `last`, unless the watch is canceled because of a compaction at `compacted`.
+    /// Then it returns the first revision that did not come.
+    pub async fn first_missed(&mut self, last: i64, compacted: i64) -> Option<i64> {
+        let mut expected = 2;
+        while expected <= last {
+            let response = self.next().await;
+            if response.canceled {
+                assert_eq!(response.compact_revision, compacted);
+                return Some(expected);
+            }
+            for at in event_revisions(&response) {
+                assert_eq!(at, expected, "once each, in order");
+                expected += 1;
+            }
+        }
+        None
     }
 
     /// Revisions of the events that come until `last`, in the order of their coming.

@@ -14,8 +14,7 @@ const BOUND: Duration = Duration::from_secs(20);
 fn bug_15220_progress_never_overtakes_events() {
     let cluster = Cluster::start(1, |_| {});
     cluster.block_on(async |cluster| {
-        let mut watcher = Watcher::open(cluster, 0).await;
-        watcher.create(1).await;
+        let mut watcher = Watcher::since(cluster, 0, 1).await;
         let writes = async {
             for i in 0..300 {
                 cluster.put(0, &format!("k{}", i % 7), "x").await.unwrap();
@@ -50,8 +49,7 @@ fn bug_15220_progress_never_overtakes_events() {
 fn bug_17507_an_idle_stream_is_answered() {
     let cluster = Cluster::start(1, |_| {});
     cluster.block_on(async |cluster| {
-        let mut watcher = Watcher::open(cluster, 0).await;
-        watcher.create(0).await;
+        let mut watcher = Watcher::since(cluster, 0, 0).await;
         for _ in 0..3 {
             watcher.ask_progress();
             let response = watcher.next().await;
@@ -65,8 +63,7 @@ fn bug_17507_an_idle_stream_is_answered() {
 fn bug_17529_a_slow_watcher_is_told_of_what_it_missed() {
     let cluster = Cluster::start(1, |_| {});
     cluster.block_on(async |cluster| {
-        let mut watcher = Watcher::open(cluster, 0).await;
-        watcher.create(1).await;
+        let mut watcher = Watcher::since(cluster, 0, 1).await;
         // Nobody reads; more than the connection and every queue between can hold.
         let big = "x".repeat(200_000);
         let mut last = 1;
@@ -75,22 +72,8 @@ fn bug_17529_a_slow_watcher_is_told_of_what_it_missed() {
         }
         let compaction = CompactionRequest { revision: last, physical: true };
         cluster.kv(0).compact(compaction).await.unwrap();
-        let mut expected = 2;
-        loop {
-            let response = watcher.next().await;
-            if response.canceled {
-                assert_eq!(response.compact_revision, last);
-                assert!(expected <= last, "canceled although it had everything");
-                return;
-            }
-            for at in event_revisions(&response) {
-                assert_eq!(at, expected, "no silent gap");
-                expected += 1;
-            }
-            if expected > last {
-                return;
-            }
-        }
+        let missed = watcher.first_missed(last, last).await;
+        assert!(missed.is_none_or(|at| at <= last), "canceled although it had everything");
     });
 }
 
@@ -105,8 +88,7 @@ fn bug_18089_and_19179_a_delete_at_the_compact_revision_is_still_heard_of() {
         let last = cluster.put(0, "b", "1").await.unwrap();
         let compaction = CompactionRequest { revision: deleted, physical: true };
         cluster.kv(0).compact(compaction).await.unwrap();
-        let mut watcher = Watcher::open(cluster, 0).await;
-        watcher.create(deleted).await;
+        let mut watcher = Watcher::since(cluster, 0, deleted).await;
         assert_eq!(watcher.revisions_until(last).await, [deleted, last]);
     });
 }
@@ -146,8 +128,7 @@ fn bug_15274_and_17247_no_event_comes_twice() {
         };
         let watches = async {
             for _ in 0..20 {
-                let mut watcher = Watcher::open(cluster, 0).await;
-                watcher.create(2).await;
+                let mut watcher = Watcher::since(cluster, 0, 2).await;
                 let revisions = watcher.revisions_until(201).await;
                 assert!(revisions.is_sorted_by(|a, b| a < b), "{revisions:?}");
             }
@@ -165,8 +146,7 @@ fn bug_15402_big_reads_do_not_starve_a_watch() {
         for i in 0..20 {
             cluster.put(0, &format!("big{i}"), &big).await.unwrap();
         }
-        let mut watcher = Watcher::open(cluster, 0).await;
-        watcher.create(0).await;
+        let mut watcher = Watcher::since(cluster, 0, 0).await;
         let reads = futures::future::join_all((0..8).map(|_| async {
             let request = balsa_wire::etcd::etcdserverpb::RangeRequest {
                 key: "big".into(),

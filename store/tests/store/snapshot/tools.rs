@@ -1,13 +1,12 @@
 //! The command line tools and the stock server, as child processes.
 
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use balsa_store::Config;
 use balsa_store::config::join;
-use tempfile::TempDir;
 
-use crate::harness::free_port;
+use crate::harness::servers::Stock;
 
 /// Its stdout. Fails with what it says if it fails.
 pub fn etcdctl(args: &[&str]) -> String {
@@ -63,58 +62,20 @@ fn run(command: &mut Command) -> Output {
         .unwrap_or_else(|error| panic!("{program:?} does not start ({error}); etcd-client has etcdctl"))
 }
 
-/// Debian's etcd.
-pub struct Stock {
-    pub endpoint: String,
-    child: Child,
-    _dir: TempDir,
-}
-
-impl Stock {
-    pub fn fresh() -> Stock {
-        Self::start(|_, _| {})
-    }
-
-    /// From a snapshot file, by its own tool.
-    pub fn restored(file: &Path) -> Stock {
-        Self::start(|data_dir, peer| {
-            let cluster = format!("default={peer}");
-            etcdctl(&[
-                "snapshot",
-                "restore",
-                file.to_str().unwrap(),
-                "--data-dir",
-                data_dir.to_str().unwrap(),
-                "--initial-cluster",
-                &cluster,
-                "--initial-advertise-peer-urls",
-                peer,
-            ]);
-        })
-    }
-
-    fn start(prepare: impl FnOnce(&Path, &str)) -> Stock {
-        let dir = tempfile::tempdir().unwrap();
-        let data_dir = dir.path().join("data");
-        let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", free_port()));
-        prepare(&data_dir, &peer);
-        let child = Command::new("/usr/bin/etcd")
-            .args(["--data-dir", data_dir.to_str().unwrap()])
-            .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
-            .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
-            .args(["--initial-cluster", &format!("default={peer}")])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap_or_else(|error| panic!("/usr/bin/etcd does not start ({error}); etcd-server has it"));
-        Stock { endpoint: client, child, _dir: dir }
-    }
-}
-
-impl Drop for Stock {
-    fn drop(&mut self) {
-        // It may be gone already, and then there is nothing to stop.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// A stock server from a snapshot file, by its own tool. It may not serve yet.
+pub fn restored_stock(file: &Path) -> Stock {
+    Stock::prepared(&[], |data_dir, peer| {
+        let cluster = format!("default={peer}");
+        etcdctl(&[
+            "snapshot",
+            "restore",
+            file.to_str().unwrap(),
+            "--data-dir",
+            data_dir.to_str().unwrap(),
+            "--initial-cluster",
+            &cluster,
+            "--initial-advertise-peer-urls",
+            peer,
+        ]);
+    })
 }

@@ -1,15 +1,16 @@
 //! The two servers under test, each with one member, on free loopback ports, in a temporary folder.
 
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
+use balsa_wire::etcd::etcdserverpb::RangeRequest;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use clap::Parser;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::free_port;
+use crate::harness::{PATIENCE, connect, eventually, free_port};
 
 /// Our store, in this process.
 pub struct Ours {
@@ -68,13 +69,19 @@ impl Stock {
 
     /// With more flags than the usual ones.
     pub async fn start_with(more: &[&str]) -> Self {
+        let server = Self::prepared(more, |_, _| {});
+        server.wait_until_serving().await;
+        server
+    }
+
+    /// Does not wait for the server. `prepare` gets its data directory and peer URL before it starts.
+    pub fn prepared(more: &[&str], prepare: impl FnOnce(&std::path::Path, &str)) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder");
         let Flags { endpoint, peer_url, mut words } = flags(&dir);
         words.extend(more.iter().map(ToString::to_string));
+        prepare(&dir.path().join("data"), &peer_url);
         let child = spawn_stock(&words, Stdio::null());
-        let server = Self { endpoint, peer_url, words, child, dir };
-        server.wait_until_serving().await;
-        server
+        Self { endpoint, peer_url, words, child, dir }
     }
 
     pub fn data_dir(&self) -> std::path::PathBuf {
@@ -93,12 +100,11 @@ impl Stock {
         self.wait_until_serving().await;
     }
 
-    async fn wait_until_serving(&self) {
-        let started = Instant::now();
-        while !super::run::serves(&self.endpoint).await {
-            assert!(started.elapsed() < Duration::from_secs(60), "the stock server does not serve");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+    /// Returns when the server answers a linearizable read.
+    pub async fn wait_until_serving(&self) {
+        let request = RangeRequest { key: "health".into(), ..Default::default() };
+        let serves = async || KvClient::new(connect(&self.endpoint)).range(request.clone()).await.is_ok();
+        eventually("the stock server serves", PATIENCE, serves).await;
     }
 }
 
