@@ -13,7 +13,7 @@ pub fn is_ready(node: &Node) -> bool {
 
 /// An operator has declared that the machine is switched off (KEP-2268).
 pub fn is_out_of_service(node: &Node) -> bool {
-    taints(node).iter().any(|taint| taint.key == "node.kubernetes.io/out-of-service")
+    has_taint(node, "node.kubernetes.io/out-of-service")
 }
 
 /// The node agent's `--node-ip`.
@@ -28,4 +28,8 @@ pub fn addresses(node: &Node) -> &[NodeAddress] {
 
 pub fn taints(node: &Node) -> &[Taint] {
     node.spec.as_ref().and_then(|spec| spec.taints.as_deref()).unwrap_or_default()
+}
+
+pub fn has_taint(node: &Node, key: &str) -> bool {
+    taints(node).iter().any(|taint| taint.key == key)
 }

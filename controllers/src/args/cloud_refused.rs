@@ -3,18 +3,16 @@
 use balsa_base::flags::kubernetes::{self, serving};
 use balsa_base::flags::refused::{Refusal, Table, no};
 
+use super::refused::{OFF, RATE, ZERO};
+
 pub struct CloudControllerManager;
 
 impl Table for CloudControllerManager {
     const REFUSALS: &'static [&'static [Refusal]] = &[REFUSALS, kubernetes::REFUSALS, serving::REFUSALS];
 }
 
-const OFF: &[&str] = &["false", ""];
-const ZERO: &[&str] = &["0", "0s"];
-
 const IPAM: &str = "`balsa controllers` allocates pod CIDRs; pass the flag to it";
 const MIGRATION: &str = "`balsa controllers` has no cloud controllers to migrate; remove the flag";
-const RATE: &str = "there is no client-side rate limit; use a FlowSchema on the API server";
 const WATCHES: &str = "controllers start together and do not resync their caches; remove the flag";
 const WEBHOOKS: &str = "the local provider has no webhooks; remove the flag";
 

@@ -9,15 +9,15 @@ impl Table for KubeControllerManager {
     const REFUSALS: &'static [&'static [Refusal]] = &[REFUSALS, kubernetes::REFUSALS, serving::REFUSALS];
 }
 
-const OFF: &[&str] = &["false", ""];
-const ZERO: &[&str] = &["0", "0s"];
+pub(super) const OFF: &[&str] = &["false", ""];
+pub(super) const ZERO: &[&str] = &["0", "0s"];
 
 const BATCH: &str = "endpoint changes are written immediately, without a batching delay; remove the flag";
 const CLOUD: &str = "cloud controllers are a separate component; run `balsa cloud-controllers` or your provider's cloud-controller-manager";
 const CSI: &str = "there are no in-tree volume plugins; use a CSI driver";
 const MIGRATION: &str = "leader migration is not implemented; disable controllers with --controllers=*,-NAME before they start elsewhere";
 const PERIOD: &str = "controllers react to watch events and do not resync periodically; remove the flag";
-const RATE: &str = "there is no client-side rate limit; use a FlowSchema on the API server";
+pub(super) const RATE: &str = "there is no client-side rate limit; use a FlowSchema on the API server";
 const RECYCLE: &str =
     "the Recycle reclaim policy is not implemented; use Retain, or Delete with a provisioner";
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::node::{is_ready, taints};
+use balsa_controller_runtime::node::{has_taint, is_ready, taints};
 use balsa_controller_runtime::object::{is_deleting, name_of};
 use balsa_controller_runtime::world::World;
 use balsa_controller_runtime::world::action::{Action, Severity};
@@ -34,16 +34,12 @@ fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         return Vec::new();
     };
     if is_ready(&node) {
-        return is_tainted(&node).then(|| set_taint(&node, None)).into_iter().collect();
+        return has_taint(&node, SHUTDOWN).then(|| set_taint(&node, None)).into_iter().collect();
     }
     match polled::recall::<Power>(world, &node, world.settings.cloud.monitor_period, now) {
         Some((_, look_again)) => vec![look_again],
         None => vec![Action::ask(CheckPower(node))],
     }
-}
-
-fn is_tainted(node: &Node) -> bool {
-    taints(node).iter().any(|taint| taint.key == SHUTDOWN)
 }
 
 fn set_taint(node: &Node, shutdown: Option<&Taint>) -> Action {
@@ -66,7 +62,7 @@ impl Question for CheckPower {
                     Action::note(node, Severity::Normal, "DeletingNode", message),
                 ]
             }
-            Power::Off if !is_tainted(node) => {
+            Power::Off if !has_taint(node, SHUTDOWN) => {
                 let taint = Taint { key: SHUTDOWN.into(), effect: NO_SCHEDULE.into(), ..Taint::default() };
                 vec![set_taint(node, Some(&taint)), remember]
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::node::{addresses, provided_ips, taints};
+use balsa_controller_runtime::node::{addresses, has_taint, provided_ips, taints};
 use balsa_controller_runtime::object::{key_of, label, name_of};
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::{Action, Severity};
@@ -44,7 +44,7 @@ fn provider_id(node: &Node) -> Option<&str> {
 fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(node) = world.nodes.find(key) else { return Vec::new() };
     let provided = provided_ips(&node);
-    if !is_uninitialized(&node) && provider_id(&node).is_none() && provided.is_empty() {
+    if !has_taint(&node, UNINITIALIZED) && provider_id(&node).is_none() && provided.is_empty() {
         return Vec::new();
     }
     let known = polled::recall::<Described>(world, &node, world.settings.cloud.address_period, now);
@@ -52,10 +52,6 @@ fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
         Some((known, look_again)) => next_step(world, &node, known, look_again),
         None => vec![Action::ask(Describe(node))],
     }
-}
-
-fn is_uninitialized(node: &Node) -> bool {
-    taints(node).iter().any(|taint| taint.key == UNINITIALIZED)
 }
 
 fn next_step(world: &World, node: &Node, known: Described, look_again: Action) -> Vec<Action> {
@@ -68,7 +64,7 @@ fn next_step(world: &World, node: &Node, known: Described, look_again: Action) -
             let patch = json!({ "status": { "addresses": wanted } });
             vec![Action::Patch { target: Target::exactly(node), subresource: "status", patch }]
         }
-        Ok(_) if is_uninitialized(node) => initialize(node, known.instance),
+        Ok(_) if has_taint(node, UNINITIALIZED) => initialize(node, known.instance),
         Ok(_) => vec![look_again],
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{api_time, has_finalizer, is_deleting, key_of};
+use balsa_controller_runtime::object::{api_time, has_finalizer, is_deleting};
 use balsa_controller_runtime::service::{condition, ingress};
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::{Action, Severity};
@@ -42,7 +42,7 @@ fn write(service: &Service, patch: Value) -> Action {
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let mut keys = world.settings.cloud.provider.affected_services(world, change);
     if let Change::Service(delta) = change {
-        keys.push(key_of(&delta.latest().metadata));
+        keys.push(delta.key());
     }
     keys
 }

@@ -46,13 +46,7 @@ impl Bench {
     }
 
     async fn create(&self, name: &str) {
-        let metadata = ObjectMeta {
-            name: Some(name.to_owned()),
-            namespace: Some("default".to_owned()),
-            ..ObjectMeta::default()
-        };
-        let create = Action::create(ServiceAccount { metadata, ..ServiceAccount::default() });
-        self.actor.act(vec![create]).await.expect("the server takes it");
+        self.actor.act(vec![Action::create(account(name))]).await.expect("the server takes it");
     }
 
     async fn until_forgotten(&self, name: &str) {

@@ -93,8 +93,8 @@ async fn a_panic_is_logged_with_its_key_which_is_looked_at_again() {
     let _listening = tracing::subscriber::set_default(lines.clone());
     let bench = bench(Controller { plan, ..serviceaccount::CONTROLLER }).await;
     bench.lead_until(bench.has_service_account()).await;
-    let lines = lines.0.lock().lines.clone();
-    // The line has its key with and without the span: tracing may have switched the span off for a test beside this one.
+    let lines = lines.0.lock().clone();
+    // The line itself has the key, for log formats that leave out the fields of spans.
     let wanted = ["a panic", "controller=serviceaccount-controller", "key=default"];
     assert!(lines.iter().any(|line| wanted.iter().all(|part| line.contains(part))), "{lines:#?}");
 }
@@ -122,16 +122,9 @@ async fn without_controllers_the_lease_is_held_quietly() {
     assert_eq!(start.elapsed().as_secs(), 60);
 }
 
-/// Log lines, each after the spans that it is in.
+/// Log lines, without the fields of their spans.
 #[derive(Clone, Default)]
-struct Lines(Arc<Mutex<Listener>>);
-
-#[derive(Default)]
-struct Listener {
-    spans: Vec<String>,
-    entered: Vec<Id>,
-    lines: Vec<String>,
-}
+struct Lines(Arc<Mutex<Vec<String>>>);
 
 struct Text(String);
 
@@ -154,12 +147,8 @@ impl Subscriber for Lines {
         true
     }
 
-    fn new_span(&self, span: &Attributes<'_>) -> Id {
-        let mut text = Text(span.metadata().name().to_owned());
-        span.record(&mut text);
-        let spans = &mut self.0.lock().spans;
-        spans.push(text.0);
-        Id::from_u64(spans.len() as u64)
+    fn new_span(&self, _: &Attributes<'_>) -> Id {
+        Id::from_u64(1)
     }
 
     fn record(&self, _: &Id, _: &Record<'_>) {}
@@ -167,18 +156,12 @@ impl Subscriber for Lines {
     fn record_follows_from(&self, _: &Id, _: &Id) {}
 
     fn event(&self, event: &Event<'_>) {
-        let mut listener = self.0.lock();
-        let spans = listener.entered.iter().map(|id| listener.spans[id.into_u64() as usize - 1].clone());
-        let mut text = Text(spans.collect::<Vec<_>>().join(" "));
+        let mut text = Text(String::new());
         event.record(&mut text);
-        listener.lines.push(text.0);
+        self.0.lock().push(text.0);
     }
 
-    fn enter(&self, span: &Id) {
-        self.0.lock().entered.push(span.clone());
-    }
+    fn enter(&self, _: &Id) {}
 
-    fn exit(&self, span: &Id) {
-        self.0.lock().entered.retain(|entered| entered != span);
-    }
+    fn exit(&self, _: &Id) {}
 }

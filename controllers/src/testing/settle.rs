@@ -139,16 +139,8 @@ impl Work<'_> {
 /// Moves keys whose time has come into the queue.
 pub fn pass(cluster: &mut Cluster, queues: &mut Queues, time: jiff::SignedDuration) {
     cluster.now += time;
-    let due: Vec<Job> = queues
-        .later
-        .iter()
-        .filter(|(_, moment)| **moment <= cluster.now)
-        .map(|(job, _)| job.clone())
-        .collect();
-    for job in due {
-        queues.later.remove(&job);
-        queues.waiting.insert(job);
-    }
+    let due = queues.later.extract_if(.., |_, moment| *moment <= cluster.now);
+    queues.waiting.extend(due.map(|(job, _)| job));
 }
 
 /// The first waiting key of one of `controllers`.

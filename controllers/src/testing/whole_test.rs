@@ -77,13 +77,13 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
         uses_service_accounts: false,
         settings: Settings::default(),
         controllers: run::all(),
-        health: no_health(),
+        health: HealthConfig::Off,
         leader_election: election("controllers"),
     };
     let scheduler = SchedulerConfig {
         client: unused,
         policy: balsa_scheduler::Policy::default(),
-        health: no_health(),
+        health: HealthConfig::Off,
         leader_election: election("scheduler"),
     };
     let (ready, controllers_ready) = oneshot::channel();
@@ -93,10 +93,6 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
     controllers_ready.await.expect("the controllers become ready");
     scheduler_ready.await.expect("the scheduler becomes ready");
     [controllers, scheduler]
-}
-
-fn no_health() -> HealthConfig {
-    HealthConfig::Off
 }
 
 fn web() -> ObjectKey {

@@ -12,7 +12,7 @@ use balsa_controller_runtime::object::{
 use balsa_controller_runtime::questions::StillAlive;
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{OWNER, Table, orphans_of, owned_by};
+use balsa_controller_runtime::world::{Delta, OWNER, Table, orphans_of, owned_by};
 use balsa_machinery::labels::matches;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::json;
@@ -86,15 +86,18 @@ fn release<O: Resource, K: Resource>(owner: &O, object: &K, finalizer: Option<&s
     Action::patch(object, patch)
 }
 
-/// The owners that would adopt an object, if nobody controls it.
-pub fn adopters<O: Resource, K: Resource>(
+/// The owners that a change concerns: those that control the object or did, and those that would adopt it as an orphan.
+pub fn claimants<O: Resource, K: Resource>(
     owners: &Table<O>,
-    object: &K,
-    adopts: impl Fn(&O) -> bool,
+    delta: &Delta<K>,
+    adopts: impl Fn(&O, &K) -> bool,
 ) -> Vec<ObjectKey> {
-    if controller_of(object.metadata()).is_some() {
-        return Vec::new();
+    let mut keys = delta.controllers::<O>();
+    if let Some(orphan) = delta.new.as_deref().filter(|object| controller_of(object.metadata()).is_none()) {
+        let owners = owners.in_namespace(namespace_of(orphan.metadata()));
+        keys.extend(
+            owners.iter().filter(|owner| adopts(owner, orphan)).map(|owner| key_of(owner.metadata())),
+        );
     }
-    let owners = owners.in_namespace(namespace_of(object.metadata()));
-    owners.iter().filter(|owner| adopts(owner)).map(|owner| key_of(owner.metadata())).collect()
+    keys
 }

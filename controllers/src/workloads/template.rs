@@ -2,6 +2,7 @@
 
 use balsa_client::Resource;
 use balsa_controller_runtime::object::{controller_reference, name_of, reference_to};
+use balsa_controller_runtime::target::{Deletion, Target};
 use balsa_controller_runtime::world::action::{Action, Announce};
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -45,10 +46,5 @@ pub fn delete_pod<O: Resource>(owner: &O, pod: &Pod) -> Action {
         success: ("SuccessfulDelete", "Deleted pod: ".to_owned()),
         failure: ("FailedDelete", "Error deleting: ".to_owned()),
     };
-    let target = balsa_controller_runtime::target::Target::of(pod);
-    Action::Delete {
-        target,
-        options: balsa_controller_runtime::target::Deletion::default(),
-        announce: Some(announce),
-    }
+    Action::Delete { target: Target::of(pod), options: Deletion::default(), announce: Some(announce) }
 }

@@ -55,7 +55,7 @@ use tokio::time::Instant;
 use crate::names::{
     BOOTSTRAP_TOKEN_TYPE, JOB_TRACKING_FINALIZER, LEGACY_TOKEN_CONFIG_MAP, SERVICE_ACCOUNT_TOKEN_TYPE,
 };
-use crate::object::{controller_of, is_deleting, namespace_of, uid_of};
+use crate::object::{controller_key, controller_of, is_deleting, namespace_of, uid_of};
 use crate::service::claimant;
 use crate::volume::{node_of_capacity, node_of_volume};
 use crate::world::settings::Settings;
@@ -107,6 +107,17 @@ impl<K> Delta<K> {
     /// The states, old first.
     pub fn states(&self) -> impl Iterator<Item = &K> {
         self.old.iter().chain(self.new.iter()).map(|state| &**state)
+    }
+}
+
+impl<K: Resource> Delta<K> {
+    pub fn key(&self) -> ObjectKey {
+        ObjectKey::of(self.latest())
+    }
+
+    /// The keys of the `O`s that controlled the object before and after the change.
+    pub fn controllers<O: Resource>(&self) -> Vec<ObjectKey> {
+        self.states().filter_map(|state| controller_key::<O>(state.metadata())).collect()
     }
 }
 

@@ -117,6 +117,11 @@ impl<K: Resource> Table<K> {
         self.objects(self.rows.read().by_key.values())
     }
 
+    /// The keys of all objects, in order.
+    pub fn keys(&self) -> Vec<ObjectKey> {
+        self.list().iter().map(|object| key_of(object.metadata())).collect()
+    }
+
     /// The objects of one namespace, ordered by name.
     pub fn in_namespace(&self, namespace: &str) -> Vec<Arc<K>> {
         self.objects(self.rows.read().in_namespace(namespace).map(|(_, row)| row))

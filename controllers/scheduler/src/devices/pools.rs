@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::device::pool_of_slice;
 use balsa_machinery::node_affinity::selects;
 use balsa_machinery::quantity::Quantity;
 use k8s_openapi::api::core::v1::NodeSelector;
@@ -64,7 +65,7 @@ pub struct Reach<'a> {
 impl Default for Pools {
     fn default() -> Self {
         Self {
-            slices: Table::new(|slice| Some(pool_id(slice))),
+            slices: Table::new(|slice| Some(pool_of_slice(slice))),
             by_id: HashMap::new(),
             by_node: Index::default(),
         }
@@ -74,7 +75,7 @@ impl Default for Pools {
 impl Pools {
     /// The API lets no slice move to another pool, so `last` names the pool of both states.
     pub fn set(&mut self, last: &ResourceSlice, new: Option<Arc<ResourceSlice>>) {
-        let id = pool_id(last);
+        let id = pool_of_slice(last);
         self.slices.set(ObjectKey::of(last), new);
         if let Some(old) = self.by_id.remove(&id) {
             old.nodes().into_iter().for_each(|node| self.by_node.remove(node, &id));
@@ -185,10 +186,6 @@ impl<'a> Reach<'a> {
     fn of_device(device: &'a Device) -> Self {
         Self { node: device.node_name.as_deref(), selector: device.node_selector.as_ref() }
     }
-}
-
-fn pool_id(slice: &ResourceSlice) -> String {
-    format!("{}/{}", slice.spec.driver, slice.spec.pool.name)
 }
 
 fn devices(slice: &ResourceSlice) -> &[Device] {

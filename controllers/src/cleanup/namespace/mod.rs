@@ -12,7 +12,7 @@ mod plan;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{is_deleting, key_of, uid_of};
+use balsa_controller_runtime::object::{is_deleting, uid_of};
 use balsa_controller_runtime::world::{Change, World};
 
 pub use plan::plan;
@@ -25,7 +25,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
             if delta.new.is_none() {
                 world.findings.forget_namespace(uid_of(&delta.latest().metadata));
             }
-            vec![key_of(&delta.latest().metadata)]
+            vec![delta.key()]
         }
         Change::Graph(change) if change.removed => {
             let key = ObjectKey::new("", &change.vertex.key.namespace);

@@ -2,7 +2,7 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{api_time, is_deleting, key_of, namespace_of};
+use balsa_controller_runtime::object::{api_time, is_deleting, namespace_of};
 use balsa_controller_runtime::questions::IfGone;
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::Action;
@@ -18,11 +18,11 @@ const ALL_EQUAL: &str = "AllEncodingVersionsEqual";
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::StorageVersion(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::StorageVersion(delta) => vec![delta.key()],
         Change::Lease(delta)
             if delta.new.is_none() && namespace_of(&delta.latest().metadata) == "kube-system" =>
         {
-            world.storage_versions.list().iter().map(|version| key_of(&version.metadata)).collect()
+            world.storage_versions.keys()
         }
         _ => Vec::new(),
     }

@@ -1,7 +1,7 @@
 //! Deletes a bootstrap token when it expires.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::object::{is_deleting, key_of, time_until};
+use balsa_controller_runtime::object::{is_deleting, time_until};
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
@@ -10,7 +10,7 @@ use super::{expiry, is_token};
 
 pub fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Secret(delta) if is_token(delta.latest()) => vec![key_of(&delta.latest().metadata)],
+        Change::Secret(delta) if is_token(delta.latest()) => vec![delta.key()],
         _ => Vec::new(),
     }
 }

@@ -2,7 +2,7 @@
 
 use aws_lc_rs::hmac;
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::object::{key_of, name_of, time_until};
+use balsa_controller_runtime::object::{name_of, time_until};
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
@@ -17,7 +17,7 @@ pub fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let info = || ObjectKey::new("kube-public", "cluster-info");
     match change {
         Change::Secret(delta) if is_token(delta.latest()) => vec![info()],
-        Change::ConfigMap(delta) if key_of(&delta.latest().metadata) == info() => vec![info()],
+        Change::ConfigMap(delta) if delta.key() == info() => vec![info()],
         _ => Vec::new(),
     }
 }

@@ -16,7 +16,7 @@ mod sign;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{api_time, key_of};
+use balsa_controller_runtime::object::api_time;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::{
@@ -43,7 +43,7 @@ const LEGACY_UNKNOWN: &str = "kubernetes.io/legacy-unknown";
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::CertificateSigningRequest(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 fn condition<'a>(csr: &'a Csr, type_: &str) -> Option<&'a Condition> {

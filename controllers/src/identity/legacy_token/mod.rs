@@ -12,7 +12,7 @@ use balsa_controller_runtime::names::{
     LEGACY_TOKEN_CONFIG_MAP as TRACKING, SERVICE_ACCOUNT_TOKEN_TYPE as SECRET_TYPE,
 };
 use balsa_controller_runtime::object::{
-    annotation, created_at, is_deleting, key_of, label, name_of, namespace_of, time_until, uid_of,
+    annotation, created_at, is_deleting, label, name_of, namespace_of, time_until, uid_of,
 };
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
@@ -34,16 +34,14 @@ const DAY_FORMAT: &str = "%Y-%m-%d";
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Secret(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Secret(delta) => vec![delta.key()],
         Change::ServiceAccount(delta) => {
             let account = delta.latest();
             let names = account.secrets.iter().flatten().filter_map(|secret| secret.name.as_ref());
             names.map(|name| ObjectKey::new(namespace_of(&account.metadata), name)).collect()
         }
-        Change::ConfigMap(delta)
-            if key_of(&delta.latest().metadata) == ObjectKey::new("kube-system", TRACKING) =>
-        {
-            world.secrets.list().iter().map(|secret| key_of(&secret.metadata)).collect()
+        Change::ConfigMap(delta) if delta.key() == ObjectKey::new("kube-system", TRACKING) => {
+            world.secrets.keys()
         }
         _ => Vec::new(),
     }

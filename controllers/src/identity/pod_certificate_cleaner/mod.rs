@@ -2,7 +2,7 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{created_at, is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::object::{created_at, is_deleting, plus_seconds, time_until};
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
@@ -14,7 +14,7 @@ const KEPT_SECONDS: i64 = 15 * 60;
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::PodCertificateRequest(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {

@@ -4,7 +4,6 @@ mod plan;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::{Change, World};
 
 pub use plan::plan;
@@ -15,7 +14,7 @@ pub const CONTROLLER: Controller =
 /// Keys are namespaces.
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Namespace(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Namespace(delta) => vec![delta.key()],
         Change::ConfigMap(delta) => {
             delta.latest().metadata.namespace.iter().map(|namespace| ObjectKey::new("", namespace)).collect()
         }

@@ -4,7 +4,6 @@ mod plan;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::{Change, World};
 
 pub use plan::plan;
@@ -14,7 +13,7 @@ pub const CONTROLLER: Controller = Controller { name: "serviceaccount-controller
 /// Keys are namespaces.
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Namespace(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Namespace(delta) => vec![delta.key()],
         Change::ServiceAccount(delta) if delta.new.is_none() => {
             delta.latest().metadata.namespace.iter().map(|namespace| ObjectKey::new("", namespace)).collect()
         }

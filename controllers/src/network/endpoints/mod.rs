@@ -5,7 +5,6 @@ mod plan;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::{Change, World};
 
 use super::endpoint_ports::services_of;
@@ -15,9 +14,9 @@ pub const CONTROLLER: Controller = Controller { name: "endpoints-controller", wo
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Service(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Service(delta) => vec![delta.key()],
         Change::Pod(delta) => services_of(world, delta),
-        Change::Endpoints(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Endpoints(delta) => vec![delta.key()],
         _ => Vec::new(),
     }
 }

@@ -10,7 +10,7 @@ mod topology;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{key_of, label, namespace_of};
+use balsa_controller_runtime::object::{label, namespace_of};
 use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
@@ -27,7 +27,7 @@ const HEADLESS: &str = "service.kubernetes.io/headless";
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Service(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Service(delta) => vec![delta.key()],
         Change::Pod(delta) => services_of(world, delta),
         Change::Node(delta) => topology::services_of(world, delta),
         Change::EndpointSlice(delta) => service_key(delta.latest(), MANAGER).into_iter().collect(),

@@ -8,7 +8,6 @@ mod plan;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::{Change, World};
 
 pub use plan::plan;
@@ -20,8 +19,8 @@ const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Service(delta) => vec![key_of(&delta.latest().metadata)],
-        Change::Endpoints(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Service(delta) => vec![delta.key()],
+        Change::Endpoints(delta) => vec![delta.key()],
         Change::EndpointSlice(delta) => delta
             .states()
             .filter_map(|slice| crate::network::endpointslice::service_key(slice, MANAGER))

@@ -25,7 +25,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let held = |node: &Option<Arc<Node>>| node.as_deref().map(plan::held).unwrap_or_default();
     let (before, after) = (held(&delta.old), held(&delta.new));
     if before.iter().all(|network| after.contains(network)) {
-        return vec![key_of(&delta.latest().metadata)];
+        return vec![delta.key()];
     }
     // A network came free: those that found none try again.
     let without = world.nodes.list().into_iter().filter(|node| plan::networks(node).is_empty());

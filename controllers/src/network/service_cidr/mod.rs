@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{api_time, is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::object::{is_deleting, plus_seconds, time_until};
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use ipnet::IpNet;
@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
+use crate::condition;
 use crate::finalizer::{adopted, released, waits};
 
 pub const CONTROLLER: Controller = Controller { name: "service-cidr-controller", workers: 1, keys, plan };
@@ -22,9 +23,7 @@ const GRACE_SECONDS: i64 = 10;
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::ServiceCIDR(_) | Change::Service(_) => {
-            world.service_cidrs.list().iter().map(|range| key_of(&range.metadata)).collect()
-        }
+        Change::ServiceCIDR(_) | Change::Service(_) => world.service_cidrs.keys(),
         _ => Vec::new(),
     }
 }
@@ -63,20 +62,14 @@ fn covers(range: &ServiceCIDR, address: IpAddr) -> bool {
 }
 
 fn set_ready(range: &ServiceCIDR, words: [&str; 3], now: Timestamp) -> Option<Action> {
-    let [status, reason, message] = words.map(str::to_owned);
+    let [status, reason, message] = words;
+    let ready = condition::new(&range.metadata, ["Ready", status, reason, message], now);
     let mut range = range.clone();
     let conditions = range.status.get_or_insert_default().conditions.get_or_insert_default();
     if conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == status) {
         return None;
     }
     conditions.retain(|condition| condition.type_ != "Ready");
-    conditions.push(Condition {
-        type_: "Ready".to_owned(),
-        status,
-        reason,
-        message,
-        last_transition_time: api_time(now),
-        observed_generation: None,
-    });
+    conditions.push(Condition { observed_generation: None, ..ready });
     Some(Action::update_status(range))
 }

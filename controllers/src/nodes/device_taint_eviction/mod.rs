@@ -35,7 +35,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::DeviceTaintRule(delta) => {
             let mut claims = world.resource_claims.list();
             claims.retain(|claim| delta.states().any(|rule| selected(rule, claim).next().is_some()));
-            claims.iter().flat_map(|claim| pods_of(claim)).chain([key_of(&delta.latest().metadata)]).collect()
+            claims.iter().flat_map(|claim| pods_of(claim)).chain([delta.key()]).collect()
         }
         _ => Vec::new(),
     }

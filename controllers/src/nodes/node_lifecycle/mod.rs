@@ -26,7 +26,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let name = match change {
         Change::Node(delta) => {
             let mut keys = if zones::matters(delta) { judge_zones(world, delta) } else { Vec::new() };
-            keys.push(key_of(&delta.latest().metadata));
+            keys.push(delta.key());
             return keys;
         }
         Change::Lease(delta) if delta.old.is_none() || delta.new.is_none() => {

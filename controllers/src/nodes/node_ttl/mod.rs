@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{annotation, key_of};
+use balsa_controller_runtime::object::annotation;
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
@@ -22,7 +22,7 @@ const STEPS: [(RangeInclusive<usize>, &str); 5] =
 /// Each node follows a new size with its next status report, which spreads the writes.
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::Node(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {

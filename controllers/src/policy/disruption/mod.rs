@@ -31,7 +31,7 @@ pub const CONTROLLER: Controller = Controller { name: "disruption-controller", w
 /// Keys are budgets, and pods that were spared ([`spared`]).
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::PodDisruptionBudget(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::PodDisruptionBudget(delta) => vec![delta.key()],
         Change::Pod(delta) => {
             for owner in delta.states().filter_map(|pod| controller_of(&pod.metadata)) {
                 world.findings.forget_scale(&owner.uid);

@@ -12,6 +12,7 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatu
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::expected::Expected;
+use crate::condition;
 
 /// An evicted pod that is not on its way out by then was not deleted (stock: DeletionTimeout).
 const DELETION_TIMEOUT_SECONDS: i64 = 2 * 60;
@@ -118,9 +119,7 @@ fn set_condition(
     message: String,
     now: Timestamp,
 ) {
-    let conditions = status.conditions.get_or_insert_default();
-    let present = conditions.iter_mut().find(|condition| condition.type_ == DISRUPTION_ALLOWED);
-    let since = present.as_ref().filter(|present| present.status == value);
+    let since = condition::find(&status.conditions, DISRUPTION_ALLOWED).filter(|old| old.status == value);
     let condition = Condition {
         type_: DISRUPTION_ALLOWED.to_owned(),
         status: value.to_owned(),
@@ -129,10 +128,7 @@ fn set_condition(
         observed_generation: status.observed_generation,
         last_transition_time: since.map_or_else(|| api_time(now), |since| since.last_transition_time.clone()),
     };
-    match present {
-        Some(present) => *present = condition,
-        None => conditions.push(condition),
-    }
+    condition::set(&mut status.conditions, condition);
 }
 
 fn not_deleted(budget: &PodDisruptionBudget, pod: &Pod) -> Action {

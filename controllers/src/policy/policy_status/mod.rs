@@ -7,7 +7,6 @@ mod schema;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
@@ -17,7 +16,7 @@ pub const CONTROLLER: Controller =
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::ValidatingAdmissionPolicy(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {

@@ -40,9 +40,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::PersistentVolumeClaim(delta) if delta.old.is_some() => all_of(world, delta),
         Change::ResourceClaim(delta) if delta.new.is_none() => all_of(world, delta),
         // The class decides which extended resource its claims count towards.
-        Change::Graph(change) if change.is::<DeviceClass>() => {
-            world.resource_quotas.list().iter().map(|quota| key_of(&quota.metadata)).collect()
-        }
+        Change::Graph(change) if change.is::<DeviceClass>() => world.resource_quotas.keys(),
         Change::Graph(change) if change.removed => quotas_of(world, &change.vertex.key.namespace),
         // The graph follows a new kind a moment after it is served, and a count in between has missed its objects.
         Change::Graph(change) if change.old.is_none() && change.vertex.kind.group.contains('.') => {

@@ -12,7 +12,7 @@ mod plan;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::node::is_ready;
-use balsa_controller_runtime::object::{key_of, name_of};
+use balsa_controller_runtime::object::name_of;
 use balsa_controller_runtime::pod::{names_of_claims, node_name};
 use balsa_controller_runtime::volume::reservation;
 use balsa_controller_runtime::world::{CLAIM, Change, Delta, VOLUME, World};
@@ -28,7 +28,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::Pod(delta) if !names_of_claims(delta.latest()).is_empty() => {
             delta.states().map(|pod| node_name(pod).to_owned()).collect()
         }
-        Change::PersistentVolumeClaim(delta) => nodes_of_claim(world, &key_of(&delta.latest().metadata)),
+        Change::PersistentVolumeClaim(delta) => nodes_of_claim(world, &delta.key()),
         Change::PersistentVolume(delta) => nodes_of_volume(world, name_of(&delta.latest().metadata)),
         Change::VolumeAttachment(delta) => {
             let spec = &delta.latest().spec;

@@ -16,10 +16,10 @@ pub const CONTROLLER: Controller = Controller { name: "ephemeral-volume-controll
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
         Change::Pod(delta) if templates(delta.latest()).next().is_some() => {
-            vec![key_of(&delta.latest().metadata)]
+            vec![delta.key()]
         }
         Change::PersistentVolumeClaim(delta) if delta.new.is_none() => {
-            let pods = world.pods.by_index(CLAIM, &key_of(&delta.latest().metadata).to_string());
+            let pods = world.pods.by_index(CLAIM, &delta.key().to_string());
             pods.iter().map(|pod| key_of(&pod.metadata)).collect()
         }
         _ => Vec::new(),

@@ -10,7 +10,7 @@ mod reclaim;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{annotation, key_of};
+use balsa_controller_runtime::object::annotation;
 use balsa_controller_runtime::volume::ON_NODE;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, Delta, World};
@@ -38,9 +38,9 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         }
         Change::PersistentVolume(delta) => named(&delta.latest().metadata),
         Change::CSIStorageCapacity(delta) => named(&delta.latest().metadata),
-        Change::Node(delta) if has_news(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Node(delta) if has_news(delta) => vec![delta.key()],
         Change::StorageClass(delta) if delta.states().any(|class| class.provisioner == PROVISIONER) => {
-            world.nodes.list().iter().map(|node| key_of(&node.metadata)).collect()
+            world.nodes.keys()
         }
         _ => Vec::new(),
     }

@@ -62,7 +62,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         {
             let rivals =
                 delta.states().flat_map(|pod| conflicts(world, pod)).map(|conflict| conflict.other_pod);
-            rivals.chain([key_of(&delta.latest().metadata)]).collect()
+            rivals.chain([delta.key()]).collect()
         }
         Change::PersistentVolume(delta) => delta.states().flat_map(users).collect(),
         Change::PersistentVolumeClaim(delta) => world

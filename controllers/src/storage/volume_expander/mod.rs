@@ -4,7 +4,6 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::volume::{capacity_bytes, requested_bytes};
 use balsa_controller_runtime::world::action::{Action, Severity};
 use balsa_controller_runtime::world::{Change, World};
@@ -20,7 +19,7 @@ struct Reported(i64);
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::PersistentVolumeClaim(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {

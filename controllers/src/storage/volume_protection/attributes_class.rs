@@ -1,7 +1,6 @@
 //! A class of volume attributes stays while a claim or volume has it, had it, or is to have it.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
@@ -13,7 +12,7 @@ const FINALIZER: &str = "kubernetes.io/vac-protection";
 
 pub(super) fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let names: Vec<String> = match change {
-        Change::VolumeAttributesClass(delta) => return vec![key_of(&delta.latest().metadata)],
+        Change::VolumeAttributesClass(delta) => return vec![delta.key()],
         Change::PersistentVolumeClaim(delta) => delta.states().flat_map(named_by_claim).collect(),
         Change::PersistentVolume(delta) => delta.states().filter_map(named_by_volume).collect(),
         _ => Vec::new(),

@@ -30,7 +30,7 @@ pub(super) fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
             if delta.new.is_none() {
                 world.findings.forget_claim_use(uid_of(&delta.latest().metadata));
             }
-            vec![key_of(&delta.latest().metadata)]
+            vec![delta.key()]
         }
         Change::Pod(delta) => {
             let named = delta.states().flat_map(names_of_claims);

@@ -1,7 +1,6 @@
 //! A volume stays while it is bound.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
@@ -12,7 +11,7 @@ const FINALIZER: &str = "kubernetes.io/pv-protection";
 
 pub(super) fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::PersistentVolume(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 pub(super) fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {

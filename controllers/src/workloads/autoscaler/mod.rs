@@ -13,7 +13,7 @@ mod round;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{key_of, time_until};
+use balsa_controller_runtime::object::time_until;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
@@ -30,7 +30,7 @@ struct NextRound {
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::HorizontalPodAutoscaler(delta) = change else { return Vec::new() };
-    vec![key_of(&delta.latest().metadata)]
+    vec![delta.key()]
 }
 
 fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {

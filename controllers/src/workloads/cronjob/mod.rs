@@ -11,7 +11,6 @@ mod status;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{controller_key, key_of};
 use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::batch::v1::CronJob;
 
@@ -21,10 +20,8 @@ pub const CONTROLLER: Controller = Controller { name: "cronjob-controller", work
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::CronJob(delta) => vec![key_of(&delta.latest().metadata)],
-        Change::Job(delta) => {
-            delta.states().filter_map(|job| controller_key::<CronJob>(&job.metadata)).collect()
-        }
+        Change::CronJob(delta) => vec![delta.key()],
+        Change::Job(delta) => delta.controllers::<CronJob>(),
         _ => Vec::new(),
     }
 }

@@ -11,37 +11,24 @@ mod status;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{controller_key, key_of};
 use balsa_controller_runtime::world::{Change, Delta, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Node;
 
-use super::claim::adopters;
+use super::claim::claimants;
 pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "daemonset-controller", workers: 2, keys, plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::DaemonSet(delta) => vec![key_of(&delta.latest().metadata)],
-        Change::ControllerRevision(delta) => {
-            delta.states().filter_map(|revision| controller_key::<DaemonSet>(&revision.metadata)).collect()
-        }
-        Change::Pod(delta) => {
-            let mut keys: Vec<_> =
-                delta.states().filter_map(|pod| controller_key::<DaemonSet>(&pod.metadata)).collect();
-            keys.extend(delta.new.iter().flat_map(|pod| {
-                adopters(&world.daemon_sets, &**pod, |set| {
-                    let spec = set.spec.as_ref();
-                    spec.is_some_and(|spec| matches(&spec.selector, pod.metadata.labels.as_ref()))
-                })
-            }));
-            keys
-        }
-        Change::Node(delta) if matters(delta) => {
-            world.daemon_sets.list().iter().map(|set| key_of(&set.metadata)).collect()
-        }
+        Change::DaemonSet(delta) => vec![delta.key()],
+        Change::ControllerRevision(delta) => delta.controllers::<DaemonSet>(),
+        Change::Pod(delta) => claimants(&world.daemon_sets, delta, |set, pod| {
+            set.spec.as_ref().is_some_and(|spec| matches(&spec.selector, pod.metadata.labels.as_ref()))
+        }),
+        Change::Node(delta) if matters(delta) => world.daemon_sets.keys(),
         _ => Vec::new(),
     }
 }

@@ -28,7 +28,7 @@ use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::Pod;
 
-use super::claim::adopters;
+use super::claim::claimants;
 pub use new_set::template_hash;
 pub use plan::plan;
 
@@ -36,18 +36,10 @@ pub const CONTROLLER: Controller = Controller { name: "deployment-controller", w
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Deployment(delta) => vec![key_of(&delta.latest().metadata)],
-        Change::ReplicaSet(delta) => {
-            let mut keys: Vec<_> =
-                delta.states().filter_map(|set| controller_key::<Deployment>(&set.metadata)).collect();
-            keys.extend(delta.new.iter().flat_map(|set| {
-                adopters(&world.deployments, &**set, |deployment| {
-                    let spec = deployment.spec.as_ref();
-                    spec.is_some_and(|spec| matches(&spec.selector, set.metadata.labels.as_ref()))
-                })
-            }));
-            keys
-        }
+        Change::Deployment(delta) => vec![delta.key()],
+        Change::ReplicaSet(delta) => claimants(&world.deployments, delta, |deployment, set| {
+            deployment.spec.as_ref().is_some_and(|spec| matches(&spec.selector, set.metadata.labels.as_ref()))
+        }),
         Change::Pod(delta) => waiting_for_end(world, delta).into_iter().collect(),
         _ => Vec::new(),
     }

@@ -21,12 +21,11 @@ mod view;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::names::JOB_TRACKING_FINALIZER as TRACKING;
-use balsa_controller_runtime::object::{controller_key, controller_of, has_finalizer, key_of, namespace_of};
+use balsa_controller_runtime::object::{controller_of, has_finalizer, namespace_of};
 use balsa_controller_runtime::world::{Change, World};
 use balsa_machinery::labels::matches;
-use k8s_openapi::api::batch::v1::Job;
 
-use super::claim::adopters;
+use super::claim::claimants;
 pub use plan::plan;
 pub use verdict::{COMPLETE, ended};
 
@@ -34,18 +33,17 @@ pub const CONTROLLER: Controller = Controller { name: "job-controller", workers:
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::Job(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::Job(delta) => vec![delta.key()],
         Change::Pod(delta) => {
-            let mut keys: Vec<_> =
-                delta.states().filter_map(|pod| controller_key::<Job>(&pod.metadata)).collect();
-            if let Some(pod) = &delta.new {
-                keys.extend(adopters(&world.jobs, &**pod, |job| {
-                    let selector = job.spec.as_ref().and_then(|spec| spec.selector.as_ref());
-                    selector.is_some_and(|selector| matches(selector, pod.metadata.labels.as_ref()))
-                }));
-                if controller_of(&pod.metadata).is_none() && has_finalizer(&pod.metadata, TRACKING) {
-                    keys.push(strays::of_nobody(namespace_of(&pod.metadata)));
-                }
+            let mut keys = claimants(&world.jobs, delta, |job, pod| {
+                let selector = job.spec.as_ref().and_then(|spec| spec.selector.as_ref());
+                selector.is_some_and(|selector| matches(selector, pod.metadata.labels.as_ref()))
+            });
+            if let Some(pod) = &delta.new
+                && controller_of(&pod.metadata).is_none()
+                && has_finalizer(&pod.metadata, TRACKING)
+            {
+                keys.push(strays::of_nobody(namespace_of(&pod.metadata)));
             }
             keys
         }

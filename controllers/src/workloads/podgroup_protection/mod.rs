@@ -2,7 +2,6 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::pod::{group_of, is_terminated};
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{Change, POD_GROUP, World};
@@ -17,7 +16,7 @@ const FINALIZER: &str = "scheduling.k8s.io/podgroup-protection";
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::PodGroup(delta) => vec![key_of(&delta.latest().metadata)],
+        Change::PodGroup(delta) => vec![delta.key()],
         Change::Pod(delta) => delta.states().filter_map(group_of).collect(),
         _ => Vec::new(),
     }

@@ -11,13 +11,13 @@ mod status;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{controller_key, key_of, uid_of};
+use balsa_controller_runtime::object::{key_of, uid_of};
 use balsa_controller_runtime::world::{Change, Delta, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::{Pod, ReplicationController};
 
-use super::claim::adopters;
+use super::claim::claimants;
 use plan::plan;
 use pod_set::PodSet;
 pub use status::{REPLICA_FAILURE, nonzero};
@@ -53,11 +53,7 @@ fn of_set<K: PodSet>(world: &World, delta: &Delta<K>) -> Vec<ObjectKey> {
 }
 
 fn of_pod<K: PodSet>(world: &World, delta: &Delta<Pod>) -> Vec<ObjectKey> {
-    let mut keys: Vec<_> = delta.states().filter_map(|pod| controller_key::<K>(&pod.metadata)).collect();
-    keys.extend(delta.new.iter().flat_map(|pod| {
-        adopters(K::table(world), &**pod, |set| {
-            set.selector().is_some_and(|selector| matches(&selector, pod.metadata.labels.as_ref()))
-        })
-    }));
-    keys
+    claimants(K::table(world), delta, |set, pod| {
+        set.selector().is_some_and(|selector| matches(&selector, pod.metadata.labels.as_ref()))
+    })
 }

@@ -11,29 +11,21 @@ mod status;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::object::{controller_key, key_of, name_of, namespace_of};
+use balsa_controller_runtime::object::{key_of, name_of, namespace_of};
 use balsa_controller_runtime::world::{Change, World};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 
-use super::claim::adopters;
+use super::claim::claimants;
 pub use plan::plan;
 
 pub const CONTROLLER: Controller = Controller { name: "statefulset-controller", workers: 5, keys, plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
-        Change::StatefulSet(delta) => vec![key_of(&delta.latest().metadata)],
-        Change::ControllerRevision(delta) => {
-            delta.states().filter_map(|revision| controller_key::<StatefulSet>(&revision.metadata)).collect()
-        }
-        Change::Pod(delta) => {
-            let mut keys: Vec<_> =
-                delta.states().filter_map(|pod| controller_key::<StatefulSet>(&pod.metadata)).collect();
-            let adopting = |pod| adopters(&world.stateful_sets, pod, |set| identity::belongs(set, pod));
-            keys.extend(delta.new.iter().flat_map(|pod| adopting(&**pod)));
-            keys
-        }
+        Change::StatefulSet(delta) => vec![delta.key()],
+        Change::ControllerRevision(delta) => delta.controllers::<StatefulSet>(),
+        Change::Pod(delta) => claimants(&world.stateful_sets, delta, identity::belongs),
         Change::PersistentVolumeClaim(delta) => made_for(world, delta.latest()),
         _ => Vec::new(),
     }
