@@ -16,7 +16,7 @@ use crate::layout::Layout;
 use crate::lock;
 use crate::machine::State;
 use crate::part::Part;
-use crate::presence::{exists, read_if_there};
+use crate::presence::{exists, if_found, read_if_there};
 
 /// A clean stop takes a few seconds; this is when to complain.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -113,12 +113,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.pid_file(),
     ];
     for file in Part::ALL.map(|part| layout.part_lock_file(part)).into_iter().chain(files) {
-        match std::fs::remove_file(&file) {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                return Err(error).with_context(|| format!("remove {}", file.display()));
-            }
-            Ok(()) | Err(_) => {}
-        }
+        if_found(std::fs::remove_file(&file)).with_context(|| format!("remove {}", file.display()))?;
     }
     let data_dir = layout.data_dir.display();
     match std::fs::remove_dir(&layout.data_dir) {

@@ -20,7 +20,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFields};
-use tracing_subscriber::registry::LookupSpan;
+use tracing_subscriber::registry::Registry;
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum Format {
@@ -69,10 +69,7 @@ pub fn init(level: &str, settings: &LogSettings) -> anyhow::Result<()> {
     }
     let subscriber =
         tracing_subscriber::fmt().with_env_filter(filter(level)).with_writer(writer).fmt_fields(SpanFields);
-    match settings.format {
-        LogFormat::Json => install(subscriber.event_format(EtcdJson).finish()),
-        LogFormat::Console => install(subscriber.event_format(EtcdConsole).finish()),
-    }
+    install(subscriber.event_format(EtcdLine(settings.format)).finish());
     Ok(())
 }
 
@@ -82,7 +79,7 @@ pub fn init_json(level: &str) {
         .with_env_filter(filter(level))
         .with_writer(std::io::stderr)
         .fmt_fields(SpanFields)
-        .event_format(EtcdJson)
+        .event_format(EtcdLine(LogFormat::Json))
         .finish();
     install(subscriber);
 }
@@ -115,61 +112,28 @@ fn install(subscriber: impl Subscriber + Send + Sync) {
     let _ = tracing::subscriber::set_global_default(subscriber);
 }
 
-/// etcd's time, level and place, which every line begins with.
-struct Head {
-    time: String,
-    level: String,
-    caller: &'static str,
-}
+/// A line as etcd writes it: one JSON object, or tab-separated columns with only the fields as JSON.
+struct EtcdLine(LogFormat);
 
-impl Head {
-    fn of(event: &Event<'_>) -> Result<Self, fmt::Error> {
+impl FormatEvent<Registry, SpanFields> for EtcdLine {
+    fn format_event(
+        &self,
+        context: &FmtContext<'_, Registry, SpanFields>,
+        mut out: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
         let mut time = String::new();
         SystemTime.format_time(&mut Writer::new(&mut time))?;
         let level = event.metadata().level().as_str().to_lowercase();
-        Ok(Self { time, level, caller: event.metadata().target() })
-    }
-}
-
-struct EtcdJson;
-
-impl<S, N> FormatEvent<S, N> for EtcdJson
-where
-    S: Subscriber + for<'a> LookupSpan<'a>,
-    N: for<'a> FormatFields<'a> + 'static,
-{
-    fn format_event(
-        &self,
-        context: &FmtContext<'_, S, N>,
-        mut out: Writer<'_>,
-        event: &Event<'_>,
-    ) -> fmt::Result {
-        let Head { time, level, caller } = Head::of(event)?;
+        let caller = event.metadata().target();
         let mut fields = Fields::of_spans(context);
-        fields.0.insert("level".to_owned(), level.into());
-        fields.0.insert("ts".to_owned(), time.into());
-        fields.0.insert("caller".to_owned(), caller.into());
-        event.record(&mut fields);
-        writeln!(out, "{}", Value::Object(fields.0))
-    }
-}
-
-/// `--log-format=console`: the same, between tabs, and only the fields as JSON.
-struct EtcdConsole;
-
-impl<S, N> FormatEvent<S, N> for EtcdConsole
-where
-    S: Subscriber + for<'a> LookupSpan<'a>,
-    N: for<'a> FormatFields<'a> + 'static,
-{
-    fn format_event(
-        &self,
-        context: &FmtContext<'_, S, N>,
-        mut out: Writer<'_>,
-        event: &Event<'_>,
-    ) -> fmt::Result {
-        let Head { time, level, caller } = Head::of(event)?;
-        let mut fields = Fields::of_spans(context);
+        if self.0 == LogFormat::Json {
+            fields.0.insert("level".to_owned(), level.into());
+            fields.0.insert("ts".to_owned(), time.into());
+            fields.0.insert("caller".to_owned(), caller.into());
+            event.record(&mut fields);
+            return writeln!(out, "{}", Value::Object(fields.0));
+        }
         event.record(&mut fields);
         let message = fields.0.remove("msg").unwrap_or_default();
         write!(out, "{time}\t{level}\t{caller}\t{}", message.as_str().unwrap_or_default())?;
@@ -198,15 +162,11 @@ struct Fields(Map<String, Value>);
 
 impl Fields {
     /// Those of the spans around an event, as [`SpanFields`] wrote them; the innermost span wins.
-    fn of_spans<S, N>(context: &FmtContext<'_, S, N>) -> Self
-    where
-        S: Subscriber + for<'a> LookupSpan<'a>,
-        N: for<'a> FormatFields<'a> + 'static,
-    {
+    fn of_spans(context: &FmtContext<'_, Registry, SpanFields>) -> Self {
         let mut fields = Map::new();
         for span in context.event_scope().into_iter().flat_map(|scope| scope.from_root()) {
             let extensions = span.extensions();
-            let Some(written) = extensions.get::<FormattedFields<N>>() else { continue };
+            let Some(written) = extensions.get::<FormattedFields<SpanFields>>() else { continue };
             let records =
                 serde_json::Deserializer::from_str(&written.fields).into_iter::<Map<String, Value>>();
             fields.extend(records.map_while(Result::ok).flatten());
@@ -269,9 +229,11 @@ mod tests {
         }
     }
 
-    fn logged(install: impl FnOnce(Page) -> tracing::subscriber::DefaultGuard) -> String {
+    fn logged(format: LogFormat) -> String {
         let page = Page::default();
-        let _guard = install(page.clone());
+        let subscriber =
+            tracing_subscriber::fmt().with_writer(Mutex::new(page.clone())).fmt_fields(SpanFields);
+        let _guard = tracing::subscriber::set_default(subscriber.event_format(EtcdLine(format)).finish());
         let request = tracing::error_span!("request", audit_id = "a-1", verb = "post");
         request.record("verb", "get");
         let _entered = request.enter();
@@ -282,16 +244,10 @@ mod tests {
 
     #[test]
     fn a_line_has_the_fields_of_its_spans_in_both_formats() {
-        let subscriber =
-            |page: Page| tracing_subscriber::fmt().with_writer(move || page.clone()).fmt_fields(SpanFields);
-        let json =
-            logged(|page| tracing::subscriber::set_default(subscriber(page).event_format(EtcdJson).finish()));
-        let json: Value = serde_json::from_str(&json).expect("one JSON object a line");
+        let json: Value = serde_json::from_str(&logged(LogFormat::Json)).expect("one JSON object a line");
         assert_eq!((&json["audit_id"], &json["verb"]), (&"a-1".into(), &"get".into()), "{json}");
         assert_eq!((&json["msg"], &json["code"]), (&"failed".into(), &500.into()), "{json}");
-        let console = logged(|page| {
-            tracing::subscriber::set_default(subscriber(page).event_format(EtcdConsole).finish())
-        });
+        let console = logged(LogFormat::Console);
         assert!(console.contains("failed") && console.contains(r#""audit_id": "a-1""#), "{console}");
     }
 }

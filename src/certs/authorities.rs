@@ -11,7 +11,6 @@
 //! that leads the replacement has `next-cas.json`.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
@@ -26,7 +25,7 @@ use crate::machine::certificates::read;
 use crate::machine::identity::random_word;
 use crate::machine::leaves::{APISERVER_NAME, Ca, MACHINE};
 use crate::machine::{Role, inventory, protocol};
-use crate::presence::read_if_there;
+use crate::presence::{if_found, read_if_there};
 
 /// Certificates and key of each CA, by its stem.
 #[derive(Serialize, Deserialize)]
@@ -97,10 +96,9 @@ impl Authorities {
 
     #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
     pub fn forget(layout: &Layout) -> Result<()> {
-        match in_place(|| std::fs::remove_file(next_file(layout))) {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(error).context("remove next-cas.json"),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        if_found(in_place(|| std::fs::remove_file(next_file(layout))))
+            .map(drop)
+            .context("remove next-cas.json")
     }
 
     /// Copies the CAs of the control plane at `source`, which thereby takes over a replacement that began here.

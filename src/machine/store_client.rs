@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::storage::EtcdTls;
 use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_wire::etcd::etcdserverpb::{Member, MemberListRequest, MemberListResponse};
+use balsa_wire::etcd::etcdserverpb::{Member, MemberListRequest, MemberListResponse, MemberRemoveRequest};
 use tonic::transport::Channel;
 
 use super::State;
@@ -73,6 +73,15 @@ impl StoreClient {
         });
         let found = futures::future::select_ok(tries.collect::<Vec<_>>()).await.map(|(found, _)| found);
         found.with_context(|| format!("no majority of the store answers at {}", self.endpoints.join(", ")))
+    }
+
+    /// Succeeds if the member is already gone.
+    pub async fn remove_member(&self, id: u64) -> Result<()> {
+        let (channel, list) = self.connect().await?;
+        if list.members.iter().any(|member| member.id == id) {
+            ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await.map_err(plain)?;
+        }
+        Ok(())
     }
 }
 

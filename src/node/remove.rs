@@ -7,8 +7,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use balsa_client::{Client, DeleteOptions, ListOptions, ObjectKey, Resource};
-use balsa_wire::etcd::etcdserverpb::MemberRemoveRequest;
-use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
@@ -16,7 +14,6 @@ use tokio::net::TcpStream;
 
 use super::{drain, removable};
 use crate::cluster_lock::ClusterLock;
-use crate::machine::store_client::plain;
 use crate::machine::{Admin, Role, StoreClient};
 use crate::retry::retry;
 use crate::settings::KUBELET_PORT;
@@ -86,7 +83,7 @@ async fn remove(admin: &Admin, facts: &Facts, name: &str) -> Result<()> {
             endpoints: others.filter_map(|other| other.url.clone()).collect(),
             ..admin.store.clone()
         };
-        retry(STEP_TIMEOUT, async || remove_member(&store, id).await).await?;
+        retry(STEP_TIMEOUT, async || store.remove_member(id).await).await?;
         println!("{name} has left the store");
     }
     let Some(machine) = facts.machine(name) else { return Ok(()) };
@@ -124,14 +121,6 @@ async fn delete_pods(api: &Client, node: &str) -> Result<()> {
         let options =
             DeleteOptions { grace_period_seconds: Some(0), preconditions, ..DeleteOptions::default() };
         api.delete::<Pod>(&namespace, &name, &options).await?;
-    }
-    Ok(())
-}
-
-async fn remove_member(store: &StoreClient, id: u64) -> Result<()> {
-    let (channel, list) = store.connect().await?;
-    if list.members.iter().any(|member| member.id == id) {
-        ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await.map_err(plain)?;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_store::membership::id_file;
 use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
-use balsa_wire::etcd::etcdserverpb::{Member, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest};
+use balsa_wire::etcd::etcdserverpb::{Member, MemberAddRequest, MemberPromoteRequest};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
@@ -205,14 +205,7 @@ async fn remove_self(layout: &Layout) -> Result<()> {
         Role::Store.token_command()
     );
     State::change(layout, |state| state.view.store_endpoints.clone_from(&store.endpoints))?;
-    let remove = || async {
-        let (channel, list) = store.connect().await?;
-        if list.members.iter().any(|member| member.id == id) {
-            ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await.map_err(plain)?;
-        }
-        Ok(())
-    };
-    until_done("the removal of this member", remove).await;
+    until_done("the removal of this member", || store.remove_member(id)).await;
     Ok(())
 }
 
