@@ -1,9 +1,9 @@
 //! Jobs run to their end, one by one or numbered; cron jobs make them; stateful sets keep names and order.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, apply, get, rolled_out, until_gone};
 
 const JOBS: &str = "
 apiVersion: batch/v1
@@ -48,10 +48,7 @@ spec:
 ";
 
 pub fn jobs_run_to_their_end(cluster: &mut Cluster) -> Result<()> {
-    let file = cluster.scratch().join("jobs.yaml");
-    std::fs::write(&file, JOBS).context("write the jobs")?;
-    let file = file.display().to_string();
-    cluster.kubectl_ok(&["apply", "-f", &file])?;
+    let file = apply(cluster, "jobs.yaml", JOBS)?;
     cluster.kubectl_ok(&["create", "job", "by-hand", "--from=cronjob/yearly"])?;
     for done in ["numbered", "by-hand"] {
         cluster.kubectl_ok(&["wait", "--for=condition=Complete", &format!("job/{done}"), "--timeout=60s"])?;
@@ -59,8 +56,7 @@ pub fn jobs_run_to_their_end(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["wait", "--for=condition=Failed", "job/hopeless", "--timeout=60s"])?;
     let says = cluster.kubectl_ok(&["logs", "-l", "batch.kubernetes.io/job-completion-index=1"])?;
     ensure!(says.trim() == "number 1 on numbered-1", "the log of number 1: {says}");
-    let counts = "jsonpath={.status.succeeded} {.status.completedIndexes}";
-    let counts = cluster.kubectl_ok(&["get", "job", "numbered", "-o", counts])?;
+    let counts = get(cluster, "job numbered", "{.status.succeeded} {.status.completedIndexes}")?;
     ensure!(counts == "2 0,1", "counts: {counts}");
     cluster.kubectl_ok(&["delete", "-f", &file])?;
     cluster.kubectl_until("their pods go", RUNNING, &["get", "pods", "-o", "name"], |pods| {
@@ -91,13 +87,8 @@ spec:
 ";
 
 pub fn stateful_sets_keep_names(cluster: &mut Cluster) -> Result<()> {
-    let file = cluster.scratch().join("peers.yaml");
-    std::fs::write(&file, SET).context("write the stateful set")?;
-    let file = file.display().to_string();
-    let rolled =
-        || cluster.kubectl_ok(&["rollout", "status", "statefulset/peers", "--timeout=60s"]).map(drop);
-    cluster.kubectl_ok(&["apply", "-f", &file])?;
-    rolled()?;
+    let file = apply(cluster, "peers.yaml", SET)?;
+    rolled_out(cluster, "statefulset/peers")?;
     let found = cluster.kubectl_ok(&[
         "exec",
         "peers-0",
@@ -107,16 +98,13 @@ pub fn stateful_sets_keep_names(cluster: &mut Cluster) -> Result<()> {
     ])?;
     ensure!(found.contains("peers-1.peers"), "peers-0 asks for peers-1: {found}");
     cluster.kubectl_ok(&["set", "image", "statefulset/peers", "main=balsa.local/busybox:1"])?;
-    rolled()?;
-    let images = ["get", "pods", "-l", "app=peers", "-o"];
-    let images =
-        [&images[..], &["jsonpath={range .items[*]}{.metadata.name}={.spec.containers[0].image} {end}"]];
-    let images = cluster.kubectl_ok(&images.concat())?;
+    rolled_out(cluster, "statefulset/peers")?;
+    let template = "{range .items[*]}{.metadata.name}={.spec.containers[0].image} {end}";
+    let images = get(cluster, "pods -l app=peers", template)?;
     ensure!(
         images.trim() == "peers-0=balsa.local/busybox:1 peers-1=balsa.local/busybox:1",
         "images: {images}"
     );
     cluster.kubectl_ok(&["delete", "-f", &file])?;
-    let pods = ["get", "pods", "-l", "app=peers", "-o", "name"];
-    cluster.kubectl_until("its pods go", RUNNING, &pods, str::is_empty).map(drop)
+    until_gone(cluster, "pods -l app=peers")
 }

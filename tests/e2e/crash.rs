@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::{EXAMPLE, first_pod};
+use super::hello::{EXAMPLE, apply_hello, first_pod};
+use super::kubectl::{RUNNING, get, rolled_out};
 use super::streams::port_forward;
 
 pub fn kill_nine_under_load(cluster: &mut Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"])?;
+    apply_hello(cluster)?;
     let containers_before = containers(cluster)?;
     let version_before = list_version(cluster)?;
 
@@ -19,14 +19,11 @@ pub fn kill_nine_under_load(cluster: &mut Cluster) -> Result<()> {
     ensure!(acknowledged.len() > 3, "the load wrote only {} objects before the kill", acknowledged.len());
     cluster.resume()?;
 
-    let present = cluster.kubectl_ok(&[
-        "get",
-        "configmaps",
-        "-l",
-        "load=yes",
-        "-o",
-        "jsonpath={range .items[*]}{.metadata.name} {.metadata.resourceVersion}{\"\\n\"}{end}",
-    ])?;
+    let present = get(
+        cluster,
+        "configmaps -l load=yes",
+        "{range .items[*]}{.metadata.name} {.metadata.resourceVersion}{\"\\n\"}{end}",
+    )?;
     let present: BTreeMap<&str, &str> = present.lines().filter_map(|line| line.split_once(' ')).collect();
     for (name, version) in &acknowledged {
         ensure!(
@@ -37,7 +34,7 @@ pub fn kill_nine_under_load(cluster: &mut Cluster) -> Result<()> {
     }
     let version_after = list_version(cluster)?;
     ensure!(version_after >= version_before, "resourceVersion went from {version_before} to {version_after}");
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"])?;
+    rolled_out(cluster, "deployment/hello")?;
     let containers_after = containers(cluster)?;
     ensure!(
         containers_before == containers_after,
@@ -85,7 +82,7 @@ fn create_until_killed(cluster: &mut Cluster) -> Result<BTreeMap<String, String>
         // Far enough into the load that objects have been acknowledged.
         cluster.kubectl_until(
             "the load is under way",
-            super::hello::RUNNING,
+            RUNNING,
             &["get", "configmaps", "-l", "load=yes", "-o", "name"],
             |output| output.lines().count() > 5,
         )?;
@@ -96,8 +93,11 @@ fn create_until_killed(cluster: &mut Cluster) -> Result<BTreeMap<String, String>
 }
 
 fn containers(cluster: &Cluster) -> Result<String> {
-    cluster.kubectl_ok(&["get", "pods", "-l", "app=hello", "--sort-by=.metadata.name", "-o",
-        "jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}{\"\\n\"}{end}"])
+    get(
+        cluster,
+        "pods -l app=hello --sort-by=.metadata.name",
+        "{range .items[*]}{.metadata.name} {.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}{\"\\n\"}{end}",
+    )
 }
 
 fn list_version(cluster: &Cluster) -> Result<u64> {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 use serde_json::json;
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, create_pod};
 
 const CONFIG: &str = "
 apiVersion: kubelet.config.k8s.io/v1beta1
@@ -48,9 +48,5 @@ fn create(cluster: &Cluster, name: &str, limits: serde_json::Value) -> Result<()
             "volumeMounts": [{ "name": "plugins", "mountPath": "/plugins", "readOnly": true }],
         }],
     } });
-    let file = cluster.scratch().join("pod.json");
-    std::fs::write(&file, pod.to_string())?;
-    cluster
-        .kubectl_until("the pod is created", RUNNING, &["create", "-f", &file.to_string_lossy()], |_| true)
-        .map(drop)
+    create_pod(cluster, &pod)
 }

@@ -6,15 +6,14 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, binary};
 
-use super::hello::EXAMPLE;
+use super::hello::{EXAMPLE, apply_hello};
+use super::kubectl::get;
 
 const DNS_ADDRESS: &str = " 10.96.0.10/32 ";
 
 pub fn down_leaves_nothing_in_the_kernel(cluster: &mut Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"])?;
-    let pods =
-        cluster.kubectl_ok(&["get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[*].metadata.uid}"])?;
+    apply_hello(cluster)?;
+    let pods = get(cluster, "pods -l app=hello", "{.items[*].metadata.uid}")?;
     ensure!(!pods.is_empty(), "no pods to take away");
     ensure!(loopback(cluster)?.contains(DNS_ADDRESS), "the cluster DNS address is on another device");
 

@@ -9,7 +9,7 @@ use balsa_lab::{Cluster, eventually};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::hello::RUNNING;
+use super::kubectl::RUNNING;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/faults.yaml");
 const KINDS: [&str; 7] = ["address", "cgroup", "chain", "folder", "mount", "namespace", "shim"];

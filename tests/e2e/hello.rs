@@ -1,14 +1,11 @@
 //! `kubectl apply -f examples/hello.yaml`: pods run, and the ClusterIP, the NodePort and the DNS name answer.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use balsa_lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
+use super::kubectl::{RUNNING, get, rolled_out, sh};
 
-/// For what involves starting containers.
-pub const RUNNING: Duration = Duration::from_secs(60);
 pub const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/hello.yaml");
 
 pub fn runs_and_answers(cluster: &mut Cluster) -> Result<()> {
@@ -36,7 +33,7 @@ fn pods_have_their_own_addresses(cluster: &Cluster) -> Result<()> {
 }
 
 fn services_answer(cluster: &Cluster) -> Result<()> {
-    let address = cluster.kubectl_ok(&["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])?;
+    let address = get(cluster, "service hello", "{.spec.clusterIP}")?;
     let url = format!("http://{address}/");
     eventually("the ClusterIP answers", RUNNING, || http_get(cluster, &url))?;
     spread_over(3, || http_get(cluster, &url)).context("through the ClusterIP")?;
@@ -56,13 +53,13 @@ fn dns_answers(cluster: &Cluster) -> Result<()> {
     ] {
         ensure!(resolver.contains(line), "no {line:?} in the pod's resolv.conf:\n{resolver}");
     }
-    let address = cluster.kubectl_ok(&["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])?;
+    let address = get(cluster, "service hello", "{.spec.clusterIP}")?;
     let name = "hello.default.svc.cluster.local";
     let found = cluster.kubectl_ok(&["exec", &pod, "--", "nslookup", "-type=a", name])?;
     ensure!(found.contains(&format!("Address: {address}")), "nslookup {name} printed:\n{found}");
     // This busybox's wget crashes at its start on some systems; its nc does not.
     let ask = format!("printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 {name} 80");
-    let body = cluster.kubectl_ok(&["exec", &pod, "--", "sh", "-c", &ask])?;
+    let body = sh(cluster, &pod, &ask)?;
     ensure!(body.contains("hello from balsa, pod hello-"), "{name} answered the pod with:\n{body}");
     let missing =
         cluster.kubectl_fails(&["exec", &pod, "--", "nslookup", "nothing.default.svc.cluster.local"])?;
@@ -71,5 +68,11 @@ fn dns_answers(cluster: &Cluster) -> Result<()> {
 }
 
 pub fn first_pod(cluster: &Cluster) -> Result<String> {
-    cluster.kubectl_ok(&["get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[0].metadata.name}"])
+    get(cluster, "pods -l app=hello", "{.items[0].metadata.name}")
+}
+
+/// Applies the example and waits until its pods are ready.
+pub fn apply_hello(cluster: &Cluster) -> Result<()> {
+    cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
+    rolled_out(cluster, "deployment/hello")
 }

@@ -6,7 +6,8 @@ use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, Host, Process, binary, eventually};
 
 use super::clients::spread_over;
-use super::hello::{EXAMPLE, RUNNING};
+use super::hello::EXAMPLE;
+use super::kubectl::{RUNNING, shows};
 
 const INGRESS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/ingress.yaml");
 const GATEWAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/gateway.yaml");
@@ -118,13 +119,6 @@ fn ports_are_closed(cluster: &Cluster) -> Result<()> {
         );
     }
     Ok(())
-}
-
-fn shows(cluster: &Cluster, object: &str, path: &str, expected: &str) -> Result<()> {
-    let get = ["get", object, "-o", &format!("jsonpath={path}")];
-    cluster
-        .kubectl_until(&format!("{object} shows {expected:?}"), RUNNING, &get, |found| found == expected)
-        .map(drop)
 }
 
 /// Every name leads to the cluster's host.

@@ -5,38 +5,21 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::{EXAMPLE, RUNNING, first_pod};
-
-fn apply_hello(cluster: &Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"]).map(drop)
-}
+use super::hello::{EXAMPLE, apply_hello, first_pod};
+use super::kubectl::{RUNNING, get, shows, until_gone};
 
 pub fn killed_container_restarts(cluster: &mut Cluster) -> Result<()> {
     apply_hello(cluster)?;
     let pod = first_pod(cluster)?;
-    let restarts = [
-        "get",
-        "pod",
-        &pod,
-        "-o",
-        "jsonpath={.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}",
-    ];
+    let restarts = "{.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}";
     for count in 1..=2 {
         // The exec dies with the container, so how it ends says nothing.
         cluster.kubectl(&["exec", &pod, "--", "kill", "1"]).output().context("run kubectl exec")?;
-        let what = format!("restart {count}");
-        cluster.kubectl_until(&what, RUNNING, &restarts, |output| output == format!("{count} true"))?;
+        shows(cluster, &format!("pod {pod}"), restarts, &format!("{count} true"))?;
     }
     // The second restart of a container that keeps dying waits; the waiting shows.
-    let events = cluster.kubectl_ok(&[
-        "get",
-        "events",
-        "--field-selector",
-        &format!("involvedObject.name={pod}"),
-        "-o",
-        "jsonpath={.items[*].reason}",
-    ])?;
+    let events =
+        get(cluster, &format!("events --field-selector involvedObject.name={pod}"), "{.items[*].reason}")?;
     ensure!(events.contains("BackOff"), "events of the pod: {events}");
     let previous = cluster.kubectl_ok(&["logs", "--previous", &pod])?;
     ensure!(previous.contains("serving"), "logs --previous: {previous}");
@@ -48,8 +31,7 @@ pub fn deleted_pod_is_replaced(cluster: &mut Cluster) -> Result<()> {
     let pod = first_pod(cluster)?;
     let deleted = cluster.kubectl_ok(&["delete", "pod", &pod])?;
     ensure!(deleted.contains(&format!("pod \"{pod}\" deleted")), "kubectl delete printed: {deleted}");
-    let ready = ["get", "deployment", "hello", "-o", "jsonpath={.status.readyReplicas}"];
-    cluster.kubectl_until("three ready pods again", RUNNING, &ready, |output| output == "3")?;
+    shows(cluster, "deployment hello", "{.status.readyReplicas}", "3")?;
     let names = cluster.kubectl_ok(&["get", "pods", "-l", "app=hello", "-o", "name"])?;
     ensure!(names.lines().count() == 3 && !names.contains(&pod), "pods after the replacement:\n{names}");
     Ok(())
@@ -62,8 +44,7 @@ pub fn deleted_deployment_takes_all(cluster: &mut Cluster) -> Result<()> {
     ensure!(left.is_empty(), "foreground deletion returned before its dependents were gone:\n{left}");
     apply_hello(cluster)?;
     cluster.kubectl_ok(&["delete", "deployment", "hello"])?;
-    let owned = ["get", "replicasets,pods,endpointslices", "-l", "app=hello", "-o", "name"];
-    cluster.kubectl_until("the replica sets and pods go", RUNNING, &owned, str::is_empty)?;
+    until_gone(cluster, "replicasets,pods,endpointslices -l app=hello")?;
     cluster.kubectl_ok(&["delete", "-f", EXAMPLE, "--ignore-not-found"]).map(drop)
 }
 

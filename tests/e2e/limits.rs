@@ -9,6 +9,7 @@ use balsa_nodeagent::node::capacity::Capacity;
 use serde_json::json;
 
 use super::config::{PATIENCE, SmallDisk, move_node_to};
+use super::kubectl::sh;
 use super::resources::{MEMORY_LIMIT, resize};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/limits.yaml");
@@ -62,7 +63,7 @@ fn limits_hold(cluster: &Cluster, root: &str) -> Result<()> {
         )?;
         shows(cluster, "pod/whole", "{.status.resources.limits.memory}", &format!("{mebibytes}Mi"))?;
         kernel_has(&pod, memory, mebibytes << 20)?;
-        let inherited = cluster.kubectl_ok(&["exec", "whole", "--", "sh", "-c", MEMORY_LIMIT])?;
+        let inherited = sh(cluster, "whole", MEMORY_LIMIT)?;
         ensure!(inherited.trim().parse() == Ok(mebibytes << 20), "the container has {inherited}");
     }
     shows(cluster, "pod/bounded", END, "Evicted  Usage of EmptyDir volume \"v\" exceeds the limit \"1Mi\"")

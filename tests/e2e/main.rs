@@ -15,6 +15,7 @@ mod getting_started;
 mod hello;
 mod ingress;
 mod kube_rs;
+mod kubectl;
 mod lifecycle;
 mod limits;
 mod node_process;

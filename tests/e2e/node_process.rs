@@ -7,11 +7,11 @@ use balsa_lab::{Cluster, eventually};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::hello::{EXAMPLE, RUNNING, first_pod};
+use super::hello::{EXAMPLE, apply_hello, first_pod};
+use super::kubectl::RUNNING;
 
 pub fn the_agent_fails_alone(cluster: &mut Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"])?;
+    apply_hello(cluster)?;
     let pod = first_pod(cluster)?;
     let start_time = ["exec", &pod, "--", "cut", "-d", " ", "-f22", "/proc/1/stat"];
     let started = cluster.kubectl_ok(&start_time)?;

@@ -6,16 +6,12 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, apply, get, get_until, has_event, shows};
 
 const MANIFEST: &str = include_str!("manifests/pods.yaml");
 
 pub fn containers_get_what_their_pods_say(cluster: &mut Cluster) -> Result<()> {
-    let path = cluster.scratch().join("pods.yaml");
-    let scratch = cluster.scratch().display().to_string();
-    std::fs::write(&path, MANIFEST.replace("@SCRATCH@", &scratch)).context("write the manifest")?;
-    let path = path.display().to_string();
-    cluster.kubectl_ok(&["apply", "-f", &path])?;
+    let path = apply(cluster, "pods.yaml", MANIFEST)?;
     environment(cluster)?;
     volumes(cluster)?;
     volumes_follow_their_sources(cluster)?;
@@ -42,15 +38,14 @@ pub fn rules_restart_all_containers(cluster: &mut Cluster) -> Result<()> {
     std::fs::write(&path, manifest)?;
     cluster.kubectl_ok(&["create", "-f", &path])?;
     said(cluster, "rounds")?;
-    let counts = cluster.kubectl_ok(&["get", "pod/rounds", "-o", "jsonpath={..restartCount}"])?;
+    let counts = get(cluster, "pod/rounds", "{..restartCount}")?;
     ensure!(counts == "1 1", "restarts: {counts}");
     cluster.kubectl_ok(&["delete", "-f", &path, "--timeout=60s"]).map(drop)
 }
 
 /// The log of a pod that has run to its end.
 fn said(cluster: &Cluster, pod: &str) -> Result<String> {
-    let phase = ["get", "pod", pod, "-o", "jsonpath={.status.phase}"];
-    cluster.kubectl_until(&format!("{pod} ends"), RUNNING, &phase, |phase| phase == "Succeeded")?;
+    shows(cluster, &format!("pod {pod}"), "{.status.phase}", "Succeeded")?;
     cluster.kubectl_ok(&["logs", pod])
 }
 
@@ -110,8 +105,7 @@ fn containers_start_and_end_in_order(cluster: &Cluster) -> Result<()> {
 }
 
 fn endings_are_told(cluster: &Cluster) -> Result<()> {
-    let phase = ["get", "pod", "ends", "-o", "jsonpath={.status.phase}"];
-    cluster.kubectl_until("the pod fails", RUNNING, &phase, |phase| phase == "Failed")?;
+    shows(cluster, "pod ends", "{.status.phase}", "Failed")?;
     let template = "jsonpath={range .status.containerStatuses[*]}{.name} {.state.terminated.exitCode} {.state.terminated.reason} {.state.terminated.message}{\";\"}{end}";
     let told = cluster.kubectl_ok(&["get", "pod", "ends", "-o", template])?;
     for ending in [
@@ -138,27 +132,14 @@ fn identity(cluster: &Cluster) -> Result<()> {
     has_lines("securityContext", &said, &wanted)?;
     let said = self::said(cluster, "group-alone")?;
     ensure!(said == "0\n2000\n", "the image's user with the pod's group, and not {said:?}");
-    let phase = ["get", "pod", "unsafe", "-o", "jsonpath={.status.phase} {.status.reason}"];
-    cluster
-        .kubectl_until("a refused sysctl", RUNNING, &phase, |phase| phase == "Failed SysctlForbidden")
-        .map(drop)
+    shows(cluster, "pod unsafe", "{.status.phase} {.status.reason}", "Failed SysctlForbidden")
 }
 
 /// Each waits with a reason, and goes on when what it lacked is there.
 fn waiting_is_explained(cluster: &Cluster) -> Result<()> {
-    let waiting = |pod: &'static str| {
-        [
-            "get",
-            "pod",
-            pod,
-            "-o",
-            "jsonpath={.status.containerStatuses[0].state.waiting.reason} {.status.containerStatuses[0].state.waiting.message}",
-        ]
-    };
-    let refused = |pod: &'static str, text: &str| {
-        cluster
-            .kubectl_until(&format!("{pod} waits"), RUNNING, &waiting(pod), |output| output.contains(text))
-            .map(drop)
+    let waiting = "{.status.containerStatuses[0].state.waiting.reason} {.status.containerStatuses[0].state.waiting.message}";
+    let refused = |pod: &str, text: &str| {
+        get_until(cluster, text, &format!("pod {pod}"), waiting, |output| output.contains(text))
     };
     refused("as-root", "CreateContainerConfigError container has runAsNonRoot and image will run as root")?;
     refused("waits-for-a-map", "CreateContainerConfigError configmap \"later\" not found")?;
@@ -166,23 +147,12 @@ fn waiting_is_explained(cluster: &Cluster) -> Result<()> {
     let logs = cluster.kubectl_fails(&["logs", "waits-for-an-image"])?;
     let wanted = "Error from server (BadRequest): container \"main\" in pod \"waits-for-an-image\" is waiting to start: ErrImageNeverPull";
     ensure!(logs.trim() == wanted, "kubectl logs says {logs:?}");
-    let event = |pod: &'static str, text: &'static str| {
-        let asked = [
-            "get",
-            "events",
-            "--field-selector",
-            &format!("involvedObject.name={pod}"),
-            "-o",
-            "jsonpath={.items[*].message}",
-        ]
-        .map(str::to_owned);
-        let asked: Vec<&str> = asked.iter().map(String::as_str).collect();
-        cluster
-            .kubectl_until(&format!("an event of {pod}"), RUNNING, &asked, |output| output.contains(text))
-            .map(drop)
-    };
-    event("waits-for-a-folder", "hostPath type check failed")?;
-    event("own-users", "can't set `spec.hostUsers: false`, runtime does not support user namespaces")?;
+    has_event(cluster, "waits-for-a-folder", "hostPath type check failed")?;
+    has_event(
+        cluster,
+        "own-users",
+        "can't set `spec.hostUsers: false`, runtime does not support user namespaces",
+    )?;
     cluster.kubectl_ok(&["create", "configmap", "later", "--from-literal=a=b"])?;
     std::fs::create_dir(cluster.scratch().join("absent")).context("make the folder")?;
     cluster

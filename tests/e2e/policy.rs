@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, eventually};
 
-use super::hello::RUNNING;
+use super::kubectl::RUNNING;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/policy.yaml");
 

@@ -5,16 +5,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, apply, has_event, shows};
 
 const MANIFEST: &str = include_str!("manifests/probes.yaml");
 
 pub fn probes_and_hooks_decide(cluster: &mut Cluster) -> Result<()> {
-    let path = cluster.scratch().join("probes.yaml");
-    let scratch = cluster.scratch().display().to_string();
-    std::fs::write(&path, MANIFEST.replace("@SCRATCH@", &scratch)).context("write the manifest")?;
-    let path = path.display().to_string();
-    cluster.kubectl_ok(&["apply", "-f", &path])?;
+    let path = apply(cluster, "probes.yaml", MANIFEST)?;
     readiness_waits_for_its_probe(cluster)?;
     liveness_restarts(cluster)?;
     has_event(cluster, "never-starts", "Container main failed startup probe, will be restarted")?;
@@ -38,8 +34,7 @@ fn run(cluster: &Cluster, container: &str, command: &[&str]) -> Result<()> {
 }
 
 fn readiness_waits_for_its_probe(cluster: &Cluster) -> Result<()> {
-    let started = ["get", "pod", "probed", "-o", "jsonpath={.status.containerStatuses[*].started}"];
-    cluster.kubectl_until("all started", RUNNING, &started, |output| output == "true true true")?;
+    shows(cluster, "pod probed", "{.status.containerStatuses[*].started}", "true true true")?;
     states(cluster, "started, not ready", "exec false 0;http false 0;tcp false 0;")?;
     run(cluster, "exec", &["touch", "/tmp/ready"])?;
     run(cluster, "http", &["touch", "/www/ready"])?;
@@ -56,14 +51,6 @@ fn liveness_restarts(cluster: &Cluster) -> Result<()> {
     states(cluster, "two restarted", "exec false 1;http false 1;tcp true 0;")?;
     has_event(cluster, "probed", "Container http failed liveness probe, will be restarted")?;
     has_event(cluster, "probed", "Liveness probe failed: HTTP probe failed with statuscode: 404")
-}
-
-fn has_event(cluster: &Cluster, pod: &str, text: &str) -> Result<()> {
-    let selector = format!("involvedObject.name={pod}");
-    let asked = ["get", "events", "--field-selector", &selector, "-o", "jsonpath={.items[*].message}"];
-    cluster
-        .kubectl_until(&format!("an event of {pod}"), RUNNING, &asked, |output| output.contains(text))
-        .map(drop)
 }
 
 fn hooks_and_grace(cluster: &Cluster) -> Result<()> {

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use balsa_lab::{Cluster, Host, eventually};
 use serde_json::json;
 
-use super::hello::RUNNING;
+use super::kubectl::RUNNING;
 
 const NODE_PORT: u16 = 30_095;
 

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 use serde_json::{Value, json};
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, create_pod, get, sh, shows};
 
 const PHASE: &str = "{.status.phase}{.status.reason}";
 pub const MEMORY_LIMIT: &str =
@@ -15,11 +15,11 @@ pub fn pods_that_do_not_fit_are_refused(cluster: &mut Cluster) -> Result<()> {
     start(cluster, "first", port.clone(), "Running")?;
     start(cluster, "second", port.clone(), "FailedNodePorts")?;
     start(cluster, "greedy", json!({ "resources": { "requests": { "cpu": "9999" } } }), "FailedOutOfcpu")?;
-    let uid = cluster.kubectl_ok(&["get", "pod", "first", "-o", "jsonpath={.metadata.uid}"])?;
+    let uid = get(cluster, "pod first", "{.metadata.uid}")?;
     let token = cluster.data_dir().join(format!("node/pods/{uid}/volumes/kubernetes.io~projected"));
     ensure!(token.exists(), "{} is missing", token.display());
     cluster.kubectl_ok(&["patch", "pod", "first", "-p", r#"{"spec":{"activeDeadlineSeconds":1}}"#])?;
-    until(cluster, "first", PHASE, "FailedDeadlineExceeded")?;
+    shows(cluster, "pod first", PHASE, "FailedDeadlineExceeded")?;
     start(cluster, "third", port, "Running")?;
     cluster
         .kubectl_until("an ended pod's volumes go", RUNNING, &["get", "pod", "first"], |_| !token.exists())?;
@@ -43,8 +43,8 @@ pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
     ];
     for (cpu, memory, status, mebibytes) in steps {
         resize(cluster, "elastic", "/spec/containers/0/resources", sized(cpu, memory)["resources"].take())?;
-        until(cluster, "elastic", shown, status)?;
-        let limit = cluster.kubectl_ok(&["exec", "elastic", "--", "sh", "-c", MEMORY_LIMIT])?;
+        shows(cluster, "pod elastic", shown, status)?;
+        let limit = sh(cluster, "elastic", MEMORY_LIMIT)?;
         ensure!(limit.trim().parse() == Ok(mebibytes << 20), "the kernel has {limit} for {memory}");
     }
     let huge = sized("400m", "99Ti")["resources"].take();
@@ -67,27 +67,12 @@ pub fn resize(cluster: &Cluster, name: &str, pointer: &str, value: Value) -> Res
 
 /// The pod names its node, so that the scheduler does not protect it.
 fn start(cluster: &Cluster, name: &str, mut container: Value, outcome: &str) -> Result<()> {
-    let node = cluster.kubectl_ok(&["get", "nodes", "-o", "jsonpath={.items[0].metadata.name}"])?;
+    let node = get(cluster, "nodes", "{.items[0].metadata.name}")?;
     container["name"] = json!("main");
     container["image"] = json!("balsa.local/busybox:1");
     container["command"] = json!(["sh", "-c", "trap 'exit 0' TERM; sleep 1000 & wait"]);
     let spec = json!({ "nodeName": node, "restartPolicy": "OnFailure", "containers": [container] });
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name }, "spec": spec });
-    let file = cluster.scratch().join("pod.json");
-    std::fs::write(&file, pod.to_string())?;
-    // A new cluster refuses pods until it has the default service account.
-    cluster.kubectl_until(
-        "the pod is created",
-        RUNNING,
-        &["create", "-f", &file.to_string_lossy()],
-        |_| true,
-    )?;
-    until(cluster, name, PHASE, outcome)
-}
-
-fn until(cluster: &Cluster, pod: &str, path: &str, expected: &str) -> Result<()> {
-    let get = ["get", "pod", pod, "-o", &format!("jsonpath={path}")];
-    cluster
-        .kubectl_until(&format!("{pod} shows {expected}"), RUNNING, &get, |shown| shown == expected)
-        .map(drop)
+    create_pod(cluster, &pod)?;
+    shows(cluster, &format!("pod {name}"), PHASE, outcome)
 }

@@ -18,8 +18,7 @@ enum Identity {
 
 pub fn refused_clients(cluster: &mut Cluster) -> Result<()> {
     foreign_identity(cluster)?;
-    let create =
-        ["-X", "POST", "-H", "content-type: application/json", "-d", r#"{"metadata":{"name":"intruder"}}"#];
+    let create = post(r#"{"metadata":{"name":"intruder"}}"#);
     let path = "/api/v1/namespaces/default/configmaps";
     let (code, body) = ask(cluster, &Identity::None, path, &create)?;
     let anonymous = "configmaps is forbidden: User \"system:anonymous\" cannot create resource \"configmaps\" in API group \"\" in the namespace \"default\"";
@@ -49,14 +48,13 @@ struct Refusal(&'static [&'static str], &'static str, u16, &'static str, &'stati
 const JSON: &str = "content-type: application/json";
 const CONFIGMAPS: &str = "/api/v1/namespaces/default/configmaps";
 
+/// The arguments with which curl posts `json`.
+const fn post(json: &str) -> [&str; 6] {
+    ["-X", "POST", "-H", JSON, "-d", json]
+}
+
 const REFUSALS: &[Refusal] = &[
-    Refusal(
-        &["-X", "POST", "-H", JSON, "-d", "{\"metadata\":"],
-        CONFIGMAPS,
-        400,
-        "BadRequest",
-        "unexpected end of JSON input",
-    ),
+    Refusal(&post("{\"metadata\":"), CONFIGMAPS, 400, "BadRequest", "unexpected end of JSON input"),
     Refusal(
         &[],
         "/api/v1/namespaces/default/nosuchkinds",
@@ -79,42 +77,35 @@ const REFUSALS: &[Refusal] = &[
         "configmaps \"absent\" not found",
     ),
     Refusal(
-        &[
-            "-X",
-            "POST",
-            "-H",
-            JSON,
-            "-d",
-            r#"{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"x"}}"#,
-        ],
+        &post(r#"{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"x"}}"#),
         CONFIGMAPS,
         400,
         "BadRequest",
         "cannot be handled as a ConfigMap",
     ),
     Refusal(
-        &["-X", "POST", "-H", JSON, "-d", r#"{"metadata":{"name":"x"},"data":{"a":1}}"#],
+        &post(r#"{"metadata":{"name":"x"},"data":{"a":1}}"#),
         CONFIGMAPS,
         400,
         "BadRequest",
         "cannot unmarshal number into Go struct field ConfigMap.data of type string",
     ),
     Refusal(
-        &["-X", "POST", "-H", JSON, "-d", r#"{"metadata":{"name":"x"},"extra":1}"#],
+        &post(r#"{"metadata":{"name":"x"},"extra":1}"#),
         "/api/v1/namespaces/default/configmaps?fieldValidation=Strict",
         400,
         "BadRequest",
         "strict decoding error: unknown field \"extra\"",
     ),
     Refusal(
-        &["-X", "POST", "-H", JSON, "-d", r#"{"metadata":{"name":"Not_Valid"}}"#],
+        &post(r#"{"metadata":{"name":"Not_Valid"}}"#),
         CONFIGMAPS,
         422,
         "Invalid",
         "ConfigMap \"Not_Valid\" is invalid: metadata.name: Invalid value: \"Not_Valid\": a lowercase RFC 1123 subdomain must consist of",
     ),
     Refusal(
-        &["-X", "POST", "-H", JSON, "-d", r#"{"metadata":{"name":"kube-root-ca.crt"}}"#],
+        &post(r#"{"metadata":{"name":"kube-root-ca.crt"}}"#),
         CONFIGMAPS,
         409,
         "AlreadyExists",
@@ -142,7 +133,7 @@ const REFUSALS: &[Refusal] = &[
         "the server does not allow this method on the requested resource",
     ),
     Refusal(
-        &["-X", "POST", "-H", JSON, "-d", r#"{"metadata":{"name":"x"}}"#],
+        &post(r#"{"metadata":{"name":"x"}}"#),
         "/api/v1/namespaces/absent/configmaps",
         404,
         "NotFound",

@@ -10,13 +10,13 @@ use balsa_lab::host::{ip, run_in_namespace};
 use balsa_lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, get, rolled_out, sh};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/services.yaml");
 
 pub fn services_of_every_kind(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
-    cluster.kubectl_ok(&["rollout", "status", "deployment/named", "--timeout=60s"])?;
+    rolled_out(cluster, "deployment/named")?;
     cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/asks", "--timeout=60s"])?;
     affinity_holds_and_ends(cluster)?;
     let local = format!("http://{}:30090/", Host::ADDRESS);
@@ -69,8 +69,7 @@ fn nobody_there_is_refused(cluster: &Cluster) -> Result<()> {
 
 /// busybox has no server for UDP, so the test itself answers within the pods' networks.
 fn datagrams_reach_the_pods(cluster: &Cluster) -> Result<()> {
-    let pods =
-        cluster.kubectl_ok(&["get", "pods", "-l", "app=named", "-o", "jsonpath={.items[*].status.podIP}"])?;
+    let pods = get(cluster, "pods -l app=named", "{.items[*].status.podIP}")?;
     let service = address(cluster, "plain")?;
     let done = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -130,8 +129,7 @@ fn names(cluster: &Cluster) -> Result<()> {
     let lookup = |kind: &str, name: &str| {
         cluster.kubectl_ok(&["exec", "asks", "--", "nslookup", &format!("-type={kind}"), name])
     };
-    let pods =
-        cluster.kubectl_ok(&["get", "pods", "-l", "app=named", "-o", "jsonpath={.items[*].status.podIP}"])?;
+    let pods = get(cluster, "pods -l app=named", "{.items[*].status.podIP}")?;
     let plain = address(cluster, "plain")?;
     let reversed = |address: &str| {
         let parts: Vec<&str> = address.split('.').rev().collect();
@@ -154,14 +152,7 @@ fn names(cluster: &Cluster) -> Result<()> {
         "an external name that is one of ours:\n{said}"
     );
     // A short name goes through the search list of the pod.
-    let answer = cluster.kubectl_ok(&[
-        "exec",
-        "asks",
-        "--",
-        "sh",
-        "-c",
-        "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 plain 80",
-    ])?;
+    let answer = sh(cluster, "asks", "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 plain 80")?;
     ensure!(answer.contains("named-"), "by its short name the service answered:\n{answer}");
     Ok(())
 }

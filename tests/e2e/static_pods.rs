@@ -3,7 +3,11 @@
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, get, get_until, shows, until_gone};
+
+const MIRRORS: &str = "pods -l kind=static";
+const STATE: &str =
+    "{.items[*].status.phase} {.items[*].metadata.ownerReferences[0].kind} {.items[*].spec.nodeName}";
 
 pub fn manifests_become_pods(cluster: &mut Cluster) -> Result<()> {
     let manifest = cluster.data_dir().join("manifests/still.yaml");
@@ -13,43 +17,30 @@ pub fn manifests_become_pods(cluster: &mut Cluster) -> Result<()> {
         let asked = ["logs", "still-node-1", "--ignore-errors"];
         cluster.kubectl_until(&format!("the pod says {word}"), RUNNING, &asked, |log| log.trim() == word)
     };
-    shows(cluster, "Running Node node-1")?;
+    shows(cluster, MIRRORS, STATE, "Running Node node-1")?;
     log("one")?;
-    let uid = || cluster.kubectl_ok(&["get", "pod", "still-node-1", "-o", "jsonpath={.metadata.uid}"]);
-    let container = || {
-        cluster.kubectl_ok(&[
-            "get",
-            "pod",
-            "still-node-1",
-            "-o",
-            "jsonpath={.status.containerStatuses[0].containerID}",
-        ])
-    };
+    let uid = || get(cluster, "pod still-node-1", "{.metadata.uid}");
+    let container = || get(cluster, "pod still-node-1", "{.status.containerStatuses[0].containerID}");
 
     // The mirror only shows the pod.
     let (mirror, before) = (uid()?, container()?);
     cluster.kubectl_ok(&["delete", "pod", "still-node-1", "--wait=false"])?;
-    let asked = [
-        "get",
-        "pods",
-        "-l",
-        "kind=static",
-        "-o",
-        "jsonpath={.items[*].metadata.uid} {.items[*].status.phase}",
-    ];
-    cluster.kubectl_until("a new mirror", RUNNING, &asked, |output| {
-        output.split_once(' ').is_some_and(|(uid, phase)| uid != mirror && phase == "Running")
-    })?;
+    get_until(
+        cluster,
+        "a new mirror",
+        MIRRORS,
+        "{.items[*].metadata.uid} {.items[*].status.phase}",
+        |output| output.split_once(' ').is_some_and(|(uid, phase)| uid != mirror && phase == "Running"),
+    )?;
     ensure!(container()? == before, "deleting the mirror touched the container");
 
     // An edit makes another pod of the same name.
     write("two")?;
     log("two")?;
-    shows(cluster, "Running Node node-1")?;
+    shows(cluster, MIRRORS, STATE, "Running Node node-1")?;
 
     std::fs::remove_file(&manifest).context("remove the manifest")?;
-    let asked = ["get", "pods", "-l", "kind=static", "-o", "name"];
-    cluster.kubectl_until("the pod goes with its manifest", RUNNING, &asked, str::is_empty).map(drop)
+    until_gone(cluster, MIRRORS)
 }
 
 fn pod(word: &str) -> String {
@@ -57,10 +48,4 @@ fn pod(word: &str) -> String {
         "{{apiVersion: v1, kind: Pod, metadata: {{name: still, labels: {{kind: static}}}}, spec: {{terminationGracePeriodSeconds: 0, \
          containers: [{{name: main, image: 'balsa.local/busybox:1', command: [sh, -c, 'echo {word}; sleep 1000']}}]}}}}"
     )
-}
-
-fn shows(cluster: &Cluster, wanted: &str) -> Result<()> {
-    let template = "jsonpath={.items[*].status.phase} {.items[*].metadata.ownerReferences[0].kind} {.items[*].spec.nodeName}";
-    let asked = ["get", "pods", "-l", "kind=static", "-o", template];
-    cluster.kubectl_until("the mirror shows the pod", RUNNING, &asked, |output| output == wanted).map(drop)
 }

@@ -18,29 +18,13 @@ pub fn apiserver_on_stock_etcd() -> Result<()> {
     ]);
     let etcd =
         Process::start(&mut etcd, &cluster.scratch().join("etcd.log")).context("package etcd-server")?;
-    let health = ["--endpoints=http://127.0.0.1:12379", "endpoint", "health"];
-    eventually("the stock etcd serves", Duration::from_secs(20), || {
-        let output = cluster.host().command("etcdctl").args(health).env("ETCDCTL_API", "3").output();
-        expect_success("etcdctl endpoint health", &output.context("run etcdctl (package etcd-client)")?)
-    })
-    .with_context(|| etcd.log_tail(20))?;
+    eventually("the stock etcd serves", Duration::from_secs(20), || etcdctl(&cluster, "endpoint health"))
+        .with_context(|| etcd.log_tail(20))?;
 
     cluster.resume()?;
     super::hello::runs_and_answers(&mut cluster)?;
     super::verbs::kubectl_verbs(&mut cluster)?;
-    let keys = cluster
-        .host()
-        .command("etcdctl")
-        .env("ETCDCTL_API", "3")
-        .args([
-            "--endpoints=http://127.0.0.1:12379",
-            "get",
-            "--prefix",
-            "--keys-only",
-            "/registry/namespaces/",
-        ])
-        .output();
-    let keys = expect_success("etcdctl get", &keys.context("run etcdctl")?)?;
+    let keys = etcdctl(&cluster, "get --prefix --keys-only /registry/namespaces/")?;
     ensure!(keys.contains("/registry/namespaces/default"), "the stock etcd holds the objects:\n{keys}");
     another_machine_makes_no_ca_of_its_own(&mut cluster)?;
     // The cluster goes before its store.
@@ -60,4 +44,13 @@ fn another_machine_makes_no_ca_of_its_own(cluster: &mut Cluster) -> Result<()> {
     refuses(&mut second, "holds a cluster already, and its CA is not on this machine: join that cluster")?;
     ensure!(!other.join("pki").exists(), "certificates were made all the same");
     cluster.resume()
+}
+
+fn etcdctl(cluster: &Cluster, line: &str) -> Result<String> {
+    let mut command = cluster.host().command("etcdctl");
+    command.env("ETCDCTL_API", "3").arg("--endpoints=http://127.0.0.1:12379").args(line.split(' '));
+    expect_success(
+        &format!("etcdctl {line}"),
+        &command.output().context("run etcdctl (package etcd-client)")?,
+    )
 }

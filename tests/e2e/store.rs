@@ -1,10 +1,9 @@
 //! The stock etcdctl against our store: alone, with three members, and through the death of one.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, Process, binary, eventually};
 
@@ -59,15 +58,17 @@ impl Members {
 }
 
 fn etcdctl(endpoints: &str, arguments: &[&str]) -> Result<String> {
-    let output = Command::new("etcdctl")
-        .env("ETCDCTL_API", "3")
-        .args(["--endpoints", endpoints])
-        .args(arguments)
-        .output();
+    let output = etcdctl_command(endpoints, arguments).output();
     expect_success(
         &format!("etcdctl {}", arguments.join(" ")),
         &output.context("run etcdctl (package etcd-client)")?,
     )
+}
+
+fn etcdctl_command(endpoints: &str, arguments: &[&str]) -> Command {
+    let mut command = Command::new("etcdctl");
+    command.env("ETCDCTL_API", "3").args(["--endpoints", endpoints]).args(arguments);
+    command
 }
 
 pub fn etcdctl_against(members: u16) -> Result<()> {
@@ -111,9 +112,7 @@ pub fn etcdctl_against(members: u16) -> Result<()> {
 
 fn txn(store: &Members) -> Result<()> {
     use std::io::Write as _;
-    let mut command = Command::new("etcdctl");
-    command.env("ETCDCTL_API", "3").args(["--endpoints", &store.endpoints, "txn"]);
-    let mut child = command
+    let mut child = etcdctl_command(&store.endpoints, &["txn"])
         .stdin(std::process::Stdio::piped())
         .stdout(std::process::Stdio::piped())
         .spawn()
@@ -150,15 +149,7 @@ fn lease(store: &Members) -> Result<()> {
 /// From a revision in the past, so that what comes does not depend on timing.
 fn watch(store: &Members) -> Result<()> {
     let log = store.dir.path().join("watch.out");
-    let mut command = Command::new("etcdctl");
-    command.env("ETCDCTL_API", "3").args([
-        "--endpoints",
-        &store.endpoints,
-        "watch",
-        "a",
-        "--rev=2",
-        "--prev-kv",
-    ]);
+    let mut command = etcdctl_command(&store.endpoints, &["watch", "a", "--rev=2", "--prev-kv"]);
     let mut watching = Process::start(&mut command, &log)?;
     watching.wait_for_log("PUT\na\n1\na\n2\n", Duration::from_secs(10))?;
     store.etcdctl(&["put", "a", "watched"])?;
@@ -172,13 +163,8 @@ pub fn killing_one_of_three() -> Result<()> {
     }
     let victim = leader(&store)?;
     store.processes[victim].kill_nine()?;
-    let rest: Vec<&str> = store
-        .endpoints
-        .split(',')
-        .enumerate()
-        .filter(|(number, _)| *number != victim)
-        .map(|(_, endpoint)| endpoint)
-        .collect();
+    let mut rest: Vec<&str> = store.endpoints.split(',').collect();
+    rest.remove(victim);
     let rest = rest.join(",");
     eventually("writes go on", Duration::from_secs(10), || etcdctl(&rest, &["put", "after", "y"]))?;
     let kept = etcdctl(&rest, &["get", "before/", "--prefix", "--limit=1", "--write-out=fields"])?;
@@ -188,18 +174,13 @@ pub fn killing_one_of_three() -> Result<()> {
 
 fn leader(store: &Members) -> Result<usize> {
     let status = store.etcdctl(&["endpoint", "status"])?;
-    match status.lines().position(|line| line.contains(", true, ")) {
-        Some(number) => Ok(number),
-        None => bail!("no leader:\n{status}"),
-    }
+    status.lines().position(|line| line.contains(", true, ")).with_context(|| format!("no leader:\n{status}"))
 }
 
 /// The store inside `balsa up`, read by the stock etcdctl with a client certificate.
 pub fn etcdctl_reads_the_registry(cluster: &mut Cluster) -> Result<()> {
-    let pki = cluster.data_dir().join("pki");
     let output =
-        registry_command(cluster, &pki, &["get", "/registry/namespaces/", "--prefix", "--keys-only"])
-            .output();
+        registry_command(cluster, &["get", "/registry/namespaces/", "--prefix", "--keys-only"]).output();
     let keys = expect_success("etcdctl get", &output.context("run etcdctl")?)?;
     ensure!(
         keys.contains("/registry/namespaces/default") && keys.contains("/registry/namespaces/kube-system"),
@@ -207,11 +188,7 @@ pub fn etcdctl_reads_the_registry(cluster: &mut Cluster) -> Result<()> {
     );
     let log = cluster.scratch().join("registry-watch.out");
     let mut watching = Process::start(
-        &mut registry_command(
-            cluster,
-            &pki,
-            &["watch", "/registry/configmaps/default/", "--prefix", "--rev=1"],
-        ),
+        &mut registry_command(cluster, &["watch", "/registry/configmaps/default/", "--prefix", "--rev=1"]),
         &log,
     )?;
     cluster.kubectl_ok(&["create", "configmap", "watched", "--from-literal=a=b"])?;
@@ -220,7 +197,8 @@ pub fn etcdctl_reads_the_registry(cluster: &mut Cluster) -> Result<()> {
     watching.wait_for_log("DELETE\n/registry/configmaps/default/watched", Duration::from_secs(10))
 }
 
-fn registry_command(cluster: &Cluster, pki: &Path, arguments: &[&str]) -> Command {
+fn registry_command(cluster: &Cluster, arguments: &[&str]) -> Command {
+    let pki = cluster.data_dir().join("pki");
     let mut command = cluster.host().command("etcdctl");
     command.env("ETCDCTL_API", "3").arg("--endpoints=https://127.0.0.1:2379");
     command.arg("--cacert").arg(pki.join("etcd").join("ca.crt"));

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use balsa_lab::{Cluster, Process};
 
 use super::clients::http_get;
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, get, shows};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/streams.yaml");
 
@@ -90,9 +90,7 @@ fn exit_codes_and_refusals(cluster: &Cluster) -> Result<()> {
     let status =
         cluster.kubectl(&["exec", "web", "--", "sh", "-c", "exit 7"]).output().context("run kubectl")?.status;
     ensure!(status.code() == Some(7), "kubectl exec ended with {status}, the command with 7");
-    let reason =
-        ["get", "pod", "crashes", "-o", "jsonpath={.status.containerStatuses[0].state.waiting.reason}"];
-    cluster.kubectl_until("the crash loop waits", RUNNING, &reason, |reason| reason == "CrashLoopBackOff")?;
+    shows(cluster, "pod crashes", "{.status.containerStatuses[0].state.waiting.reason}", "CrashLoopBackOff")?;
     let refused = cluster.kubectl_fails(&["exec", "crashes", "--", "true"])?;
     ensure!(
         refused.contains("unable to upgrade connection: container not found (\"main\")"),
@@ -119,20 +117,11 @@ fn debug(cluster: &Cluster) -> Result<()> {
         "cat",
         "/proc/1/cmdline",
     ])?;
-    let template = "jsonpath={.status.ephemeralContainerStatuses[0].name} {.status.ephemeralContainerStatuses[0].state.terminated.reason} {.status.ephemeralContainerStatuses[0].restartCount}";
-    let asked = ["get", "pod", "web", "-o", template];
-    cluster.kubectl_until("the debugging container ends", RUNNING, &asked, |output| {
-        output == "looker Completed 0"
-    })?;
+    let template = "{.status.ephemeralContainerStatuses[0].name} {.status.ephemeralContainerStatuses[0].state.terminated.reason} {.status.ephemeralContainerStatuses[0].restartCount}";
+    shows(cluster, "pod web", template, "looker Completed 0")?;
     let seen = cluster.kubectl_ok(&["logs", "web", "-c", "looker"])?;
     ensure!(seen.starts_with("httpd\0-f"), "process 1 of the target is {seen:?}");
-    let meanwhile = cluster.kubectl_ok(&[
-        "get",
-        "pod",
-        "web",
-        "-o",
-        "jsonpath={.status.phase} {.status.containerStatuses[0].ready}",
-    ])?;
+    let meanwhile = get(cluster, "pod web", "{.status.phase} {.status.containerStatuses[0].ready}")?;
     ensure!(meanwhile == "Running true", "the pod meanwhile: {meanwhile}");
     Ok(())
 }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::{Cluster, eventually};
 use serde_json::Value;
 
-use super::hello::RUNNING;
+use super::kubectl::RUNNING;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/usage.yaml");
 

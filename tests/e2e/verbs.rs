@@ -6,28 +6,29 @@ use std::process::Stdio;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::{EXAMPLE, RUNNING, first_pod};
+use super::hello::{EXAMPLE, apply_hello, first_pod};
+use super::kubectl::{get, rolled_out, sh, until_gone};
 
-/// A verb's arguments, and texts that its output must have.
-struct Row(&'static [&'static str], &'static [&'static str]);
+/// A command line, which is split at spaces, and texts that its output must have.
+struct Row(&'static str, &'static [&'static str]);
 
 const ROWS: &[Row] = &[
     Row(
-        &["get", "pods", "-o", "wide"],
+        "get pods -o wide",
         &["NAME", "READY", "STATUS", "RESTARTS", "AGE", "IP", "NODE", "1/1     Running", "node-1"],
     ),
     Row(
-        &["get", "deployments"],
+        "get deployments",
         &["NAME    READY   UP-TO-DATE   AVAILABLE   AGE", "hello   3/3     3            3"],
     ),
-    Row(&["get", "service", "hello"], &["NodePort", "80:30080/TCP"]),
-    Row(&["get", "nodes"], &["node-1   Ready"]),
+    Row("get service hello", &["NodePort", "80:30080/TCP"]),
+    Row("get nodes", &["node-1   Ready"]),
     Row(
-        &["get", "deployment", "hello", "-o", "yaml"],
+        "get deployment hello -o yaml",
         &["apiVersion: apps/v1", "kind: Deployment", "readyReplicas: 3", "revisionHistoryLimit: 10"],
     ),
     Row(
-        &["get", "all"],
+        "get all",
         &[
             "pod/hello-",
             "service/hello",
@@ -37,7 +38,7 @@ const ROWS: &[Row] = &[
         ],
     ),
     Row(
-        &["describe", "deployment", "hello"],
+        "describe deployment hello",
         &[
             "StrategyType:           RollingUpdate",
             "3 desired | 3 updated | 3 total | 3 available | 0 unavailable",
@@ -45,67 +46,54 @@ const ROWS: &[Row] = &[
         ],
     ),
     Row(
-        &["describe", "pods", "-l", "app=hello"],
+        "describe pods -l app=hello",
         &["Successfully assigned default/hello-", "Container started", "Ready             True"],
     ),
-    Row(&["describe", "service", "hello"], &["NodePort:                 http  30080/TCP", "Endpoints:"]),
-    Row(&["describe", "node", "node-1"], &["Kubelet", "Allocated resources", "PodCIDR:"]),
+    Row("describe service hello", &["NodePort:                 http  30080/TCP", "Endpoints:"]),
+    Row("describe node node-1", &["Kubelet", "Allocated resources", "PodCIDR:"]),
+    Row("explain deployment.spec.strategy", &["GROUP:      apps", "KIND:       Deployment", "rollingUpdate"]),
     Row(
-        &["explain", "deployment.spec.strategy"],
-        &["GROUP:      apps", "KIND:       Deployment", "rollingUpdate"],
-    ),
-    Row(
-        &["api-resources"],
+        "api-resources",
         &["deployments                         deploy", "apps/v1", "configmaps                          cm"],
     ),
-    Row(&["api-versions"], &["apps/v1", "rbac.authorization.k8s.io/v1"]),
-    Row(&["auth", "can-i", "create", "deployments"], &["yes"]),
-    Row(&["auth", "whoami"], &["kubernetes-admin", "system:masters"]),
-    Row(&["version"], &["Server Version: v1.36"]),
-    Row(&["cluster-info"], &["is running at"]),
-    Row(&["label", "deployment", "hello", "tier=front"], &["deployment.apps/hello labeled"]),
-    Row(&["get", "deployment", "-l", "tier=front"], &["hello"]),
-    Row(&["annotate", "deployment", "hello", "note=x"], &["deployment.apps/hello annotated"]),
-    Row(&["scale", "deployment", "hello", "--replicas=2"], &["deployment.apps/hello scaled"]),
-    Row(&["rollout", "status", "deployment/hello", "--timeout=60s"], &["successfully rolled out"]),
+    Row("api-versions", &["apps/v1", "rbac.authorization.k8s.io/v1"]),
+    Row("auth can-i create deployments", &["yes"]),
+    Row("auth whoami", &["kubernetes-admin", "system:masters"]),
+    Row("version", &["Server Version: v1.36"]),
+    Row("cluster-info", &["is running at"]),
+    Row("label deployment hello tier=front", &["deployment.apps/hello labeled"]),
+    Row("get deployment -l tier=front", &["hello"]),
+    Row("annotate deployment hello note=x", &["deployment.apps/hello annotated"]),
+    Row("scale deployment hello --replicas=2", &["deployment.apps/hello scaled"]),
+    Row("rollout status deployment/hello --timeout=60s", &["successfully rolled out"]),
+    Row("set image deployment/hello web=balsa.local/busybox:1", &["deployment.apps/hello image updated"]),
+    Row("rollout status deployment/hello --timeout=60s", &["successfully rolled out"]),
     Row(
-        &["set", "image", "deployment/hello", "web=balsa.local/busybox:1"],
-        &["deployment.apps/hello image updated"],
-    ),
-    Row(&["rollout", "status", "deployment/hello", "--timeout=60s"], &["successfully rolled out"]),
-    Row(
-        &["rollout", "history", "deployment/hello"],
+        "rollout history deployment/hello",
         &["REVISION  CHANGE-CAUSE", "1         <none>", "2         <none>"],
     ),
-    Row(&["rollout", "undo", "deployment/hello"], &["deployment.apps/hello rolled back"]),
-    Row(&["rollout", "status", "deployment/hello", "--timeout=60s"], &["successfully rolled out"]),
+    Row("rollout undo deployment/hello", &["deployment.apps/hello rolled back"]),
+    Row("rollout status deployment/hello --timeout=60s", &["successfully rolled out"]),
     Row(
-        &["get", "deployment", "hello", "-o", "jsonpath={.spec.template.spec.containers[0].image}"],
+        "get deployment hello -o jsonpath={.spec.template.spec.containers[0].image}",
         &["balsa.local/busybox:latest"],
     ),
     Row(
-        &["wait", "--for=condition=Available", "deployment/hello", "--timeout=30s"],
+        "wait --for=condition=Available deployment/hello --timeout=30s",
         &["deployment.apps/hello condition met"],
     ),
-    Row(
-        &["patch", "deployment", "hello", "-p", "{\"spec\":{\"minReadySeconds\":1}}"],
-        &["deployment.apps/hello patched"],
-    ),
-    Row(
-        &["create", "configmap", "made", "--from-literal=a=b", "--dry-run=server", "-o", "name"],
-        &["configmap/made"],
-    ),
-    Row(&["get", "events"], &["LAST SEEN", "Normal", "Scheduled"]),
-    Row(&["get", "--raw", "/readyz"], &["ok"]),
+    Row("patch deployment hello -p {\"spec\":{\"minReadySeconds\":1}}", &["deployment.apps/hello patched"]),
+    Row("create configmap made --from-literal=a=b --dry-run=server -o name", &["configmap/made"]),
+    Row("get events", &["LAST SEEN", "Normal", "Scheduled"]),
+    Row("get --raw /readyz", &["ok"]),
 ];
 
 pub fn kubectl_verbs(cluster: &mut Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"])?;
-    for Row(arguments, texts) in ROWS {
-        let output = cluster.kubectl_ok(arguments)?;
+    apply_hello(cluster)?;
+    for Row(line, texts) in ROWS {
+        let output = cluster.kubectl_ok(&line.split(' ').collect::<Vec<_>>())?;
         for text in *texts {
-            ensure!(output.contains(text), "kubectl {}: no {text:?} in\n{output}", arguments.join(" "));
+            ensure!(output.contains(text), "kubectl {line}: no {text:?} in\n{output}");
         }
     }
     diff_and_apply(cluster)?;
@@ -116,14 +104,7 @@ pub fn kubectl_verbs(cluster: &mut Cluster) -> Result<()> {
     server_side_apply(cluster)?;
     let deleted = cluster.kubectl_ok(&["delete", "-f", EXAMPLE])?;
     ensure!(deleted.contains("deployment.apps \"hello\" deleted"), "kubectl delete printed:\n{deleted}");
-    cluster
-        .kubectl_until(
-            "the pods go",
-            RUNNING,
-            &["get", "pods", "-l", "app=hello", "-o", "name"],
-            str::is_empty,
-        )
-        .map(drop)
+    until_gone(cluster, "pods -l app=hello")
 }
 
 /// `diff` ends with 1 and shows the change; `apply` takes it back.
@@ -140,7 +121,7 @@ fn diff_and_apply(cluster: &Cluster) -> Result<()> {
     );
     let applied = cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
     ensure!(applied.contains("deployment.apps/hello configured"), "kubectl apply printed:\n{applied}");
-    cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"]).map(drop)
+    rolled_out(cluster, "deployment/hello")
 }
 
 fn edit(cluster: &Cluster) -> Result<()> {
@@ -155,7 +136,7 @@ fn edit(cluster: &Cluster) -> Result<()> {
         "kubectl edit: {printed}{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let greeting = cluster.kubectl_ok(&["get", "configmap", "hello", "-o", "jsonpath={.data.greeting}"])?;
+    let greeting = get(cluster, "configmap hello", "{.data.greeting}")?;
     ensure!(greeting == "edited", "the edit was kept: {greeting}");
     Ok(())
 }
@@ -173,7 +154,7 @@ fn logs(cluster: &Cluster) -> Result<()> {
     let mut lines = BufReader::new(following.stdout.take().context("take its output")?).lines();
     let first = lines.next().context("the last line comes first")?.context("read it")?;
     ensure!(first.starts_with("serving "), "kubectl logs -f began with {first}");
-    cluster.kubectl_ok(&["exec", &pod, "--", "sh", "-c", "echo more > /proc/1/fd/1"])?;
+    sh(cluster, &pod, "echo more > /proc/1/fd/1")?;
     let next = lines.next().context("the new line follows")?.context("read it")?;
     following.kill().context("end kubectl logs")?;
     following.wait().context("reap kubectl logs")?;
@@ -242,14 +223,11 @@ fn watch(cluster: &Cluster) -> Result<()> {
 fn server_side_apply(cluster: &Cluster) -> Result<()> {
     let applied = cluster.kubectl_ok(&["apply", "--server-side", "--force-conflicts", "-f", EXAMPLE])?;
     ensure!(applied.contains("deployment.apps/hello serverside-applied"), "printed:\n{applied}");
-    let owners = cluster.kubectl_ok(&[
-        "get",
-        "deployment",
-        "hello",
-        "--show-managed-fields",
-        "-o",
-        "jsonpath={.metadata.managedFields[?(@.operation==\"Apply\")].manager}",
-    ])?;
+    let owners = get(
+        cluster,
+        "deployment hello --show-managed-fields",
+        "{.metadata.managedFields[?(@.operation==\"Apply\")].manager}",
+    )?;
     ensure!(owners.contains("kubectl"), "field managers: {owners}");
     Ok(())
 }

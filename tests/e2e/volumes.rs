@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 
-use super::hello::RUNNING;
+use super::kubectl::{RUNNING, get, sh, until_gone};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/volumes.yaml");
 
@@ -16,11 +16,11 @@ pub fn claims_keep_their_data(cluster: &mut Cluster) -> Result<()> {
     let found = in_pod(cluster, "cat /data/file; stat -c %g /data/file; ls /scratch")?;
     ensure!(found == "kept\n2000\n", "the next pod finds: {found}");
 
-    let folders = cluster.kubectl_ok(&["get", "pv", "-o", "jsonpath={.items[*].spec.local.path}"])?;
+    let folders = get(cluster, "pv", "{.items[*].spec.local.path}")?;
     let any_exists = || folders.split(' ').any(|folder| std::path::Path::new(folder).exists());
     ensure!(any_exists(), "no folders: {folders}");
     cluster.kubectl_ok(&["delete", "-f", MANIFEST])?;
-    cluster.kubectl_until("the volumes go", RUNNING, &["get", "pv", "-o", "name"], str::is_empty)?;
+    until_gone(cluster, "pv")?;
     ensure!(!any_exists(), "folders are left: {folders}");
     Ok(())
 }
@@ -28,5 +28,5 @@ pub fn claims_keep_their_data(cluster: &mut Cluster) -> Result<()> {
 fn in_pod(cluster: &Cluster, script: &str) -> Result<String> {
     let described = ["describe", "pods", "-l", "app=diary"];
     cluster.kubectl_until("the pod runs", RUNNING, &described, |text| text.contains(" Running\n"))?;
-    cluster.kubectl_ok(&["exec", "diary-0", "--", "sh", "-c", script])
+    sh(cluster, "diary-0", script)
 }

@@ -39,7 +39,7 @@ fn a_lost_store_is_restored_while_its_other_members_live() -> Result<()> {
         assert!(site.machine("s2")?.balsa_fails(&used_line)?.contains("token"));
         w1.wait_for_log("this machine restarts")?;
         m2.start(&printed_line(&m1, "m2")?)?;
-        assert_eq!(stores_set_aside(&m2)?, 1);
+        assert_eq!(m2.stores_set_aside()?, 1);
         assert!(!m2.kubectl("get configmaps")?.contains("lost"));
 
         run_pods(&m2, "after", &machines)?;
@@ -88,7 +88,7 @@ fn one_file_restores_a_cluster_on_a_fresh_machine() -> Result<()> {
         m2.stop()?;
         restore(&m2, &file)?;
         assert!(write(&m2, "second")? > revision);
-        assert_eq!(stores_set_aside(&m2)?, 1);
+        assert_eq!(m2.stores_set_aside()?, 1);
         assert!(m2.balsa("up --print-flags apiserver")?.contains("10.100.0.0/16"));
         for key in ["pki/ca.key", "pki/front-proxy-ca.key", "pki/sa.key"] {
             assert!(fs::read(m1.data_dir().join(key))? == fs::read(m2.data_dir().join(key))?, "{key}");
@@ -189,11 +189,4 @@ fn run_pods(through: &Machine, prefix: &str, nodes: &[&Machine]) -> Result<()> {
     }
     until("all pods are ready", || through.kubectl("wait --for=condition=Ready --timeout=10s pod --all"))
         .map(drop)
-}
-
-fn stores_set_aside(machine: &Machine) -> Result<usize> {
-    Ok(fs::read_dir(machine.data_dir())?
-        .flatten()
-        .filter(|entry| entry.path().join("store/member/wal").exists())
-        .count())
 }

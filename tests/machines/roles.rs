@@ -5,7 +5,7 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Network;
 
-use crate::harness::{self, Machine, says, until};
+use crate::harness::{self, says, until};
 
 /// These tests need no controllers and no containers.
 const API_ONLY: &str = "--only store,apiserver,keeper";
@@ -30,7 +30,7 @@ fn the_store_moves_from_the_first_machine_to_machines_of_its_own() -> Result<()>
 
         m1.stop()?;
         m1.start(&format!("up --external-store {API_ONLY}"))?;
-        ensure!(kept_stores(&m1)? == 1, "the former store is not kept");
+        ensure!(m1.stores_set_aside()? == 1, "the former store is not kept");
         s1.power_off()?;
         until("one member and the witness take a write", || {
             m1.kubectl("label --overwrite configmap before a=b")
@@ -81,7 +81,7 @@ fn one_token_admits_one_machine_which_can_join_again_and_move() -> Result<()> {
         winner.stop()?;
         std::fs::remove_dir_all(winner.data_dir().join("pki"))?;
         winner.start(&line)?;
-        ensure!(kept_stores(winner)? == 0, "new certificates cost the machine its store");
+        ensure!(winner.stores_set_aside()? == 0, "new certificates cost the machine its store");
 
         for (machine, number, flags) in [(winner, 101, ""), (&m1, 102, API_ONLY)] {
             let address = Network::address(number);
@@ -132,9 +132,4 @@ fn only_a_token_for_kubelets_has_the_rights_of_their_bootstrap() -> Result<()> {
 /// Returns the stock bootstrap token in a printed line.
 fn bearer(line: &str) -> Result<String> {
     Ok(line.split_once("--token ").context("no token")?.1[.."abcdef.0123456789abcdef".len()].to_owned())
-}
-
-fn kept_stores(machine: &Machine) -> Result<usize> {
-    let entries = std::fs::read_dir(machine.data_dir())?.flatten();
-    Ok(entries.filter(|entry| entry.path().join("store/member/wal").exists()).count())
 }

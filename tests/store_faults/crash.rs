@@ -46,32 +46,53 @@ const PURGED_BEHIND: u64 = 2000;
 /// transaction. 17780, 16693 and 6633: the revision went back after a crash in a compaction.
 #[test]
 fn bug_13766_17780_16693_6633_18799_a_lone_member_that_ends_anywhere_loses_nothing() {
-    let failures = rows(&ALONE, |(point, number)| alone(*point, *number, |_, _| Ok(())));
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    check_rows(&ALONE, |(point, number)| alone(*point, *number, |_, _| Ok(())));
 }
 
 /// 14685: a crash during a defragmentation left an applied index that was older than the data.
 #[test]
 fn bug_14685_a_member_that_ends_while_it_defragments_loses_nothing() {
-    let failures = rows(&DEFRAGMENTING, |(point, number)| alone(*point, *number, defragment));
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    check_rows(&DEFRAGMENTING, |(point, number)| alone(*point, *number, defragment));
 }
 
 /// 20271: a crash in the middle of taking a snapshot over left a database that did not open.
 #[test]
 fn bug_20271_a_member_that_ends_while_it_catches_up_catches_up() {
-    let failures = rows(&RECEIVING, |point| receiving(*point));
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    check_rows(&RECEIVING, |point| receiving(*point));
 }
 
 #[test]
-fn a_leader_that_ends_while_it_sends_a_snapshot_loses_nothing() {
-    sending().expect("the row holds");
+fn a_leader_that_ends_while_it_sends_a_snapshot_loses_nothing() -> Result<()> {
+    let mut members = Members::new(3)?;
+    for member in 0..3 {
+        members.spawn(member, Some((Point::CheckpointAfterMake, 1)))?;
+    }
+    for member in 0..3 {
+        members.wait_until_serving(member)?;
+    }
+    let behind = members.follower()?;
+    members.kill(behind)?;
+    let others: Vec<usize> = (0..3).filter(|member| *member != behind).collect();
+    let load = Load::start(members.endpoint(others[0]));
+    // Once the log is purged beyond the member that is gone, the leader makes a checkpoint for it.
+    let dead = members.wait_for_any_death(&others, Point::CheckpointAfterMake, DEATH)?;
+    let acknowledged = load.stop();
+    // The other one is armed as well, and would end at its turn to lead.
+    members.kill(if dead == others[0] { others[1] } else { others[0] })?;
+    for member in 0..3 {
+        members.spawn(member, None)?;
+    }
+    for member in 0..3 {
+        caught_up(&members, member, &acknowledged)?;
+    }
+    judge(&members, dead, &acknowledged)
 }
 
-fn rows<T: std::fmt::Debug>(rows: &[T], run: impl Fn(&T) -> Result<()>) -> Vec<String> {
+/// Runs every row, and reports all that fail.
+fn check_rows<T: std::fmt::Debug>(rows: &[T], run: impl Fn(&T) -> Result<()>) {
     let failed = |row: &T| run(row).err().map(|error| format!("{row:?}: {error:#}"));
-    rows.iter().filter_map(failed).collect()
+    let failures: Vec<String> = rows.iter().filter_map(failed).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 /// `also` happens while clients write.
@@ -96,12 +117,7 @@ fn defragment(load: &Load, endpoint: &str) -> Result<()> {
 
 fn receiving(point: Point) -> Result<()> {
     let mut members = Members::new(3)?;
-    for member in 0..3 {
-        members.spawn(member, None)?;
-    }
-    for member in 0..3 {
-        members.wait_until_serving(member)?;
-    }
+    members.start_all()?;
     members.kill(2)?;
     let load = Load::start(members.endpoint(0));
     load.wait_for(PURGED_BEHIND, DEATH)?;
@@ -111,32 +127,6 @@ fn receiving(point: Point) -> Result<()> {
     members.start(2, None)?;
     caught_up(&members, 2, &acknowledged)?;
     judge(&members, 0, &acknowledged)
-}
-
-fn sending() -> Result<()> {
-    let mut members = Members::new(3)?;
-    for member in 0..3 {
-        members.spawn(member, Some((Point::CheckpointAfterMake, 1)))?;
-    }
-    for member in 0..3 {
-        members.wait_until_serving(member)?;
-    }
-    let behind = members.follower()?;
-    members.kill(behind)?;
-    let others: Vec<usize> = (0..3).filter(|member| *member != behind).collect();
-    let load = Load::start(members.endpoint(others[0]));
-    // Once the log is purged beyond the member that is gone, the leader makes a checkpoint for it.
-    let dead = members.wait_for_any_death(&others, Point::CheckpointAfterMake, DEATH)?;
-    let acknowledged = load.stop();
-    // The other one is armed as well, and would end at its turn to lead.
-    members.kill(if dead == others[0] { others[1] } else { others[0] })?;
-    for member in 0..3 {
-        members.spawn(member, None)?;
-    }
-    for member in 0..3 {
-        caught_up(&members, member, &acknowledged)?;
-    }
-    judge(&members, dead, &acknowledged)
 }
 
 /// The member's own state, without asking the others, holds what was acknowledged.

@@ -12,17 +12,7 @@ const TAKE_OVER: Duration = Duration::from_secs(20);
 
 /// 20418 and 21378: a linearizable read was stale.
 #[test]
-fn bug_20418_and_21378_a_leader_that_wakes_up_reads_nothing_old() {
-    wakes_up_and_reads().expect("no stale read");
-}
-
-/// 15247 and 12528: a deposed leader revoked leases.
-#[test]
-fn bug_15247_and_12528_a_leader_that_wakes_up_revokes_nothing() {
-    wakes_up_with_leases().expect("the lease that others keep alive stays");
-}
-
-fn wakes_up_and_reads() -> Result<()> {
+fn bug_20418_and_21378_a_leader_that_wakes_up_reads_nothing_old() -> Result<()> {
     let mut members = Members::new(3)?;
     members.start_all()?;
     let (old, others) = leader_and_others(&members)?;
@@ -47,7 +37,9 @@ fn wakes_up_and_reads() -> Result<()> {
     })
 }
 
-fn wakes_up_with_leases() -> Result<()> {
+/// 15247 and 12528: a deposed leader revoked leases.
+#[test]
+fn bug_15247_and_12528_a_leader_that_wakes_up_revokes_nothing() -> Result<()> {
     let mut members = Members::new(3)?;
     members.start_all()?;
     let (old, others) = leader_and_others(&members)?;

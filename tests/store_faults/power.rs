@@ -19,11 +19,7 @@ const SEED: u64 = 14370;
 
 /// 14370: a lone member acknowledged a write before it was on its disk.
 #[test]
-fn bug_14370_what_a_lone_member_acknowledged_outlives_a_power_cut() {
-    cut_again_and_again().expect("nothing acknowledged is lost");
-}
-
-fn cut_again_and_again() -> Result<()> {
+fn bug_14370_what_a_lone_member_acknowledged_outlives_a_power_cut() -> Result<()> {
     let mut random = StdRng::seed_from_u64(SEED);
     for (cut, survivors) in CUTS.into_iter().enumerate() {
         one_cut(survivors, &mut random).with_context(|| format!("power cut {cut} with seed {SEED}"))?;

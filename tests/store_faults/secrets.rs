@@ -14,11 +14,7 @@ const PAGES: [&str; 6] =
 
 /// CVE-2021-28235: passwords could be read on a page for debugging.
 #[test]
-fn cve_2021_28235_passwords_and_tokens_are_told_to_nobody() {
-    tell().expect("nothing is told");
-}
-
-fn tell() -> Result<()> {
+fn cve_2021_28235_passwords_and_tokens_are_told_to_nobody() -> Result<()> {
     let place = Place::new()?;
     let mut process = place.start_serving(place.command().args(place.flags()))?;
     for name in ["root", "alice"] {

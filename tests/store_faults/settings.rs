@@ -11,11 +11,7 @@ const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// Looked at with 3.4.23 and 3.6.5: what stands beside a file does not count, and need not make sense.
 #[test]
-fn beside_a_file_neither_flags_nor_variables_count() {
-    by_file().expect("the file alone counts");
-}
-
-fn by_file() -> Result<()> {
+fn beside_a_file_neither_flags_nor_variables_count() -> Result<()> {
     let place = Place::new()?;
     place.write_file("settings.yaml", "name: of-the-file\n")?;
     let mut command = place.command();
@@ -41,11 +37,7 @@ fn by_file() -> Result<()> {
 }
 
 #[test]
-fn older_spellings_act() {
-    spellings().expect("one dash, and the names of before 3.6");
-}
-
-fn spellings() -> Result<()> {
+fn older_spellings_act() -> Result<()> {
     const VARIABLE: &str = "ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL";
     let place = Place::new()?;
     let mut older = place.command();
@@ -64,11 +56,7 @@ fn spellings() -> Result<()> {
 }
 
 #[test]
-fn lines_for_reading_by_eye_have_their_parts_between_tabs() {
-    console().expect("lines of the console format");
-}
-
-fn console() -> Result<()> {
+fn lines_for_reading_by_eye_have_their_parts_between_tabs() -> Result<()> {
     let place = Place::new()?;
     let mut command = place.command();
     command.args(place.flags()).arg("--log-format=console");
@@ -86,11 +74,7 @@ fn console() -> Result<()> {
 }
 
 #[test]
-fn the_log_goes_where_it_is_sent() {
-    outputs().expect("every output has the log");
-}
-
-fn outputs() -> Result<()> {
+fn the_log_goes_where_it_is_sent() -> Result<()> {
     let place = Place::new()?;
     let mut command = place.command();
     command.args(place.flags()).args(["--log-outputs=stdout,a.log,b.log"]);

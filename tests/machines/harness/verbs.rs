@@ -83,6 +83,12 @@ impl Machine {
         Ok(running.filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
     }
 
+    /// How many former stores the data directory keeps.
+    pub fn stores_set_aside(&self) -> Result<usize> {
+        let entries = std::fs::read_dir(self.data_dir())?.flatten();
+        Ok(entries.filter(|entry| entry.path().join("store/member/wal").exists()).count())
+    }
+
     fn output(&self, program: impl AsRef<OsStr>, line: &str) -> Result<Output> {
         self.command(program)?
             .args(line.split_whitespace())
