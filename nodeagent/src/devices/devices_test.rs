@@ -9,9 +9,8 @@ use serde_json::{from_value, json};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Devices;
-use super::test_plugin::Fault::{Lies, Refuses, Stalls};
 use super::test_plugin::GPU;
-use super::testing::{Rig, cdi, equipped, skip, until};
+use super::testing::{Rig, cdi, equipped, until};
 use super::wire::v1::PodName;
 use super::wire::v1beta1::registration_client::RegistrationClient;
 use super::wire::v1beta1::{Empty, RegisterRequest};
@@ -19,6 +18,8 @@ use crate::limits;
 use crate::placement::Placement;
 use crate::placement::placement_test::placement;
 use crate::plugins::socket;
+use crate::plugins::test_calls::Fault::{Lies, Refuses, Stalls};
+use crate::plugins::test_calls::skip;
 use crate::runtime::cri;
 
 /// `testdata/placement.txt` explains `containers`.
@@ -152,7 +153,7 @@ async fn assignments_outlast_the_agent() {
     let (first, second) = (pod("p", "cpu=2,gpu=2"), pod("q", "cpu=2,gpu=1"));
     shows(&devices, &mut NodeStatus::default(), ["4", "4"]).await;
     let before = equipped(&devices, &first).await.unwrap();
-    assert_eq!(rig.plugin.take_calls(), "options, prefer, allocate dc, start dc");
+    assert_eq!(rig.plugin.calls.take(), "options, prefer, allocate dc, start dc");
     let ContainerConfig { envs, annotations, mounts, devices: nodes, .. } = &before[0];
     let given = [&envs[0].key, &annotations["gpus"], &mounts[0].host_path, &nodes[0].container_path];
     assert_eq!(given, ["GPUS", "dc", "/opt/gpu", "/dev/gpu"]);
@@ -162,7 +163,7 @@ async fn assignments_outlast_the_agent() {
     let (early, _server) = tokio::join!(run(&devices, &second), plug(&rig, &devices, "gpu.sock"));
     assert_eq!(early, "own 2,10 gpu b");
     assert_eq!(equipped(&devices, &first).await.unwrap(), before);
-    assert_eq!(rig.plugin.take_calls(), "options, prefer, allocate b, start b, start dc");
+    assert_eq!(rig.plugin.calls.take(), "options, prefer, allocate b, start b, start dc");
 
     let devices = rig.start(fixed()).await;
     skip(limits::PLUGIN_RETURN).await;
@@ -202,11 +203,11 @@ async fn a_faulty_plugin_starts_no_container_and_leaks_no_device() {
 async fn a_late_plugin_holds_up_no_plain_pod_and_a_leaving_pod_hands_over() {
     let (rig, devices, _server) = node(Placement::default()).await;
     let (first, second) = (pod("p", "gpu=4"), pod("q", "gpu=1"));
-    *rig.plugin.fault.lock() = Some(("allocate", Stalls));
+    *rig.plugin.calls.fault.lock() = Some(("allocate", Stalls));
     let meanwhile = async {
-        rig.plugin.stalled.notified().await;
+        rig.plugin.calls.stalled.notified().await;
         assert_eq!(run(&devices, &pod("plain", "cpu=1")).await, "");
-        rig.plugin.resume.notify_one();
+        rig.plugin.calls.resume.notify_one();
     };
     assert_eq!(tokio::join!(run(&devices, &first), meanwhile).0, "gpu dcba");
     assert_eq!(

@@ -18,30 +18,18 @@ use super::wire::dra::v1::{
 use super::wire::dra::v1beta1::dra_plugin_server as beta;
 use super::wire::v1beta1::*;
 use crate::plugins::socket;
+use crate::plugins::test_calls::Calls;
 use crate::plugins::wire::{Nothing, PluginInfo, RegistrationStatus, registration_server as registry};
 
 pub const GPU: &str = "example.com/gpu";
 pub const DRIVER: &str = "example.com";
 
-#[derive(Debug, Clone, Copy)]
-pub enum Fault {
-    Refuses,
-    /// Gives an empty answer.
-    Lies,
-    /// Answers when `resume` is notified, which may be never.
-    Stalls,
-}
-
 #[derive(Default)]
 pub struct TestPlugin {
-    calls: Mutex<Vec<String>>,
+    pub calls: Calls,
     version: Mutex<&'static str>,
     /// The id of the device that is not healthy.
     pub sick: watch::Sender<&'static str>,
-    /// Strikes the next call that starts with this word.
-    pub fault: Mutex<Option<(&'static str, Fault)>>,
-    pub stalled: Notify,
-    pub resume: Notify,
     pub registered: Notify,
 }
 
@@ -63,25 +51,6 @@ impl TestPlugin {
             routes,
         )))
     }
-
-    pub fn take_calls(&self) -> String {
-        std::mem::take(&mut *self.calls.lock()).join(", ")
-    }
-
-    async fn answer<T: Default>(&self, call: String, answer: T) -> Answer<T> {
-        let fault = self.fault.lock().take_if(|(name, _)| call.starts_with(*name));
-        match fault.map(|(_, fault)| fault) {
-            Some(Fault::Refuses) => return Err(Status::internal("refused")),
-            Some(Fault::Lies) => return Ok(Response::new(T::default())),
-            Some(Fault::Stalls) => {
-                self.stalled.notify_one();
-                self.resume.notified().await;
-            }
-            None => {}
-        }
-        self.calls.lock().push(call);
-        Ok(Response::new(answer))
-    }
 }
 
 #[tonic::async_trait]
@@ -100,7 +69,7 @@ impl registry::Registration for TestPlugin {
     }
 
     async fn notify_registration_status(&self, status: Request<RegistrationStatus>) -> Answer<Nothing> {
-        self.calls.lock().extend(Some(status.into_inner().error).filter(|error| !error.is_empty()));
+        self.calls.log.lock().extend(Some(status.into_inner().error).filter(|error| !error.is_empty()));
         self.registered.notify_one();
         Ok(Response::new(Nothing {}))
     }
@@ -111,11 +80,8 @@ impl device_plugin_server::DevicePlugin for TestPlugin {
     type ListAndWatchStream = BoxStream<'static, Result<DeviceList, Status>>;
 
     async fn get_device_plugin_options(&self, _: Request<Empty>) -> Answer<Options> {
-        self.answer(
-            "options".into(),
-            Options { pre_start_required: true, get_preferred_allocation_available: true },
-        )
-        .await
+        let options = Options { pre_start_required: true, get_preferred_allocation_available: true };
+        self.calls.answer("options", || options).await
     }
 
     async fn list_and_watch(&self, _: Request<Empty>) -> Answer<Self::ListAndWatchStream> {
@@ -126,7 +92,7 @@ impl device_plugin_server::DevicePlugin for TestPlugin {
     async fn get_preferred_allocation(&self, offers: Request<Offers>) -> Answer<IdLists> {
         let offered = offers.get_ref().containers[0].available.iter().rev();
         let ids = offered.flat_map(|id| ["unknown".into(), id.clone(), id.clone()]).collect();
-        self.answer("prefer".into(), IdLists { containers: vec![Ids { ids }] }).await
+        self.calls.answer("prefer", || IdLists { containers: vec![Ids { ids }] }).await
     }
 
     async fn allocate(&self, asked: Request<IdLists>) -> Answer<EditLists> {
@@ -146,11 +112,11 @@ impl device_plugin_server::DevicePlugin for TestPlugin {
             }],
             cdi_devices: vec![CdiDevice { name: ids.clone() }],
         };
-        self.answer(format!("allocate {ids}"), EditLists { containers: vec![edits] }).await
+        self.calls.answer(&format!("allocate {ids}"), || EditLists { containers: vec![edits] }).await
     }
 
     async fn pre_start_container(&self, asked: Request<Ids>) -> Answer<Empty> {
-        self.answer(format!("start {}", asked.get_ref().ids.concat()), Empty {}).await
+        self.calls.answer(&format!("start {}", asked.get_ref().ids.concat()), || Empty {}).await
     }
 }
 
@@ -173,17 +139,14 @@ impl stable::DraPlugin for TestPlugin {
             ..Default::default()
         });
         let prepared = dra::Prepared { devices: devices.into(), error: String::new() };
-        self.answer(
-            format!("prepare {}", claim.name),
-            PrepareResponse { claims: [(claim.uid, prepared)].into() },
-        )
-        .await
+        let claims = [(claim.uid, prepared)].into();
+        self.calls.answer(&format!("prepare {}", claim.name), || PrepareResponse { claims }).await
     }
 
     async fn node_unprepare_resources(&self, asked: Request<Claims>) -> Answer<UnprepareResponse> {
         let claim = asked.into_inner().claims.remove(0);
         let claims = [(claim.uid, dra::Unprepared::default())].into();
-        self.answer(format!("unprepare {}", claim.name), UnprepareResponse { claims }).await
+        self.calls.answer(&format!("unprepare {}", claim.name), || UnprepareResponse { claims }).await
     }
 }
 

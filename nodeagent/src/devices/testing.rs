@@ -14,13 +14,14 @@ use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Devices;
-use super::test_plugin::{DRIVER, Fault, TestPlugin};
+use super::test_plugin::{DRIVER, TestPlugin};
 use super::wire::v1::ContainerResources;
 use super::wire::v1::pod_resources_lister_client::PodResourcesListerClient;
 use super::wire::v1beta1::Empty;
 use crate::api_link::ApiLink;
 use crate::placement::Placement;
 use crate::plugins::registry::Registry;
+use crate::plugins::test_calls::Fault;
 use crate::pod::facts::{self, Pods};
 use crate::runtime::cri;
 use crate::runtime::fake::Fake;
@@ -84,13 +85,8 @@ impl Rig {
 
     /// Lets the deadline pass if the plugin stalls.
     pub async fn with_fault<T>(&self, call: &'static str, fault: Fault, work: impl Future<Output = T>) -> T {
-        *self.plugin.fault.lock() = Some((call, fault));
-        let mut work = std::pin::pin!(work);
-        tokio::select! {
-            done = &mut work => return done,
-            () = self.plugin.stalled.notified() => skip(limits::DRA_CALL).await,
-        }
-        work.await
+        *self.plugin.calls.fault.lock() = Some((call, fault));
+        self.plugin.calls.impatiently(limits::DRA_CALL, work).await
     }
 
     pub fn lister(&self) -> PodResourcesListerClient<tonic::transport::Channel> {
@@ -124,13 +120,6 @@ pub async fn until(holds: impl Fn() -> bool) {
         assert!(std::time::Instant::now() < deadline, "the condition never held");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-}
-
-pub async fn skip(time: Duration) {
-    tokio::task::yield_now().await;
-    tokio::time::pause();
-    tokio::time::advance(time).await;
-    tokio::time::resume();
 }
 
 #[async_trait::async_trait]

@@ -4,6 +4,8 @@ mod authority;
 pub mod registry;
 pub mod socket;
 pub mod stock_path;
+#[cfg(test)]
+pub(crate) mod test_calls;
 
 pub mod wire {
     tonic::include_proto!("pluginregistration");

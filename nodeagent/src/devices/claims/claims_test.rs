@@ -3,11 +3,12 @@
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{from_value, json};
 
-use crate::devices::test_plugin::Fault::{Lies, Refuses, Stalls};
 use crate::devices::test_plugin::{DRIVER, GPU};
-use crate::devices::testing::{Rig, cdi, equipped, skip, until};
+use crate::devices::testing::{Rig, cdi, equipped, until};
 use crate::limits;
 use crate::placement::Placement;
+use crate::plugins::test_calls::Fault::{Lies, Refuses, Stalls};
+use crate::plugins::test_calls::skip;
 
 fn pod(uid: &str, claim: &str) -> Pod {
     let containers = json!([
@@ -37,11 +38,11 @@ async fn the_last_pod_unprepares_a_shared_claim_also_after_a_restart() {
             DRIVER
         );
         devices.release("p").await.unwrap();
-        assert_eq!(rig.plugin.take_calls(), "prepare c, prepare c");
+        assert_eq!(rig.plugin.calls.take(), "prepare c, prepare c");
         assert!(devices.prepare_claims(&pod("p", "next")).await.unwrap_err().contains("waits until"));
         devices.release("q").await.unwrap();
         devices.prepare_claims(&pod("p", "next")).await.unwrap();
-        assert_eq!(rig.plugin.take_calls(), "unprepare c, prepare next");
+        assert_eq!(rig.plugin.calls.take(), "unprepare c, prepare next");
     }
 }
 
@@ -56,7 +57,7 @@ async fn a_call_of_unknown_outcome_is_undone() {
         rig.plugin.registered.notified().await;
         rig.with_fault("unprepare", fault, devices.release("p")).await.unwrap_err();
         devices.release("p").await.unwrap();
-        assert_eq!(rig.plugin.take_calls(), "unprepare c", "{fault:?}");
+        assert_eq!(rig.plugin.calls.take(), "unprepare c", "{fault:?}");
         assert!(!rig.path("pods/p/devices.json").exists());
     }
 }
@@ -66,13 +67,13 @@ async fn a_deletion_waits_for_a_late_answer() {
     let (mut rig, pod) = (Rig::new(), pod("p", "c"));
     let devices = rig.start(Placement::default()).await;
     let _server = rig.plug("v1.DRAPlugin").await;
-    *rig.plugin.fault.lock() = Some(("prepare", Stalls));
+    *rig.plugin.calls.fault.lock() = Some(("prepare", Stalls));
     tokio::select! {
         early = devices.prepare_claims(&pod) => panic!("{early:?}"),
-        () = rig.plugin.stalled.notified() => {}
+        () = rig.plugin.calls.stalled.notified() => {}
     }
-    tokio::join!(devices.release("p"), async { rig.plugin.resume.notify_one() }).0.unwrap();
-    assert_eq!(rig.plugin.take_calls(), "prepare c, unprepare c");
+    tokio::join!(devices.release("p"), async { rig.plugin.calls.resume.notify_one() }).0.unwrap();
+    assert_eq!(rig.plugin.calls.take(), "prepare c, unprepare c");
 }
 
 #[tokio::test]
@@ -80,7 +81,7 @@ async fn a_claim_needs_its_driver_its_reservation_and_its_owner() {
     let mut rig = Rig::new();
     let devices = rig.start(Placement::default()).await;
     let _old = rig.plug("v1alpha3.DRAPlugin").await;
-    assert!(rig.plugin.take_calls().contains("must support"));
+    assert!(rig.plugin.calls.take().contains("must support"));
     let extended = |uid: &str| {
         let mapping = json!({ "containerName": "main", "resourceName": GPU, "requestName": "left" });
         let status = json!({ "extendedResourceClaimStatus": { "resourceClaimName": "c", "requestMappings": [mapping] } });

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::report::{self, Absent};
-use super::test_driver::Fault::{Lies, LosesAnswer, Refuses, Stalls};
 use super::test_driver::TestDriver;
 use super::wire::volume_capability::AccessType;
 use crate::limits;
+use crate::plugins::test_calls::Fault::{Lies, LosesAnswer, Refuses, Stalls};
 use crate::pod::facts;
 use crate::volume::testing::{Api, claiming, pod};
 use crate::volume::{Volumes, entries};
@@ -42,7 +42,7 @@ impl Rig {
     async fn agent(&self) -> Volumes {
         let volumes = self.api.volumes(self.folder.path());
         std::mem::forget(volumes.registry(Vec::new()).register(&self.socket).await.unwrap());
-        self.driver.take_calls();
+        self.driver.calls.take();
         volumes
     }
 
@@ -58,15 +58,7 @@ impl Rig {
 
     /// Lets the deadline pass if the driver stalls.
     async fn impatiently<T>(&self, work: impl Future<Output = T>) -> T {
-        let mut work = pin!(work);
-        tokio::select! {
-            done = &mut work => return done,
-            () = self.driver.stalled.notified() => {}
-        }
-        tokio::time::pause();
-        tokio::time::advance(limits::CSI_CALL).await;
-        tokio::time::resume();
-        work.await
+        self.driver.calls.impatiently(limits::CSI_CALL, work).await
     }
 }
 
@@ -75,7 +67,7 @@ async fn a_driver_is_listed_while_it_is_registered() {
     let rig = Rig::new();
     let volumes = rig.api.volumes(rig.folder.path());
     for fault in [("plugin", Lies), ("plugin", Stalls), ("info", Lies), ("capabilities", Refuses)] {
-        *rig.driver.fault.lock() = Some(fault);
+        *rig.driver.calls.fault.lock() = Some(fault);
         assert!(
             rig.impatiently(volumes.registry(Vec::new()).register(&rig.socket)).await.is_err(),
             "{fault:?}"
@@ -115,7 +107,7 @@ async fn the_last_pod_unstages_also_after_a_restart() {
         volumes.release("a").await.unwrap();
         assert!(rig.is_in_use());
         rig.assert_released(&volumes, "b").await;
-        assert_eq!(rig.driver.take_calls(), "unpublish unpublish unstage");
+        assert_eq!(rig.driver.calls.take(), "unpublish, unpublish, unstage");
     }
 }
 
@@ -125,7 +117,7 @@ async fn every_fault_of_every_call_is_noticed_and_undone_by_the_next_agent() {
         for fault in [Refuses, LosesAnswer, Lies, Stalls] {
             let rig = Rig::new();
             let volumes = rig.agent().await;
-            *rig.driver.fault.lock() = Some((call, fault));
+            *rig.driver.calls.fault.lock() = Some((call, fault));
             let is_mounted = rig.impatiently(volumes.mount(&claiming("a"), &[])).await.is_ok();
             assert_eq!(is_mounted, call.starts_with("un"), "{call} {fault:?}");
             if is_mounted {
@@ -133,7 +125,7 @@ async fn every_fault_of_every_call_is_noticed_and_undone_by_the_next_agent() {
             }
             assert!(rig.is_in_use(), "{call} {fault:?}");
             rig.assert_released(&rig.agent().await, "a").await;
-            assert_eq!(rig.driver.take_calls(), "unpublish unstage", "{call} {fault:?}");
+            assert_eq!(rig.driver.calls.take(), "unpublish, unstage", "{call} {fault:?}");
         }
     }
 }
@@ -142,15 +134,15 @@ async fn every_fault_of_every_call_is_noticed_and_undone_by_the_next_agent() {
 async fn a_tear_down_waits_for_a_late_answer() {
     let (rig, pod) = (Rig::new(), claiming("a"));
     let volumes = rig.agent().await;
-    *rig.driver.fault.lock() = Some(("publish", Stalls));
+    *rig.driver.calls.fault.lock() = Some(("publish", Stalls));
     tokio::select! {
         _ = volumes.mount(&pod, &[]) => panic!("the driver has not answered"),
-        () = rig.driver.stalled.notified() => {}
+        () = rig.driver.calls.stalled.notified() => {}
     }
     assert!(futures::poll!(pin!(volumes.locks.hold("kubernetes.io/csi/test^h"))).is_pending());
-    rig.driver.resume.notify_one();
+    rig.driver.calls.resume.notify_one();
     rig.assert_released(&volumes, "a").await;
-    assert_eq!(rig.driver.take_calls(), "stage publish unpublish unstage");
+    assert_eq!(rig.driver.calls.take(), "stage, publish, unpublish, unstage");
 }
 
 #[tokio::test]
@@ -164,7 +156,7 @@ async fn the_driver_hears_nothing_of_a_volume_that_is_not_attached() {
     tokio::time::pause();
     assert!(volumes.mount(&claiming("a"), &[]).await.unwrap_err().to_string().ends_with("no slot"));
     rig.assert_released(&volumes, "a").await;
-    assert_eq!(rig.driver.take_calls(), "");
+    assert_eq!(rig.driver.calls.take(), "");
 }
 
 #[tokio::test]
@@ -181,7 +173,7 @@ async fn an_inline_volume_needs_the_drivers_consent_and_is_only_published() {
         volumes.refresh_csi(&pod, &facts::spec(&pod).volumes.as_ref().unwrap()[0]).await.unwrap();
         rig.assert_released(&volumes, "a").await;
     }
-    assert_eq!(rig.driver.take_calls(), "publish publish unpublish");
+    assert_eq!(rig.driver.calls.take(), "publish, publish, unpublish");
 }
 
 #[tokio::test]
@@ -193,14 +185,14 @@ async fn a_failed_expansion_is_finished_while_the_pod_runs() {
         "claim",
         json!({ "status": { "allocatedResourceStatuses": { "storage": "NodeResizePending" } } }),
     );
-    *rig.driver.fault.lock() = Some(("expand", LosesAnswer));
+    *rig.driver.calls.fault.lock() = Some(("expand", LosesAnswer));
     volumes.mount(&pod, &[]).await.unwrap();
     for is_expanded in [true, false] {
         let volume = &facts::spec(&pod).volumes.as_ref().unwrap()[0];
         assert_eq!(volumes.refresh_csi(&pod, volume).await.unwrap(), is_expanded);
     }
     assert_eq!(rig.api.at("/claim/status/capacity/storage"), "2Gi");
-    assert_eq!(rig.driver.take_calls(), "stage publish expand expand");
+    assert_eq!(rig.driver.calls.take(), "stage, publish, expand, expand");
 }
 
 #[tokio::test]
@@ -208,11 +200,11 @@ async fn statistics_are_cached_and_a_stalled_driver_holds_up_nothing() {
     let rig = Rig::new();
     let volumes = rig.agent().await;
     volumes.mount(&claiming("a"), &[]).await.unwrap();
-    rig.driver.take_calls();
+    rig.driver.calls.take();
     let used = async || Vec::from_iter(volumes.usage(|_| true).await.iter().map(|it| it.space.used_bytes));
     while used().await.is_empty() {}
-    assert_eq!((used().await, rig.driver.take_calls()), (vec![4], "stats".to_owned()));
-    *rig.driver.fault.lock() = Some(("stats", Stalls));
+    assert_eq!((used().await, rig.driver.calls.take()), (vec![4], "stats".to_owned()));
+    *rig.driver.calls.fault.lock() = Some(("stats", Stalls));
     tokio::time::pause();
     tokio::time::advance(limits::VOLUME_USAGE_AGE).await;
     assert_eq!(used().await, [4]);
