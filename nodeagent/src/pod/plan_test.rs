@@ -55,29 +55,25 @@ fn container(pod: &Pod, word: &str, number: usize) -> Container {
     let (state, exit) = state.split_once('=').unwrap_or((state, "0"));
     let (exit_code, ended) = exit.split_once('@').unwrap_or((exit, "0"));
     let hash = facts::find_container(pod, name).map(|spec| facts::container_hash(&spec)).unwrap_or_default();
+    let run_state = match state {
+        "run" | "edited" => State::Running,
+        "exit" => State::Exited,
+        "created" => State::Created,
+        other => panic!("no such state: {other}"),
+    };
     Container {
         id: format!("c{number}"),
         sandbox_id: sandbox_id.to_owned(),
         name: name.to_owned(),
         attempt: attempt.parse().unwrap(),
-        state: match state {
-            "run" | "edited" => State::Running,
-            "exit" => State::Exited,
-            "created" => State::Created,
-            other => panic!("no such state: {other}"),
-        },
         created_at: at(0),
         started_at: Some(at(0)),
         finished_at: Some(at(ended.parse().unwrap())),
-        exit_code: exit_code.parse().unwrap(),
-        reason: String::new(),
         message: String::new(),
-        image: "i".to_owned(),
         image_ref: "i".to_owned(),
         round: round.parse().unwrap(),
-        user: None,
-        recursive_read_only: Vec::new(),
         hash: if state == "edited" { "other".to_owned() } else { hash },
+        ..super::status_test::container(run_state, exit_code.parse().unwrap())
     }
 }
 

@@ -239,9 +239,7 @@ mod tests {
     fn shares_quota_and_scores_are_the_stock_numbers() {
         assert_eq!([0, 1, 100, 1000, 4000].map(shares), [2, 2, 102, 1024, 4096]);
         assert_eq!([1, 10, 500, 2000].map(quota_micros), [1000, 1000, 50_000, 200_000]);
-        let pod: Pod = serde_json::from_value(serde_json::json!({ "spec": { "containers": [
-            { "name": "a", "resources": { "requests": { "memory": "1Gi" } } } ] } }))
-        .unwrap();
+        let pod = pod("containers: [{name: a, resources: {requests: {memory: 1Gi}}}]");
         let first = &facts::containers(&pod)[0];
         assert_eq!(oom_score(&pod, first, 4 << 30), 750);
         assert_eq!(cgroup_parent(&pod), "/kubepods/burstable/pod");
@@ -295,9 +293,7 @@ mod tests {
 
     #[test]
     fn on_cgroups_v2_a_container_runs_out_of_memory_as_a_whole() {
-        let pod: Pod =
-            serde_json::from_value(serde_json::json!({ "spec": { "containers": [{ "name": "a" }] } }))
-                .unwrap();
+        let pod = pod("containers: [{name: a}]");
         let unified = |kills_whole_container| {
             let node = NodeResources { memory_bytes: 1, enforces_cpu_quota: true, kills_whole_container };
             container(&pod, &facts::containers(&pod)[0], node).unified

@@ -1,6 +1,5 @@
 //! Statuses as tables: phase, conditions that are true, and each container's state.
 
-use expect_test::{Expect, expect};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
 use serde_json::json;
@@ -23,7 +22,7 @@ fn pod(policy: &str, probe: bool) -> Pod {
     .unwrap()
 }
 
-fn container(state: State, exit_code: i32) -> Container {
+pub(super) fn container(state: State, exit_code: i32) -> Container {
     Container {
         id: "c1".to_owned(),
         sandbox_id: "s0".to_owned(),
@@ -45,14 +44,13 @@ fn container(state: State, exit_code: i32) -> Container {
     }
 }
 
-fn check(pod: &Pod, containers: Vec<Container>, memory: &Memory, expected: Expect) {
+fn summary(pod: &Pod, containers: Vec<Container>, memory: &Memory) -> String {
     let sandbox =
         Sandbox { id: "s0".to_owned(), attempt: 0, is_ready: true, ips: vec!["10.0.0.2".to_owned()] };
     let observed = Observed { sandboxes: vec![sandbox], containers };
     let world = World { pod, observed: &observed, memory, now: now() };
     let node = NodeSide { host_ips: vec!["192.168.0.1".to_owned()], runtime_name: "containerd".to_owned() };
-    let status = compute(&world, &plan(&world), &node, &PodStatus::default());
-    expected.assert_eq(&render(&status));
+    render(&compute(&world, &plan(&world), &node, &PodStatus::default()))
 }
 
 fn render(status: &PodStatus) -> String {
@@ -88,37 +86,21 @@ fn memory() -> Memory {
 
 #[test]
 fn phases_and_conditions() {
-    check(
-        &pod("Always", false),
-        vec![],
-        &memory(),
-        expect![
-            "Pending 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:waiting(ContainerCreating) ready=false restarts=0"
-        ],
+    assert_eq!(
+        summary(&pod("Always", false), vec![], &memory()),
+        "Pending 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:waiting(ContainerCreating) ready=false restarts=0"
     );
-    check(
-        &pod("Always", false),
-        vec![container(State::Running, 0)],
-        &memory(),
-        expect![
-            "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod("Always", false), vec![container(State::Running, 0)], &memory()),
+        "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
     );
-    check(
-        &pod("Never", false),
-        vec![container(State::Exited, 0)],
-        &memory(),
-        expect![
-            "Succeeded 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod("Never", false), vec![container(State::Exited, 0)], &memory()),
+        "Succeeded 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
     );
-    check(
-        &pod("Never", false),
-        vec![container(State::Exited, 2)],
-        &memory(),
-        expect![
-            "Failed 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Error 2) ready=false restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod("Never", false), vec![container(State::Exited, 2)], &memory()),
+        "Failed 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Error 2) ready=false restarts=2"
     );
 }
 
@@ -128,54 +110,34 @@ fn an_end_is_told_when_nothing_runs_any_more() {
     let sidecar = json!([{ "name": "beside", "image": "i", "restartPolicy": "Always" }]);
     pod.spec.as_mut().unwrap().init_containers = serde_json::from_value(sidecar).unwrap();
     let beside = |state| Container { name: "beside".to_owned(), id: "c0".to_owned(), ..container(state, 0) };
-    check(
-        &pod,
-        vec![beside(State::Running), container(State::Exited, 0)],
-        &memory(),
-        expect![
-            "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod, vec![beside(State::Running), container(State::Exited, 0)], &memory()),
+        "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
     );
-    check(
-        &pod,
-        vec![beside(State::Exited), container(State::Exited, 0)],
-        &memory(),
-        expect![
-            "Succeeded 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod, vec![beside(State::Exited), container(State::Exited, 0)], &memory()),
+        "Succeeded 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
     );
     // A deadline is a failure of the whole pod; its reason comes with the phase.
     pod.spec.as_mut().unwrap().active_deadline_seconds = Some(0);
-    check(
-        &pod,
-        vec![beside(State::Running), container(State::Running, 0)],
-        &memory(),
-        expect![
-            "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod, vec![beside(State::Running), container(State::Running, 0)], &memory()),
+        "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
     );
 }
 
 #[test]
 fn readiness_waits_for_its_probe() {
     let pod = pod("Always", true);
-    check(
-        &pod,
-        vec![container(State::Running, 0)],
-        &memory(),
-        expect![
-            "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:running ready=false restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod, vec![container(State::Running, 0)], &memory()),
+        "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:running ready=false restarts=2"
     );
     let mut memory = memory();
     memory.probes.insert("c1".to_owned(), Verdicts { readiness: Some(true), ..Verdicts::default() });
-    check(
-        &pod,
-        vec![container(State::Running, 0)],
-        &memory,
-        expect![
-            "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod, vec![container(State::Running, 0)], &memory),
+        "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
     );
 }
 
@@ -183,13 +145,9 @@ fn readiness_waits_for_its_probe() {
 fn a_crash_loop_shows_the_last_end() {
     let mut memory = memory();
     memory.crash_loop.next("web", now());
-    check(
-        &pod("Always", false),
-        vec![container(State::Exited, 1)],
-        &memory,
-        expect![
-            "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:waiting(CrashLoopBackOff) last(1) ready=false restarts=2"
-        ],
+    assert_eq!(
+        summary(&pod("Always", false), vec![container(State::Exited, 1)], &memory),
+        "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:waiting(CrashLoopBackOff) last(1) ready=false restarts=2"
     );
 }
 
@@ -218,11 +176,9 @@ fn a_readiness_gate_is_as_the_api_server_has_it_now() {
 fn a_refused_pod_fails_and_waits_for_nothing() {
     let memory =
         Memory { refusal: Some("forbidden sysctl: \"a\" not allowlisted".to_owned()), ..Memory::new(now()) };
-    check(
-        &pod("Always", false),
-        vec![],
-        &memory,
-        expect!["Failed 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] "],
+    assert_eq!(
+        summary(&pod("Always", false), vec![], &memory),
+        "Failed 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] "
     );
 }
 

@@ -147,7 +147,7 @@ impl Machine {
 }
 
 /// The paused clock moves only when no task and no blocking work can go on.
-async fn settle() {
+pub(super) async fn settle() {
     sleep(Duration::from_secs(15)).await;
 }
 

@@ -1,7 +1,6 @@
 //! What a pod's author writes into annotations or the status gives the pod no rights on the node.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey};
@@ -12,6 +11,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::dispatch::{Dispatch, Sources};
+use super::fault_test::settle;
 use super::worker_test;
 use crate::admission::Ledger;
 use crate::api_link::{ApiLink, Change};
@@ -45,11 +45,6 @@ fn pod(namespace: &str, name: &str, uid: &str, annotations: Value) -> Arc<Pod> {
     let metadata = json!({ "namespace": namespace, "name": name, "uid": uid, "annotations": annotations });
     let spec = json!({ "containers": [{ "name": name, "image": "i" }] });
     Arc::new(from_value(json!({ "metadata": metadata, "spec": spec })).unwrap())
-}
-
-/// The paused clock moves only when no task can go on.
-async fn settle() {
-    tokio::time::sleep(Duration::from_secs(15)).await;
 }
 
 impl Node {
