@@ -291,7 +291,7 @@ impl Worker {
             (attempt, _) => attempt,
         };
         let started = self.try_start(&spec, attempt, sandbox, observed).await;
-        // Counted only when it was really tried, so that a failing pull does not use up the crash loop.
+        // Every attempt to restart lengthens the back-off, also one that fails.
         if let Some(ended) = previous_end {
             self.memory.crash_loop.next(name, ended);
         }
