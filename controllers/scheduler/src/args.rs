@@ -187,13 +187,12 @@ impl FromArgMatches for Given {
 
 #[cfg(test)]
 mod tests {
-    use balsa_base::flags::complaints;
+    use balsa_controller_testing::pki::parse_flags;
 
     use super::*;
 
-    fn parse(flags: &str) -> Result<SchedulerArgs, clap::Error> {
-        let words = ["scheduler"].into_iter().chain(flags.split(' ')).map(Into::into).collect();
-        complaints::parse(SchedulerArgs::augment_args(Command::new("scheduler")), words)
+    fn parse(flags: &str) -> Result<SchedulerArgs, String> {
+        parse_flags(flags)
     }
 
     #[test]
@@ -224,6 +223,6 @@ mod tests {
     #[test]
     fn refusals_come_at_once() {
         let error = parse("--kube-api-qps=50 --write-config-to=x --profiling=false -v=2").unwrap_err();
-        assert_eq!(error.to_string().matches("is not supported").count(), 2, "{error}");
+        assert_eq!(error.matches("is not supported").count(), 2, "{error}");
     }
 }

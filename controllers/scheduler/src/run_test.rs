@@ -3,8 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use balsa_client::{Client, ObjectKey};
-use balsa_controller_runtime::recorder::Recorder;
+use balsa_client::ObjectKey;
 use balsa_controller_testing::server::Server;
 use bytes::Bytes;
 use expect_test::expect;
@@ -26,24 +25,22 @@ async fn a_victim_gets_its_condition_and_the_preemptor_its_room() {
     let server = start(
         Policy::default(),
         &[
-            object("Node", "a", ""),
-            object("Pod", "low", "{cpu: 4, nodeName: a, finalizers: [example.com/hold]}"),
-            object("Pod", "high", "{cpu: 4, priority: 1}"),
+            ("Node", "a", ""),
+            ("Pod", "low", "{cpu: 4, nodeName: a, finalizers: [example.com/hold]}"),
+            ("Pod", "high", "{cpu: 4, priority: 1}"),
         ],
     );
     let (low, high) = (ObjectKey::new("default", "low"), ObjectKey::new("default", "high"));
     server.until("the event", |cluster| cluster.all().any(|event| event["reason"] == "Preempted")).await;
     server.with(|cluster| {
-        let victim = cluster.get("Pod", &low).unwrap();
+        let victim = cluster.existing("Pod", &low);
         assert!(victim["metadata"]["deletionTimestamp"].is_string());
         assert_eq!(victim["status"]["conditions"][0]["type"], "DisruptionTarget");
         assert_eq!(victim["status"]["conditions"][0]["reason"], "PreemptionByScheduler");
-        assert_eq!(cluster.get("Pod", &high).unwrap()["status"]["nominatedNodeName"], "a");
+        assert_eq!(cluster.existing("Pod", &high)["status"]["nominatedNodeName"], "a");
         cluster.patch("Pod", &low, &json!({ "status": { "phase": "Failed" } }));
     });
-    server
-        .until("the binding", |cluster| cluster.get("Pod", &high).unwrap()["spec"]["nodeName"] == "a")
-        .await;
+    server.until("the binding", |cluster| cluster.existing("Pod", &high)["spec"]["nodeName"] == "a").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -54,19 +51,11 @@ async fn claims_are_written_before_the_binding_and_undone_when_the_pod_ends() {
     let server = start(
         Policy::default(),
         &[
-            object("Node", "a", ""),
-            object("DeviceClass", "gpu", "{extendedResourceName: d.io/gpu}"),
-            object(
-                "ResourceSlice",
-                "a",
-                &format!("{{nodeName: a, pool: {{resourceSliceCount: 1}}, {devices}}}"),
-            ),
-            object(
-                "ResourceClaim",
-                "c",
-                "{devices: {requests: [{name: r, exactly: {deviceClassName: gpu}}]}}",
-            ),
-            object("Pod", "p", &format!("{{{needs}}}")),
+            ("Node", "a", ""),
+            ("DeviceClass", "gpu", "{extendedResourceName: d.io/gpu}"),
+            ("ResourceSlice", "a", &format!("{{nodeName: a, pool: {{resourceSliceCount: 1}}, {devices}}}")),
+            ("ResourceClaim", "c", "{devices: {requests: [{name: r, exactly: {deviceClassName: gpu}}]}}"),
+            ("Pod", "p", &format!("{{{needs}}}")),
         ],
     );
     let (pod, claim) = (ObjectKey::new("default", "p"), ObjectKey::new("default", "c"));
@@ -74,20 +63,20 @@ async fn claims_are_written_before_the_binding_and_undone_when_the_pod_ends() {
     server
         .until("both claims and the pod's status", |cluster| {
             cluster.all().filter(is_reserved).count() == 2
-                && cluster.get("Pod", &pod).unwrap()["status"]["extendedResourceClaimStatus"].is_object()
+                && cluster.existing("Pod", &pod)["status"]["extendedResourceClaimStatus"].is_object()
         })
         .await;
     server.with(|cluster| {
-        let claim = cluster.get("ResourceClaim", &claim).unwrap();
+        let claim = cluster.existing("ResourceClaim", &claim);
         assert_eq!(claim["metadata"]["finalizers"][0], "resource.kubernetes.io/delete-protection");
         assert_eq!(claim["status"]["allocation"]["devices"]["results"][0]["device"], "d0");
-        assert!(cluster.get("Pod", &pod).unwrap()["spec"]["nodeName"].is_null());
+        assert!(cluster.existing("Pod", &pod)["spec"]["nodeName"].is_null());
         cluster.patch("Pod", &pod, &json!({ "status": { "phase": "Failed" } }));
     });
     server
         .until("one claim deleted and the other free", |cluster| {
             cluster.keys("ResourceClaim").len() == 1
-                && cluster.get("ResourceClaim", &claim).unwrap()["status"]["allocation"].is_null()
+                && cluster.existing("ResourceClaim", &claim)["status"]["allocation"].is_null()
         })
         .await;
 }
@@ -96,7 +85,7 @@ async fn claims_are_written_before_the_binding_and_undone_when_the_pod_ends() {
 async fn an_extender_binds_in_place_of_the_scheduler() {
     let file: File =
         decode(json!({ "extenders": [{ "urlPrefix": serve(None).await, "bindVerb": "bind" }] })).unwrap();
-    let server = start(file.policy().unwrap(), &[object("Node", "a", ""), object("Pod", "p", "{cpu: 1}")]);
+    let server = start(file.policy().unwrap(), &[("Node", "a", ""), ("Pod", "p", "{cpu: 1}")]);
     let tells = |event: &Value| {
         event["message"].as_str().is_some_and(|text| text.ends_with(r#"asked for "p" on "a""#))
     };
@@ -143,12 +132,9 @@ async fn extenders_narrow_and_score_and_may_fail() {
 async fn an_extenders_certificate_is_checked() {
     let made = rcgen::generate_simple_self_signed(["extender".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    let builder =
-        rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
-    let url =
-        serve(Some(Arc::new(builder.with_single_cert(vec![made.cert.der().clone()], key).unwrap()).into()))
-            .await;
+    let builder = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = builder.with_single_cert(vec![made.cert.der().clone()], key).unwrap();
+    let url = serve(Some(Arc::new(config).into())).await;
     let ca = json!(k8s_openapi::ByteString(made.cert.pem().into()));
     for (tls, expected) in [
         (format!("caData: {ca}, serverName: extender"), "p on b"),
@@ -183,20 +169,17 @@ async fn attempts_are_counted_under_the_names_of_stock() {
         scheduler_scheduling_attempt_duration_seconds_count{profile="counted",result="unschedulable"} 1"#]].assert_eq(&counts.join("\n"));
 }
 
-fn start(policy: Policy, objects: &[Value]) -> Server {
-    let server = Server::new();
-    for mut object in objects.iter().cloned() {
-        let is_core = object["kind"] == "Pod" || object["kind"] == "Node";
+/// Each object is a kind, a name and fields, as in scripts.
+fn start(policy: Policy, objects: &[(&str, &str, &str)]) -> Server {
+    let server = Server::default();
+    for &(kind, name, fields) in objects {
+        let mut object = object(kind, name, fields);
+        let is_core = kind == "Pod" || kind == "Node";
         object["apiVersion"] = json!(if is_core { "v1" } else { "resource.k8s.io/v1" });
         server.with(|cluster| cluster.put(object));
     }
-    let client = Client::over(Arc::new(server.clone()), "test");
-    let recorder = Recorder::start(client.clone(), "test", CancellationToken::new());
-    tokio::spawn(schedule(
-        Actor { client, recorder, policy: Arc::new(policy) },
-        None,
-        CancellationToken::new(),
-    ));
+    let actor = Actor { client: server.client(), recorder: server.recorder(), policy: Arc::new(policy) };
+    tokio::spawn(schedule(actor, None, CancellationToken::new()));
     server
 }
 

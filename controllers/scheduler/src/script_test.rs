@@ -116,7 +116,6 @@ struct Change<'a> {
 
 impl Script {
     fn command(&mut self, command: &str) {
-        let policy = self.state.policy.clone();
         match word(command) {
             ("new", fields) => {
                 let mut file = json!({ "apiVersion": API_VERSION, "kind": "KubeSchedulerConfiguration" });
@@ -140,28 +139,24 @@ impl Script {
             }
             ("lose", _) => self.fate = Some(Ok(self.revision + 1)),
             ("relist", _) => self.state.doubt_bindings(),
-            ("delete", id) => {
-                watched_kinds(
-                    &policy,
-                    &mut Change {
-                        state: &mut self.state,
-                        kind: word(id).0,
-                        old: self.objects.remove(id),
-                        new: None,
-                    },
-                );
-            }
+            ("delete", id) => self.store(id, None),
             (kind, rest) => {
                 let (name, fields) = word(rest);
                 let id = format!("{kind} {name}");
-                let old = self.objects.remove(&id);
-                let new = old.clone().map_or_else(|| object(kind, name, fields), |old| patched(old, fields));
-                self.objects.insert(id, new.clone());
-                let mut change = Change { state: &mut self.state, kind, old, new: Some(new) };
-                watched_kinds(&policy, &mut change);
-                assert_eq!(change.new, None, "no such command or kind");
+                let old = self.objects.get(&id).cloned();
+                let new = old.map_or_else(|| object(kind, name, fields), |old| patched(old, fields));
+                self.store(&id, Some(new));
             }
         }
+    }
+
+    /// Stores or deletes an object, and passes the change to the scheduler.
+    fn store(&mut self, id: &str, new: Option<Value>) {
+        let (old, policy) = (self.objects.remove(id), self.state.policy.clone());
+        self.objects.extend(new.clone().map(|new| (id.to_owned(), new)));
+        let mut change = Change { state: &mut self.state, kind: word(id).0, old, new };
+        watched_kinds(&policy, &mut change);
+        assert_eq!(change.new, None, "no such command or kind");
     }
 
     /// The command that shows a write to a resource claim.

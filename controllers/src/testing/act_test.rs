@@ -4,10 +4,9 @@
 
 use std::sync::Arc;
 
-use balsa_client::{Client, ObjectKey};
+use balsa_client::ObjectKey;
 use balsa_controller_runtime::act::Actor;
 use balsa_controller_runtime::limits::OWN_WRITE_WAIT;
-use balsa_controller_runtime::recorder::Recorder;
 use balsa_controller_runtime::target::OwnerId;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::feed::Feeds;
@@ -15,7 +14,6 @@ use balsa_controller_runtime::world::settings::Settings;
 use balsa_controller_runtime::world::{Change, OwnerFinding, World};
 use balsa_controller_testing::server::Server;
 use k8s_openapi::api::core::v1::ServiceAccount;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -30,17 +28,19 @@ struct Bench {
 }
 
 fn bench() -> Bench {
-    let server = Server::new();
-    let client = Client::over(Arc::new(server.clone()), "test");
+    let server = Server::default();
     let world = Arc::new(World::new(Settings::default()));
     let (sender, changes) = mpsc::channel(100);
-    let shutdown = CancellationToken::new();
-    let feeds = Feeds::new(client.clone(), world.clone(), sender, shutdown.clone());
-    let recorder = Recorder::start(client.clone(), "test", shutdown);
-    Bench { server, actor: Actor::new(client, world.clone(), recorder), world, feeds, changes }
+    let feeds = Feeds::new(server.client(), world.clone(), sender, CancellationToken::new());
+    Bench { actor: server.actor(world.clone()), server, world, feeds, changes }
 }
 
 impl Bench {
+    async fn feed_graph(&mut self, kind: &str) {
+        let types = self.server.client().discover().await.expect("the types");
+        self.feeds.graph(types.iter().find(|ty| ty.kind == kind).expect(kind), CancellationToken::new());
+    }
+
     fn knows(&self, name: &str) -> bool {
         self.world.service_accounts.get("default", name).is_some()
     }
@@ -95,12 +95,8 @@ async fn a_watch_that_hangs_delays_a_plan_once_and_not_for_each_write() {
     bench.feeds.table::<ServiceAccount>();
     assert!(bench.feeds.synced().await);
     bench.server.mute();
-    let create = |name: &str| {
-        let metadata = ObjectMeta { name: Some(name.to_owned()), ..ObjectMeta::default() };
-        Action::create(ServiceAccount { metadata, ..ServiceAccount::default() })
-    };
     let start = Instant::now();
-    bench.actor.act(["a", "b", "c"].map(create).into()).await.expect("the server takes them");
+    bench.actor.act(["a", "b", "c"].map(account).map(Action::create).into()).await.unwrap();
     assert_eq!(start.elapsed().as_secs(), OWN_WRITE_WAIT.as_secs());
 }
 
@@ -112,9 +108,7 @@ async fn no_owner_counts_as_absent_when_a_restored_store_is_told() {
     let child = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": meta });
     bench.server.with(|cluster| cluster.put(child));
     let before = bench.server.with(|cluster| cluster.snapshot());
-    let types = Client::over(Arc::new(bench.server.clone()), "test").discover().await.expect("the types");
-    let config_maps = types.iter().find(|ty| ty.kind == "ConfigMap").expect("config maps");
-    bench.feeds.graph(config_maps, CancellationToken::new());
+    bench.feed_graph("ConfigMap").await;
     assert!(bench.feeds.synced().await);
     let owner = OwnerId {
         api_version: "v1".to_owned(),
@@ -198,8 +192,7 @@ async fn an_owner_that_orphans_stays_while_a_dependent_still_names_it() {
 async fn an_owner_that_was_replaced_while_its_watch_was_down_leaves_the_graph() {
     let mut bench = bench();
     bench.server.with(|cluster| cluster.put(json!(account("owner"))));
-    let types = Client::over(Arc::new(bench.server.clone()), "test").discover().await.unwrap();
-    bench.feeds.graph(types.iter().find(|ty| ty.kind == "ServiceAccount").unwrap(), CancellationToken::new());
+    bench.feed_graph("ServiceAccount").await;
     bench.changes.recv().await;
     bench.server.mute();
     let replaced = bench.server.with(|cluster| {

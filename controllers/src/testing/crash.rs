@@ -177,7 +177,7 @@ fn a_controller_that_records_its_work_afterwards_is_caught() {
         let pod = crate::workloads::template::pod_from(&*set, &Default::default());
         vec![Action::create(pod), Action::patch(&*set, json!({ "metadata": { "labels": { "done": "" } } }))]
     };
-    let mut cluster = Cluster::new(Default::default());
+    let mut cluster = Cluster::default();
     cluster.put(json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": { "name": "web" } }));
     settle_with_crashes(&mut cluster, &mut Queues::new(vec![careless]), &[careless]);
 }

@@ -1,14 +1,13 @@
 //! No key is lost and none spins: the driver over a server in memory.
 
-use std::fmt::Write as _;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use balsa_client::{Client, ObjectKey};
+use balsa_client::ObjectKey;
 use balsa_controller_runtime::act::Actor;
 use balsa_controller_runtime::driver::{Controller, Driver};
-use balsa_controller_runtime::recorder::Recorder;
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::settings::Settings;
@@ -20,7 +19,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use tracing::field::{Field, Visit};
+use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
@@ -34,7 +33,7 @@ struct Bench {
 
 /// One controller whose queue holds one key: the namespace `default`.
 async fn bench(controller: Controller) -> Bench {
-    let server = Server::new();
+    let server = Server::default();
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "default" } });
     let namespace = server.with(|cluster| cluster.create(namespace));
     let namespace: Arc<Namespace> = Arc::new(serde_json::from_value(namespace).expect("a namespace"));
@@ -45,9 +44,7 @@ async fn bench(controller: Controller) -> Bench {
     changes.send(Change::Namespace(Delta { old: None, new: Some(namespace) })).await.expect("there is room");
     drop(changes);
     driver.dispatch(inbox).await;
-    let client = Client::over(Arc::new(server.clone()), "test");
-    let recorder = Recorder::start(client.clone(), "test", CancellationToken::new());
-    Bench { server, driver, actor: Actor::new(client, world, recorder) }
+    Bench { actor: server.actor(world), server, driver }
 }
 
 impl Bench {
@@ -122,25 +119,9 @@ async fn without_controllers_the_lease_is_held_quietly() {
     assert_eq!(start.elapsed().as_secs(), 60);
 }
 
-/// Log lines, without the fields of their spans.
+/// Log lines, without quotes and without the fields of their spans.
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<Vec<String>>>);
-
-struct Text(String);
-
-impl Visit for Text {
-    fn record_debug(&mut self, field: &Field, value: &dyn std::fmt::Debug) {
-        let written = match field.name() {
-            "message" => write!(self.0, ": {value:?}"),
-            name => write!(self.0, " {name}={value:?}"),
-        };
-        written.expect("a string takes all");
-    }
-
-    fn record_str(&mut self, field: &Field, value: &str) {
-        write!(self.0, " {field}={value}").expect("a string takes all");
-    }
-}
 
 impl Subscriber for Lines {
     fn enabled(&self, _: &Metadata<'_>) -> bool {
@@ -156,9 +137,9 @@ impl Subscriber for Lines {
     fn record_follows_from(&self, _: &Id, _: &Id) {}
 
     fn event(&self, event: &Event<'_>) {
-        let mut text = Text(String::new());
-        event.record(&mut text);
-        self.0.lock().push(text.0);
+        let mut line = String::new();
+        event.record(&mut |field: &Field, value: &dyn Debug| line += &format!(" {field}={value:?}"));
+        self.0.lock().push(line.replace('"', ""));
     }
 
     fn enter(&self, _: &Id) {}

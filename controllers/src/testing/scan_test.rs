@@ -9,7 +9,6 @@ use balsa_controller_testing::cluster::Cluster;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use super::script::every_controller;
 use super::settle::{Queues, drain, pass};
 
 const WORKLOADS: [(&str, &str); 3] =
@@ -57,7 +56,7 @@ fn an_idle_hour_reads_no_pod_and_the_same_for_each_node() {
 
 #[test]
 fn a_stateful_set_grows_beyond_one_burst() {
-    let mut cluster = Cluster::new(Settings::default());
+    let mut cluster = Cluster::default();
     let mut set = workload("apps/v1", "StatefulSet");
     let replicas = crate::limits::BURST_REPLICAS + 1;
     (set["spec"]["replicas"], set["spec"]["podManagementPolicy"]) = (json!(replicas), json!("Parallel"));
@@ -99,7 +98,7 @@ impl Bench {
             pod["status"] = json!({ "phase": if number % 2 == 0 { "Running" } else { "Succeeded" } });
             cluster.put(pod);
         }
-        let mut bench = Self { cluster, queues: Queues::new(every_controller()) };
+        let mut bench = Self { cluster, queues: Queues::new(crate::run::all()) };
         bench.drain();
         bench
     }

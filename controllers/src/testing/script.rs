@@ -30,7 +30,6 @@ use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::target::Deletion;
 use balsa_controller_runtime::token_key::TokenKey;
-use balsa_controller_runtime::world::settings::Settings;
 use balsa_controller_testing::cluster::Cluster;
 use balsa_controller_testing::pki::{TestCa, parse_flags};
 use serde_json::{Value, json};
@@ -53,10 +52,9 @@ struct Session {
 
 /// Runs a script. Returns it with the output that came out, and the controllers that wrote.
 pub fn run(text: &str) -> (String, BTreeSet<&'static str>) {
-    let mut queues = Queues::new(every_controller());
+    let mut queues = Queues::new(run::all());
     queues.restart_hurries = text.contains("# A restart forgets the rate limit.");
-    let mut session =
-        Session { cluster: Cluster::new(Settings::default()), queues, pods_run: 0, ca: TestCa::new("test") };
+    let mut session = Session { cluster: Cluster::default(), queues, pods_run: 0, ca: TestCa::new("test") };
     let mut output = String::new();
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next_if(|line| !line.starts_with("> ")) {
@@ -75,10 +73,6 @@ pub fn run(text: &str) -> (String, BTreeSet<&'static str>) {
         }
     }
     (output, session.queues.writers)
-}
-
-pub fn every_controller() -> Vec<Controller> {
-    run::all()
 }
 
 impl Session {
@@ -161,7 +155,7 @@ impl Session {
     fn show(&self, rest: &str) -> Vec<String> {
         let (target, pointer) = rest.rsplit_once(' ').expect("a pointer");
         let (kind, key) = kind_and_key(target);
-        let object = self.cluster.get(kind, &key).unwrap_or_else(|| panic!("no {kind} {key}"));
+        let object = self.cluster.existing(kind, &key);
         let part = object.pointer(pointer).unwrap_or(&Value::Null);
         serde_json::to_string_pretty(part).expect("JSON").lines().map(str::to_owned).collect()
     }
@@ -199,9 +193,9 @@ impl Session {
 
 fn controllers(names: &str) -> Vec<Controller> {
     let find = |name: &str| {
-        let all = every_controller();
-        let found =
-            all.into_iter().find(|one| run::is_called(one, name) || one.name == format!("{name}-controller"));
+        let found = run::all()
+            .into_iter()
+            .find(|one| run::is_called(one, name) || one.name == format!("{name}-controller"));
         found.unwrap_or_else(|| panic!("no controller {name}"))
     };
     names.split(' ').map(find).collect()

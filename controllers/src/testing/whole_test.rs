@@ -1,8 +1,6 @@
 //! Feeds, driver, actor, leader election and scheduler, all real, over a server in memory.
 
-use std::sync::Arc;
-
-use balsa_client::{Client, ClientConfig, Credential, ObjectKey};
+use balsa_client::{ClientConfig, Credential, ObjectKey};
 use balsa_controller_runtime::election::LeaderElection;
 use balsa_controller_runtime::health::HealthConfig;
 use balsa_controller_runtime::target::Deletion;
@@ -19,7 +17,7 @@ use crate::run;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deployment_of_thirty_comes_rolls_and_goes() {
-    let server = Server::new();
+    let server = Server::default();
     server.with(|cluster| {
         cluster.put(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "default" } }));
         cluster.put(node("n1"));
@@ -42,7 +40,7 @@ async fn a_deployment_of_thirty_comes_rolls_and_goes() {
     let web_2 = |pod: &Value| pod["spec"]["containers"][0]["image"] == "web:2";
     server
         .until("all pods are of the new template", |cluster| {
-            let pods: Vec<_> = cluster.all().filter(|object| object["kind"] == "Pod").collect();
+            let pods: Vec<_> = of_kind(cluster, "Pod").collect();
             pods.len() == 30 && pods.iter().all(|pod| web_2(pod))
         })
         .await;
@@ -68,7 +66,7 @@ async fn a_deployment_of_thirty_comes_rolls_and_goes() {
 }
 
 async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::JoinHandle<()>; 2] {
-    let client = Client::over(Arc::new(server.clone()), "test");
+    let client = server.client();
     let unused = ClientConfig::new("", Vec::new(), Credential::Token(String::new()), "test");
     let election = |name: &str| Some(LeaderElection::new("kube-system".to_owned(), name.to_owned()));
     let controllers = ControllersConfig {
@@ -131,7 +129,7 @@ fn service() -> Value {
 }
 
 fn serves_thirty(cluster: &Cluster) -> bool {
-    let slices = cluster.all().filter(|object| object["kind"] == "EndpointSlice");
+    let slices = of_kind(cluster, "EndpointSlice");
     let endpoints = slices.flat_map(|slice| slice["endpoints"].as_array().into_iter().flatten());
     endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true).count() == 30
 }
@@ -142,9 +140,9 @@ fn available(cluster: &Cluster) -> i64 {
 }
 
 fn pods_on(server: &Server, node: &str) -> usize {
-    server.with(|cluster| {
-        let pods =
-            cluster.all().filter(|object| object["kind"] == "Pod" && object["spec"]["nodeName"] == node);
-        pods.count()
-    })
+    server.with(|cluster| of_kind(cluster, "Pod").filter(|pod| pod["spec"]["nodeName"] == node).count())
+}
+
+fn of_kind<'a>(cluster: &'a Cluster, kind: &str) -> impl Iterator<Item = &'a Value> {
+    cluster.all().filter(move |object| object["kind"] == kind)
 }

@@ -46,6 +46,12 @@ pub type Id = (String, ObjectKey);
 pub const CLUSTER_SCOPED: [&str; 5] =
     ["Node", "Namespace", "ClusterRole", "PersistentVolume", "VolumeAttributesClass"];
 
+impl Default for Cluster {
+    fn default() -> Self {
+        Self::new(Settings::default())
+    }
+}
+
 impl Cluster {
     pub fn new(settings: Settings) -> Self {
         let now = "2026-01-01T00:00:00Z".parse().expect("a time");
@@ -120,6 +126,11 @@ impl Cluster {
         self.objects.get(&(kind.to_owned(), key.clone()))
     }
 
+    /// Fails the test if the object is missing.
+    pub fn existing(&self, kind: &str, key: &ObjectKey) -> &Value {
+        self.get(kind, key).unwrap_or_else(|| panic!("no {kind} {key}"))
+    }
+
     pub fn keys(&self, kind: &str) -> Vec<ObjectKey> {
         self.objects.keys().filter(|(of, _)| of == kind).map(|(_, key)| key.clone()).collect()
     }
@@ -136,7 +147,7 @@ impl Cluster {
 
     pub fn patch(&mut self, kind: &str, key: &ObjectKey, patch: &Value) {
         let id = (kind.to_owned(), key.clone());
-        let mut object = self.objects.get(&id).unwrap_or_else(|| panic!("no {kind} {key}")).clone();
+        let mut object = self.existing(kind, key).clone();
         merge(&mut object, patch);
         self.store(id, object);
     }
@@ -182,7 +193,7 @@ impl Cluster {
 
     /// Takes an object out of the World only, as if its watch had not delivered it yet.
     pub fn hide(&mut self, kind: &str, key: &ObjectKey) {
-        let object = self.get(kind, key).unwrap_or_else(|| panic!("no {kind} {key}")).clone();
+        let object = self.existing(kind, key).clone();
         self.lags = true;
         self.show_in_graph(&object, true);
         self.show_in_tables(&object, true);
@@ -191,7 +202,7 @@ impl Cluster {
     /// Deletes as a user would.
     pub fn delete(&mut self, kind: &str, key: &ObjectKey, options: &Deletion) {
         let id = (kind.to_owned(), key.clone());
-        let mut object = self.objects.get(&id).unwrap_or_else(|| panic!("no {kind} {key}")).clone();
+        let mut object = self.existing(kind, key).clone();
         let mut finalizers: Vec<Value> =
             object["metadata"]["finalizers"].as_array().cloned().unwrap_or_default();
         match options.propagation {
@@ -225,7 +236,7 @@ impl Cluster {
 
     pub fn replace(&mut self, object: Value, status_only: bool) {
         let id = id_of(&object);
-        let old = self.objects.get(&id).unwrap_or_else(|| panic!("no {} {}", id.0, id.1)).clone();
+        let old = self.existing(&id.0, &id.1).clone();
         let revision = |object: &Value| object["metadata"]["resourceVersion"].clone();
         assert_eq!(revision(&old), revision(&object), "conflict on {} {}", id.0, id.1);
         let mut new = if status_only { old.clone() } else { object.clone() };

@@ -136,7 +136,7 @@ impl Outside for FakeOutside<'_> {
     }
 }
 
-fn resource(group: &str, kind: &str) -> ResourceType {
+pub fn resource(group: &str, kind: &str) -> ResourceType {
     ResourceType {
         group: group.to_owned(),
         version: "v1".to_owned(),

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use balsa_client::transport::{Transport, WatchStream};
-use balsa_client::{Error, ObjectKey};
+use balsa_client::{Client, Error, ObjectKey};
+use balsa_controller_runtime::act::Actor;
+use balsa_controller_runtime::recorder::Recorder;
 use balsa_controller_runtime::target::Deletion;
-use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::world::World;
 use balsa_wire::resources::watch_event::Type;
 use balsa_wire::resources::watch_request::Request;
 use balsa_wire::resources::watch_response::Response;
@@ -25,11 +27,13 @@ use serde_json::{Value, json};
 use tokio::sync::{RwLock, RwLockWriteGuard, mpsc, watch};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use crate::cluster::{CLUSTER_SCOPED, Cluster, Id, Snapshot, plural_of};
+use crate::cluster::{Cluster, Id, Snapshot, plural_of};
+use crate::outside::{not_found, resource};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Server(Arc<Shared>);
 
+#[derive(Default)]
 struct Shared {
     state: Mutex<State>,
     /// Closed by a test to keep creates on their way.
@@ -39,6 +43,7 @@ struct Shared {
     writes: watch::Sender<u64>,
 }
 
+#[derive(Default)]
 struct State {
     cluster: Cluster,
     watchers: Vec<Watcher>,
@@ -53,40 +58,28 @@ struct Watcher {
     answers: mpsc::UnboundedSender<Result<WatchResponse, Error>>,
 }
 
-const KINDS: [(&str, &str, &str); 19] = [
-    ("", "v1", "Pod"),
-    ("", "v1", "Node"),
-    ("", "v1", "Namespace"),
-    ("", "v1", "Service"),
-    ("", "v1", "Endpoints"),
-    ("", "v1", "ServiceAccount"),
-    ("", "v1", "ConfigMap"),
-    ("", "v1", "Event"),
-    ("apps", "v1", "Deployment"),
-    ("apps", "v1", "ReplicaSet"),
-    ("apps", "v1", "DaemonSet"),
-    ("apps", "v1", "ControllerRevision"),
-    ("discovery.k8s.io", "v1", "EndpointSlice"),
-    ("coordination.k8s.io", "v1", "Lease"),
-    ("rbac.authorization.k8s.io", "v1", "ClusterRole"),
-    ("rbac.authorization.k8s.io", "v1", "Role"),
-    ("resource.k8s.io", "v1", "DeviceClass"),
-    ("resource.k8s.io", "v1", "ResourceClaim"),
-    ("resource.k8s.io", "v1", "ResourceSlice"),
+/// The kinds of each group. All have the version `v1`.
+const KINDS: [(&str, &[&str]); 6] = [
+    ("", &["Pod", "Node", "Namespace", "Service", "Endpoints", "ServiceAccount", "ConfigMap", "Event"]),
+    ("apps", &["Deployment", "ReplicaSet", "DaemonSet", "ControllerRevision"]),
+    ("discovery.k8s.io", &["EndpointSlice"]),
+    ("coordination.k8s.io", &["Lease"]),
+    ("rbac.authorization.k8s.io", &["ClusterRole", "Role"]),
+    ("resource.k8s.io", &["DeviceClass", "ResourceClaim", "ResourceSlice"]),
 ];
 
 impl Server {
-    #[expect(clippy::new_without_default, reason = "no caller needs it")]
-    pub fn new() -> Self {
-        let cluster = Cluster::new(Settings::default());
-        let state =
-            State { cluster, watchers: Vec::new(), is_mute: false, created: Vec::new(), addresses: 0 };
-        Self(Arc::new(Shared {
-            state: Mutex::new(state),
-            gate: RwLock::new(()),
-            waiting: AtomicUsize::new(0),
-            writes: watch::Sender::new(0),
-        }))
+    pub fn client(&self) -> Client {
+        Client::over(Arc::new(self.clone()), "test")
+    }
+
+    /// The recorder stops with the test's runtime.
+    pub fn recorder(&self) -> Recorder {
+        Recorder::start(self.client(), "test", Default::default())
+    }
+
+    pub fn actor(&self, world: Arc<World>) -> Actor {
+        Actor::new(self.client(), world, self.recorder())
     }
 
     /// Writes of clients and of users so far.
@@ -106,12 +99,7 @@ impl Server {
 
     /// Reads or writes the cluster as a user would.
     pub fn with<T>(&self, user: impl FnOnce(&mut Cluster) -> T) -> T {
-        let mut state = self.0.state.lock();
-        let result = user(&mut state.cluster);
-        state.tell_watchers();
-        drop(state);
-        self.0.writes.send_modify(|count| *count += 1);
-        result
+        self.change(|state| user(&mut state.cluster))
     }
 
     /// Watches hang until [`Server::restore`].
@@ -145,12 +133,16 @@ impl Server {
     }
 
     fn write(&self, write: impl FnOnce(&mut State) -> Result<Value, Error>) -> Result<Bytes, Error> {
+        self.change(write).map(|object| bytes(&object))
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.0.state.lock();
-        let result = write(&mut state);
+        let result = change(&mut state);
         state.tell_watchers();
         drop(state);
         self.0.writes.send_modify(|count| *count += 1);
-        result.map(|object| bytes(&object))
+        result
     }
 }
 
@@ -168,7 +160,7 @@ impl State {
 
     fn find(&self, id: &Id) -> Result<Value, Error> {
         let found = self.cluster.get(&id.0, &id.1).cloned();
-        found.ok_or_else(|| super::outside::not_found(&id.1.name))
+        found.ok_or_else(|| not_found(&id.1.name))
     }
 
     /// The object, if it is still in the state that `wanted` names.
@@ -176,7 +168,7 @@ impl State {
         let present = self.find(id)?;
         for field in ["uid", "resourceVersion"] {
             if !wanted[field].is_null() && wanted[field] != present["metadata"][field] {
-                return Err(refused(409, "Conflict", "the object has been modified".to_owned()));
+                return Err(conflict("Conflict", "the object has been modified".to_owned()));
             }
         }
         Ok(present)
@@ -247,11 +239,7 @@ impl Transport for Server {
             }
             let id = super::cluster::id_of(&body);
             if state.cluster.get(&id.0, &id.1).is_some() {
-                return Err(refused(
-                    409,
-                    "AlreadyExists",
-                    format!("{} \"{}\" already exists", id.0, id.1.name),
-                ));
+                return Err(conflict("AlreadyExists", format!("{} \"{}\" already exists", id.0, id.1.name)));
             }
             let object = state.cluster.create(body);
             state.created.push(super::cluster::id_of(&object));
@@ -292,15 +280,9 @@ impl Transport for Server {
 
     async fn discover(&self) -> Result<Vec<ResourceType>, Error> {
         let verbs: Vec<_> = ["list", "watch", "delete"].map(str::to_owned).into();
-        let ty = |(group, version, kind): (&str, &str, &str)| ResourceType {
-            group: group.to_owned(),
-            version: version.to_owned(),
-            resource: plural_of(kind),
-            kind: kind.to_owned(),
-            namespaced: !CLUSTER_SCOPED.contains(&kind),
-            verbs: verbs.clone(),
-        };
-        Ok(KINDS.map(ty).into())
+        Ok(kinds()
+            .map(|(group, kind)| ResourceType { verbs: verbs.clone(), ..resource(group, kind) })
+            .collect())
     }
 
     async fn watch(&self, mut requests: mpsc::Receiver<WatchRequest>) -> Result<WatchStream, Error> {
@@ -319,10 +301,13 @@ impl Transport for Server {
     }
 }
 
+fn kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
+    KINDS.into_iter().flat_map(|(group, kinds)| kinds.iter().map(move |kind| (group, *kind)))
+}
+
 fn kind_of(target: &Target) -> String {
-    let known =
-        KINDS.iter().find(|(group, _, kind)| *group == target.group && plural_of(kind) == target.resource);
-    known.map(|(_, _, kind)| (*kind).to_owned()).unwrap_or_default()
+    let known = kinds().find(|(group, kind)| *group == target.group && plural_of(kind) == target.resource);
+    known.map(|(_, kind)| kind.to_owned()).unwrap_or_default()
 }
 
 fn id_of(target: &Target) -> Id {
@@ -334,9 +319,9 @@ fn event(ty: Type, object: &Value) -> WatchEvent {
     WatchEvent { r#type: ty as i32, json: bytes(object), resource_version: revision.unwrap_or(0) }
 }
 
-fn refused(code: i32, reason: &str, message: String) -> Error {
+fn conflict(reason: &str, message: String) -> Error {
     Error::Api(Box::new(Status {
-        code: Some(code),
+        code: Some(409),
         reason: Some(reason.to_owned()),
         message: Some(message),
         ..Status::default()

@@ -19,15 +19,24 @@ fn request(signer: &str, subject: &str, names: &str, usages: &str) -> Result<Req
     params.distinguished_name.push(DnType::CommonName, name);
     params.distinguished_name.push(DnType::OrganizationName, group);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    checked(pem_of(&params), signer, usages)
+}
+
+fn pem_of(params: &CertificateParams) -> String {
+    params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
+}
+
+fn checked(pem: String, signer: &str, usages: &str) -> Result<Request, String> {
     let mut csr = Csr::default();
-    csr.spec.request.0 =
-        params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap().into();
+    csr.spec.request.0 = pem.into();
     csr.spec.signer_name = signer.to_owned();
     csr.spec.usages = Some(usages.split(',').map(str::to_owned).collect());
     Request::checked(&csr)
 }
 
 const NODE: &str = "system:nodes/system:node:n1";
+const MASTER: &str = "system:masters/system:node:n1";
+const ADMIN: &str = "system:nodes/admin";
 const CLIENT: &str = "digital signature,client auth";
 const SERVER: &str = "digital signature,key encipherment,server auth";
 
@@ -36,20 +45,8 @@ fn each_signer_has_its_rules() {
     for (signer, subject, names, usages, refusal) in [
         (KUBELET_CLIENT, NODE, "", CLIENT, ""),
         (KUBELET_CLIENT, NODE, "n1", CLIENT, "DNS subjectAltNames are not allowed"),
-        (
-            KUBELET_CLIENT,
-            "system:masters/system:node:n1",
-            "",
-            CLIENT,
-            "subject organization is not system:nodes",
-        ),
-        (
-            KUBELET_CLIENT,
-            "system:nodes/admin",
-            "",
-            CLIENT,
-            "subject common name does not begin with system:node:",
-        ),
+        (KUBELET_CLIENT, MASTER, "", CLIENT, "subject organization is not system:nodes"),
+        (KUBELET_CLIENT, ADMIN, "", CLIENT, "subject common name does not begin with system:node:"),
         (KUBELET_SERVING, NODE, "", SERVER, "DNS or IP subjectAltName is required"),
         (KUBELET_SERVING, NODE, "n1", CLIENT, "invalid usage for this signer: client auth"),
         (APISERVER_CLIENT, "staff/ann", "", "client auth", ""),
@@ -103,12 +100,9 @@ fn a_stored_request_with_a_hidden_first_block_is_not_signed() {
     let pem = |group: &str| {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::OrganizationName, group);
-        params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
+        pem_of(&params)
     };
     let hidden = pem("system:masters").replace("CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST");
-    let mut csr = Csr::default();
-    csr.spec.request.0 = (hidden + &pem("team")).into();
-    csr.spec.signer_name = APISERVER_CLIENT.to_owned();
-    csr.spec.usages = Some(vec!["client auth".to_owned()]);
-    assert_eq!(Request::checked(&csr).err().as_deref(), Some("PEM block type must be CERTIFICATE REQUEST"));
+    let request = checked(hidden + &pem("team"), APISERVER_CLIENT, "client auth");
+    assert_eq!(request.err().as_deref(), Some("PEM block type must be CERTIFICATE REQUEST"));
 }

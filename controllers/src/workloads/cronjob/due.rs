@@ -59,31 +59,14 @@ mod tests {
 
     #[test]
     fn the_latest_moment_is_found_however_many_were_missed() {
+        let (midnight, years_ago) = ("2026-01-01T00:00:00Z", "2020-01-01T00:00:00Z");
         for (line, since, now, latest, are_many) in [
-            ("0 * * * *", "2026-01-01T00:00:00Z", "2026-01-01T00:59:59Z", None, false),
-            (
-                "0 * * * *",
-                "2026-01-01T00:00:00Z",
-                "2026-01-01T01:00:00Z",
-                Some("2026-01-01T01:00:00Z"),
-                false,
-            ),
-            (
-                "0 * * * *",
-                "2026-01-01T00:00:00Z",
-                "2026-01-01T05:30:00Z",
-                Some("2026-01-01T05:00:00Z"),
-                false,
-            ),
-            ("* * * * *", "2020-01-01T00:00:00Z", "2026-01-01T05:30:30Z", Some("2026-01-01T05:30:00Z"), true),
-            (
-                "* 9 * * mon",
-                "2020-01-01T00:00:00Z",
-                "2026-01-01T05:30:30Z",
-                Some("2025-12-29T09:59:00Z"),
-                true,
-            ),
-            ("@every 7s", "2026-01-01T00:00:00Z", "2026-01-01T01:00:00Z", Some("2026-01-01T00:59:58Z"), true),
+            ("0 * * * *", midnight, "2026-01-01T00:59:59Z", None, false),
+            ("0 * * * *", midnight, "2026-01-01T01:00:00Z", Some("2026-01-01T01:00:00Z"), false),
+            ("0 * * * *", midnight, "2026-01-01T05:30:00Z", Some("2026-01-01T05:00:00Z"), false),
+            ("* * * * *", years_ago, "2026-01-01T05:30:30Z", Some("2026-01-01T05:30:00Z"), true),
+            ("* 9 * * mon", years_ago, "2026-01-01T05:30:30Z", Some("2025-12-29T09:59:00Z"), true),
+            ("@every 7s", midnight, "2026-01-01T01:00:00Z", Some("2026-01-01T00:59:58Z"), true),
         ] {
             let time = |text: &str| text.parse::<Timestamp>().expect("a time");
             let schedule: Schedule = line.parse().expect("a schedule");
