@@ -19,8 +19,9 @@ EndpointSlice a/web:
   endpoints: [{addresses: [10.1.0.1]}, {addresses: [10.1.0.2], conditions: {ready: false}}, {addresses: [127.0.0.1]}]
 ";
 
-/// A request is `METHOD URL [HEADER=VALUE]`. Also checks that nothing more is written once the statuses are stored.
-fn check(yaml: &str, requests: &[&str], expected: Expect) {
+/// Makes a request for each line `METHOD URL [HEADER=VALUE] -> ANSWER` of `expected`.
+/// Also checks that nothing more is written once the statuses are stored.
+fn check(yaml: &str, expected: Expect) {
     let members = json!([
         { "name": "m1", "addresses": ["10.0.0.1"], "open": [80, 443], "failed": { "81": "is taken" } },
         { "name": "m2", "addresses": ["10.0.0.2"], "open": [80], "failed": { "443": "is taken" } },
@@ -40,7 +41,8 @@ fn check(yaml: &str, requests: &[&str], expected: Expect) {
         objects.iter_mut().find(|object| object["metadata"]["name"] == *name).unwrap()["status"] =
             status.clone();
     }
-    lines.extend(requests.iter().map(|request| format!("{request} -> {}", ask(&table, request))));
+    let requests = expected.data().lines().filter_map(|line| Some(line.trim().split_once(" -> ")?.0));
+    lines.extend(requests.map(|request| format!("{request} -> {}", ask(&table, request))));
     expected.assert_eq(&lines.join("\n"));
     assert!(plan(&Input { now: jiff::Timestamp::now(), ..input(&objects) }).report.statuses.is_empty());
 }
@@ -105,18 +107,8 @@ Ingress b/second:
   spec:
     tls: [{secretName: broken}]
     rules: [{host: a.test, http: {paths: [{path: /x, backend: {}}, {path: /z, backend: {service: {name: web}}}]}}]";
-    let requests = [
-        "GET a.test/x",
-        "GET a.test/x/y",
-        "GET a.test/x/y/",
-        "GET a.test/xy",
-        "GET a.test/z",
-        "GET b.test/x",
-        "GET c.b.test/",
-    ];
     check(
         yaml,
-        &requests,
         expect![[r#"
         second: an older rule serves a.test/x: remove one of them
         second: annotations of other controllers have no effect: nginx.ingress.kubernetes.io/affinity
@@ -145,7 +137,7 @@ IngressClass balsa:
 IngressClass other: {metadata: *default, spec: {controller: other.test/ingress}}
 Ingress a/classless: {spec: {}}
 Ingress a/named: {spec: {ingressClassName: other}}";
-    check(yaml, &["GET a.test/"], expect!["GET a.test/ -> closed"]);
+    check(yaml, expect!["GET a.test/ -> closed"]);
 }
 
 #[test]
@@ -167,19 +159,8 @@ HTTPRoute a/wild:
     parentRefs: [{name: gate}]
     hostnames: ['*.b.test']
     rules: [{matches: [{path: {value: /x}}], backendRefs: [{name: web, port: 4}]}]";
-    let requests = [
-        "GET a.test/",
-        "GET a.test/?q=a%20b",
-        "GET a.test/?q=a+b v=two",
-        "PUT a.test/ v=two",
-        "PUT a.test/auth",
-        "GET d.c.b.test/x/long",
-        "GET b.test/x/long",
-        "GET own.test/",
-    ];
     check(
         yaml,
-        &requests,
         expect![[r#"
         any: [gate Accepted !ResolvedRefs(BackendNotFound) PartiallyInvalid(UnsupportedValue)]
         wild: [gate Accepted ResolvedRefs]
@@ -219,7 +200,6 @@ HTTPRoute c/left:
   status: {parents: [{controllerName: balsa.local/ingress}, {controllerName: other.test/it, parentRef: {name: foreign}}]}";
     check(
         yaml,
-        &["GET team.test/", "GET all.test/", "GET same.test/"],
         expect![[r#"
         granted: [gate Accepted ResolvedRefs] [gate !Accepted(NotAllowedByListeners) ResolvedRefs]
         left: [foreign]
@@ -255,7 +235,6 @@ HTTPRoute a/regex:
     rules: [{matches: [{path: {type: RegularExpression, value: /}}]}]";
     check(
         yaml,
-        &["GET a.test/", "GET a.test:82/", "GET a.test:83/"],
         expect![[r#"
         tuned: !Accepted(InvalidParameters)
         late: [second Accepted ResolvedRefs]

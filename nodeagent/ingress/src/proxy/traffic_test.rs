@@ -23,6 +23,7 @@ use super::{Proxy, accept, headers};
 use crate::world::Slice;
 use crate::{fixture, plan};
 
+const HTTP_GATEWAY: &str = "Gateway a/gate: {spec: {listeners: [{port: FRONT, protocol: HTTP}]}}";
 const OBJECTS: &str = "
 Service a/web:
   spec: {ports: [{name: h1, port: 1}, {name: h2, port: 2, appProtocol: kubernetes.io/h2c}, {name: self, port: 3},
@@ -65,7 +66,7 @@ impl Site {
         let (proxy, dead) = (Arc::new(Proxy::new(&fixture::args(flags))), TcpSocket::new_v4().unwrap());
         dead.bind(any).unwrap();
         let site = Self { proxy, front: front.local_addr().unwrap(), live: back.local_addr().unwrap(), dead };
-        site.install("Gateway a/gate: {spec: {listeners: [{port: FRONT, protocol: HTTP}]}}");
+        site.install(HTTP_GATEWAY);
         tokio::spawn(accept(site.proxy.clone(), front, CancellationToken::new()));
         tokio::spawn(async move {
             while let Ok((stream, _)) = back.accept().await {
@@ -145,6 +146,11 @@ async fn backend(request: Request<Incoming>) -> Result<Response<Body>, Infallibl
     Ok(Response::new(text.map_err(BoxError::from).boxed()))
 }
 
+fn tls_secret(name: &str, chain: String, key: &rcgen::KeyPair) -> String {
+    let [chain, key] = [chain, key.serialize_pem()].map(|pem| ByteString(pem.into()));
+    format!("\nSecret a/{name}: {}", json!({ "data": { "tls.crt": chain, "tls.key": key } }))
+}
+
 pub(super) async fn read_until(stream: &mut TcpStream, end: &str) -> String {
     let mut text = String::new();
     while !text.ends_with(end) {
@@ -215,7 +221,7 @@ async fn a_refused_connection_loses_no_body() {
 async fn the_backend_gets_the_target_as_it_was_sent() {
     let (mut site, backend) = (Site::start("").await, TcpListener::bind("127.0.0.1:0").await.unwrap());
     site.live = backend.local_addr().unwrap();
-    site.install("Gateway a/gate: {spec: {listeners: [{port: FRONT, protocol: HTTP}]}}");
+    site.install(HTTP_GATEWAY);
     let mut client = TcpStream::connect(site.front).await.unwrap();
     for (sent, expected) in [
         ("/uri/https://a.example/b", None),
@@ -303,9 +309,7 @@ async fn the_server_name_chooses_certificate_and_listener() {
     let mut roots = rustls::RootCertStore::empty();
     for name in ["a.test", "b.test", "c.test"] {
         let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
-        let [chain, key] =
-            [made.cert.pem(), made.signing_key.serialize_pem()].map(|pem| ByteString(pem.into()));
-        yaml += &format!("\nSecret a/{name}: {}", json!({ "data": { "tls.crt": chain, "tls.key": key } }));
+        yaml += &tls_secret(name, made.cert.pem(), &made.signing_key);
         roots.add(made.cert.der().clone()).unwrap();
     }
     site.install(&yaml);
@@ -345,12 +349,8 @@ async fn certificates_of_version_1_and_of_authorities_are_served() {
             "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
             BASE64_STANDARD.encode(der)
         );
-        let [chain, key] = [chain, key.serialize_pem()].map(|pem| ByteString(pem.into()));
-        site.install(&format!(
-            "Gateway a/gate: {{spec: {{listeners: [{{port: FRONT, protocol: HTTPS, tls: {{certificateRefs: [{{name: old}}]}}}}]}}}}\n\
-            Secret a/old: {}",
-            json!({ "data": { "tls.crt": chain, "tls.key": key } })
-        ));
+        let gateway = "Gateway a/gate: {spec: {listeners: [{port: FRONT, protocol: HTTPS, tls: {certificateRefs: [{name: old}]}}]}}";
+        site.install(&[gateway, &tls_secret("old", chain, key)].concat());
         let stream = TcpStream::connect(site.front).await.unwrap();
         assert_eq!(connector.connect("a.test".try_into().unwrap(), stream).await.is_ok(), is_served);
     }

@@ -22,12 +22,15 @@ use crate::proxy::{Packed, PackedStore};
 fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) -> (ObjectKey, K) {
     value["metadata"]["name"] = name.into();
     value["metadata"]["namespace"] = namespace.into();
-    let key = ObjectKey { namespace: namespace.into(), name: name.into() };
-    (key, serde_json::from_value(value).expect("object"))
+    (ObjectKey::new(namespace, name), serde_json::from_value(value).expect("object"))
 }
 
 fn service(namespace: &str, name: &str, spec: Value) -> (ObjectKey, Service) {
     object(namespace, name, json!({"spec": spec}))
+}
+
+fn external_name(namespace: &str, name: &str, target: &str) -> (ObjectKey, Service) {
+    service(namespace, name, json!({"type": "ExternalName", "externalName": target}))
 }
 
 fn zone() -> Zone {
@@ -39,12 +42,8 @@ fn zone() -> Zone {
         ),
         service("default", "web", json!({"clusterIP": "10.96.1.1", "ports": [{"name": "http", "port": 80}]})),
         service("default", "db", json!({"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]})),
-        service("default", "outside", json!({"type": "ExternalName", "externalName": "example.test"})),
-        service(
-            "other",
-            "alias",
-            json!({"type": "ExternalName", "externalName": "web.default.svc.cluster.local"}),
-        ),
+        external_name("default", "outside", "example.test"),
+        external_name("other", "alias", "web.default.svc.cluster.local"),
     ];
     let slice = |name, family: &str, port: Value, endpoints: Value| {
         let fields = json!({"metadata": {"labels": {"kubernetes.io/service-name": "db"}}, "addressType": family,
@@ -162,17 +161,11 @@ async fn names_of_the_cluster() {
 
 #[tokio::test]
 async fn foreign_names_and_external_names_come_from_upstream() {
-    let mut upstream_zone = zone();
-    upstream_zone.domain = "test".into();
     // `a-b-c-d.x.pod.test` is a name that this stand-in for the outside knows.
-    let upstream = serve(upstream_zone, Vec::new()).await;
+    let upstream = serve(Zone { domain: "test".into(), ..zone() }, Vec::new()).await;
     let silent = UdpSocket::bind("127.0.0.1:0").await.expect("socket");
     let mut own = zone();
-    let outside = service(
-        "default",
-        "outside",
-        json!({"type": "ExternalName", "externalName": "192-0-2-7.x.pod.test"}),
-    );
+    let outside = external_name("default", "outside", "192-0-2-7.x.pod.test");
     own.services = PackedStore::fixed(vec![outside], Packed::service);
     let servers = vec![silent.local_addr().expect("address"), upstream];
     let server = serve(own, servers).await;
