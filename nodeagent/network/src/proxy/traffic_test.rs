@@ -1,6 +1,4 @@
 //! Real connections through real rules: the same steps for every mode and family.
-//!
-//! Without root, or for a mode that the machine lacks, a test says so and passes.
 
 use serde_json::{Value, json};
 
