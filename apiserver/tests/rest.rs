@@ -22,9 +22,32 @@ use harness::Cluster;
 use http::Method;
 use serde_json::{Value, json};
 
+const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const PODS: &str = "/api/v1/namespaces/default/pods";
+const BUDGETS: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
+const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+const SELF_REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+const TOKEN_TRACKING: &str =
+    "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking";
+
+const APPLY: &str = "application/apply-patch+yaml";
+const JSON_PATCH: &str = "application/json-patch+json";
 const MERGE: &str = "application/merge-patch+json";
 const STRATEGIC: &str = "application/strategic-merge-patch+json";
+const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
+
+/// An object with nothing but a name.
+fn bare(name: &str) -> Value {
+    json!({ "metadata": { "name": name } })
+}
+
+fn named(name: &str, spec: Value) -> Value {
+    json!({ "metadata": { "name": name }, "spec": spec })
+}
 
 fn config_map(name: &str, labels: Value) -> Value {
     json!({
@@ -51,9 +74,14 @@ fn version(object: &Value) -> String {
     object["metadata"]["resourceVersion"].as_str().expect("a resourceVersion").to_owned()
 }
 
+/// The text at a JSON pointer in each element of an array.
+fn each<'a>(array: &'a Value, pointer: &str) -> Vec<&'a str> {
+    let text = |item: &'a Value| item.pointer(pointer).and_then(Value::as_str).expect(pointer);
+    array.as_array().expect("an array").iter().map(text).collect()
+}
+
 fn names(list: &Value) -> Vec<&str> {
-    let items = list["items"].as_array().expect("items");
-    items.iter().map(|item| item["metadata"]["name"].as_str().expect("a name")).collect()
+    each(&list["items"], "/metadata/name")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -115,13 +143,12 @@ async fn names_are_generated_and_dry_runs_leave_nothing() {
 async fn every_patch_type_works() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    let deployments = "/apis/apps/v1/namespaces/default/deployments";
-    let made = admin.post(deployments, &deployment("web", 2)).await.ok();
+    let made = admin.post(DEPLOYMENTS, &deployment("web", 2)).await.ok();
     assert_eq!(made["metadata"]["generation"], 1);
     assert_eq!(made["spec"]["strategy"]["type"], "RollingUpdate");
-    let path = format!("{deployments}/web");
+    let path = format!("{DEPLOYMENTS}/web");
 
-    let merged = admin.patch(&path, MERGE, &json!({ "spec": { "replicas": 3 } })).await.ok();
+    let merged = admin.merge(&path, &json!({ "spec": { "replicas": 3 } })).await.ok();
     assert_eq!(merged["spec"]["replicas"], 3);
     assert_eq!(merged["metadata"]["generation"], 2);
 
@@ -133,36 +160,33 @@ async fn every_patch_type_works() {
     assert_eq!(containers, 2);
 
     let steps = json!([{ "op": "replace", "path": "/spec/replicas", "value": 4 }]);
-    let patched = admin.patch(&path, "application/json-patch+json", &steps).await.ok();
+    let patched = admin.patch(&path, JSON_PATCH, &steps).await.ok();
     assert_eq!(patched["spec"]["replicas"], 4);
 
     let scale = admin.get(&format!("{path}/scale")).await.ok();
     assert_eq!((&scale["kind"], &scale["spec"]["replicas"]), (&json!("Scale"), &json!(4)));
     assert_eq!(scale["status"]["selector"], "app=web");
-    let scaled =
-        admin.patch(&format!("{path}/scale"), MERGE, &json!({ "spec": { "replicas": 1 } })).await.ok();
+    let scaled = admin.merge(&format!("{path}/scale"), &json!({ "spec": { "replicas": 1 } })).await.ok();
     assert_eq!(scaled["spec"]["replicas"], 1);
 
-    let status =
-        admin.patch(&format!("{path}/status"), MERGE, &json!({ "status": { "replicas": 7 } })).await.ok();
+    let status = admin.merge(&format!("{path}/status"), &json!({ "status": { "replicas": 7 } })).await.ok();
     assert_eq!(status["status"]["replicas"], 7);
     assert_eq!(status["spec"]["replicas"], 1);
 
     let applied = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "applied" }, "data": { "k": "v" },
     });
-    let apply = "application/apply-patch+yaml";
     let target = format!("{MAPS}/applied");
-    assert_eq!(admin.patch(&format!("{target}?fieldManager=a"), apply, &applied).await.code, 201);
+    assert_eq!(admin.patch(&format!("{target}?fieldManager=a"), APPLY, &applied).await.code, 201);
     let mut other = applied.clone();
     other["data"]["k"] = json!("w");
-    let conflict = admin.patch(&format!("{target}?fieldManager=b"), apply, &other).await;
+    let conflict = admin.patch(&format!("{target}?fieldManager=b"), APPLY, &other).await;
     assert!(
         conflict.failure().starts_with("409 Conflict: Apply failed with 1 conflict"),
         "{}",
         conflict.failure()
     );
-    let forced = admin.patch(&format!("{target}?fieldManager=b&force=true"), apply, &other).await.ok();
+    let forced = admin.patch(&format!("{target}?fieldManager=b&force=true"), APPLY, &other).await.ok();
     assert_eq!(forced["data"]["k"], "w");
 }
 
@@ -197,8 +221,7 @@ async fn lists_are_paged_and_selected() {
     let old = admin.get(&format!("{MAPS}?resourceVersion=0")).await.ok();
     assert!(names(&old).len() >= 6);
 
-    let latest: u64 = version(&admin.get(MAPS).await.ok()).parse().expect("a number");
-    cluster.compact(latest);
+    cluster.etcdctl(&["compact", &version(&admin.get(MAPS).await.ok())], b"");
     let expired = admin.get(&format!("{MAPS}?limit=10&continue={token}")).await;
     assert_eq!(expired.code, 410, "{}", expired.failure());
     let onward = expired.json()["metadata"]["continue"].as_str().expect("a new token").to_owned();
@@ -214,11 +237,11 @@ async fn the_continue_token_of_an_unchanged_resource_expires_too() {
     let cluster = Cluster::start_with(async |_, _| vec!["--etcd-compaction-interval=1s".to_owned()]).await;
     let (admin, secrets) = (cluster.admin(), "/api/v1/namespaces/default/secrets");
     for name in ["a", "b"] {
-        admin.post(secrets, &json!({"metadata": {"name": name}})).await.ok();
+        admin.post(secrets, &bare(name)).await.ok();
     }
     let first = admin.get(&format!("{secrets}?limit=1")).await.ok();
     let next = format!("{secrets}?continue={}", first["metadata"]["continue"].as_str().expect("a token"));
-    harness::until("the token expires", async || (admin.get(&next).await.code == 410).then_some(())).await;
+    admin.until_code(&next, 410).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -229,12 +252,9 @@ async fn watches_resume_select_and_expire() {
     let mut watch = admin.watch(&format!("{MAPS}?watch=1&resourceVersion={start}&labelSelector=a%3Db")).await;
     admin.post(MAPS, &config_map("one", json!({}))).await.ok();
     let labelled = json!({ "metadata": { "labels": { "a": "b" } } });
-    let one = admin.patch(&format!("{MAPS}/one"), MERGE, &labelled).await.ok();
-    admin.patch(&format!("{MAPS}/one"), MERGE, &json!({ "data": { "z": "1" } })).await.ok();
-    admin
-        .patch(&format!("{MAPS}/one"), MERGE, &json!({ "metadata": { "labels": { "a": null } } }))
-        .await
-        .ok();
+    let one = admin.merge(&format!("{MAPS}/one"), &labelled).await.ok();
+    admin.merge(&format!("{MAPS}/one"), &json!({ "data": { "z": "1" } })).await.ok();
+    admin.merge(&format!("{MAPS}/one"), &json!({ "metadata": { "labels": { "a": null } } })).await.ok();
     assert_eq!(watch.line().await, "ADDED one");
     assert_eq!(watch.line().await, "MODIFIED one");
     let left = watch.next().await.expect("an event");
@@ -307,24 +327,19 @@ async fn errors_are_the_stock_ones() {
     assert_eq!(admin.send(Method::POST, MAPS, &json_type, "{").await.code, 400);
 
     let mut wrong = deployment("web", -1);
-    let deployments = "/apis/apps/v1/namespaces/default/deployments";
     assert_eq!(
-        admin.post(deployments, &wrong).await.failure(),
+        admin.post(DEPLOYMENTS, &wrong).await.failure(),
         "422 Invalid: Deployment.apps \"web\" is invalid: spec.replicas: Invalid value: -1: must be greater than or equal to 0"
     );
     wrong["spec"]["replicas"] = json!("two");
-    assert_eq!(admin.post(deployments, &wrong).await.code, 400);
+    assert_eq!(admin.post(DEPLOYMENTS, &wrong).await.code, 400);
     let mut unknown = config_map("unknown", json!({}));
     unknown["dta"] = json!({});
     let warned = admin.post(MAPS, &unknown).await;
     assert_eq!(warned.code, 201);
     assert_eq!(warned.headers["warning"], "299 - \"unknown field \\\"dta\\\"\"");
     let strict = admin.post(&format!("{MAPS}?fieldValidation=Strict"), &unknown).await;
-    assert!(
-        strict.failure().contains("strict decoding error: unknown field \"dta\""),
-        "{}",
-        strict.failure()
-    );
+    strict.refused_with("strict decoding error: unknown field \"dta\"");
     let elsewhere = admin.post("/api/v1/namespaces/missing/configmaps", &config_map("x", json!({}))).await;
     assert_eq!(elsewhere.failure(), "404 NotFound: namespaces \"missing\" not found");
 }
@@ -364,7 +379,7 @@ async fn deletion_waits_for_whom_it_must() {
     let path = format!("{MAPS}/held");
     let marked = admin.delete(&path, &json!({})).await.ok();
     assert!(marked["metadata"]["deletionTimestamp"].is_string());
-    admin.patch(&path, MERGE, &json!({ "metadata": { "finalizers": null } })).await.ok();
+    admin.merge(&path, &json!({ "metadata": { "finalizers": null } })).await.ok();
     assert_eq!(admin.get(&path).await.code, 404);
 
     let foreground = json!({ "propagationPolicy": "Foreground" });
@@ -373,7 +388,7 @@ async fn deletion_waits_for_whom_it_must() {
     assert_eq!(waiting.code, 200);
     assert_eq!(waiting.json()["metadata"]["finalizers"], json!(["foregroundDeletion"]));
 
-    admin.post("/api/v1/namespaces", &json!({ "metadata": { "name": "team" } })).await.ok();
+    admin.post("/api/v1/namespaces", &bare("team")).await.ok();
     let terminating = admin.delete("/api/v1/namespaces/team", &json!({})).await.ok();
     assert_eq!(terminating["status"]["phase"], "Terminating");
     let refused = admin.post("/api/v1/namespaces/team/configmaps", &config_map("late", json!({}))).await;

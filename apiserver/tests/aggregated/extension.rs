@@ -1,32 +1,20 @@
 //! A small API server of one kind, as extension servers are: it believes the front proxy that the cluster's ConfigMap names.
 
-use std::convert::Infallible;
-use std::net::Ipv4Addr;
-use std::sync::Arc;
-
 use bytes::Bytes;
 use futures::StreamExt;
 use http::{Request, Response, StatusCode};
 use http_body::Frame;
-use http_body_util::{BodyExt, Full, StreamBody, combinators::UnsyncBoxBody};
+use http_body_util::{BodyExt, StreamBody};
 use hyper::body::Incoming;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use hyper_util::server::conn::auto;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
+use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 use tokio::sync::broadcast;
-use tokio_rustls::TlsAcceptor;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::harness::Cluster;
+use crate::harness::https::{self, Body};
 
 pub const PATH: &str = "/apis/wardle.example.com/v1alpha1";
-
-type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// Gone when it is dropped, with all its connections.
 pub struct Extension {
@@ -41,48 +29,20 @@ impl Extension {
         let map = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
         let trust = cluster.admin().get(map).await.ok();
         let proxies = trust["data"]["requestheader-client-ca-file"].as_str().expect("the front proxy's CA");
-        let mut roots = rustls::RootCertStore::empty();
-        chain(proxies).into_iter().for_each(|ca| roots.add(ca).expect("a CA"));
-        let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build().expect("a verifier");
         let serving =
             cluster.pki.issue_server("wardle", &["api.wardle.svc".to_owned()]).expect("a certificate");
-        let key = PrivateKeyDer::from_pem_slice(serving.key_pem.as_bytes()).expect("PEM");
-        let mut tls = rustls::ServerConfig::builder()
-            .with_client_cert_verifier(verifier)
-            .with_single_cert(chain(&serving.cert_pem), key)
-            .expect("a pair");
+        let mut tls = https::tls(&serving, https::signed_by(proxies));
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let acceptor = TlsAcceptor::from(Arc::new(tls));
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
-        let port = listener.local_addr().expect("its address").port();
         let events = broadcast::Sender::new(8);
         let told = events.clone();
-        let task = tokio::spawn(async move {
-            let mut connections = tokio::task::JoinSet::new();
-            while let Ok((stream, _)) = listener.accept().await {
-                let (acceptor, told) = (acceptor.clone(), told.clone());
-                connections.spawn(async move {
-                    let Ok(stream) = acceptor.accept(stream).await else { return };
-                    let service = service_fn(move |request| answer(request, told.clone()));
-                    let builder = auto::Builder::new(TokioExecutor::new());
-                    let _ = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).await;
-                });
-            }
-        });
+        let (port, task) = https::serve(tls, move |request, _| answer(request, told.clone())).await;
         Extension { port, events, _task: AbortOnDropHandle::new(task) }
     }
 }
 
-fn chain(pem: &str) -> Vec<CertificateDer<'static>> {
-    CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().expect("PEM")
-}
-
-async fn answer(
-    request: Request<Incoming>,
-    events: broadcast::Sender<String>,
-) -> Result<Response<Body>, Infallible> {
+async fn answer(request: Request<Incoming>, events: broadcast::Sender<String>) -> Response<Body> {
     let query = request.uri().query().unwrap_or_default().to_owned();
-    Ok(match request.uri().path().trim_start_matches(PATH) {
+    match request.uri().path().trim_start_matches(PATH) {
         "/apis" => aggregated(),
         "" => json(&json!({
             "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "wardle.example.com/v1alpha1",
@@ -118,13 +78,13 @@ async fn answer(
         }
         "/flunders/one/exec" => echoing(request),
         "/moved" => {
-            let mut moved = Response::new(full(""));
+            let mut moved = https::response("");
             *moved.status_mut() = StatusCode::FOUND;
             moved.headers_mut().insert("location", "/elsewhere".parse().expect("a header"));
             moved
         }
         _ => seen(request).await,
-    })
+    }
 }
 
 /// Who asked, as the headers say, and how much was sent.
@@ -148,7 +108,7 @@ fn echoing(mut request: Request<Incoming>) -> Response<Body> {
         let (mut from, mut to) = tokio::io::split(TokioIo::new(upgrade.await.expect("an upgrade")));
         let _ = tokio::io::copy(&mut from, &mut to).await;
     });
-    let mut response = Response::new(full(""));
+    let mut response = https::response("");
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
     response.headers_mut().insert("connection", "upgrade".parse().expect("a header"));
     response.headers_mut().insert("upgrade", "echo".parse().expect("a header"));
@@ -174,11 +134,7 @@ fn aggregated() -> Response<Body> {
 }
 
 fn json(value: &Value) -> Response<Body> {
-    let mut response = Response::new(full(value.to_string()));
+    let mut response = https::response(value.to_string());
     response.headers_mut().insert("content-type", "application/json".parse().expect("a header"));
     response
-}
-
-fn full(content: impl Into<Bytes>) -> Body {
-    Full::new(content.into()).boxed_unsync()
 }

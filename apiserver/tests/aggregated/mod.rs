@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{Client, Cluster, until};
+use crate::{SELF_REVIEWS, TABLE, bare, each};
 use extension::{Extension, PATH};
 
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 const SERVICES: &str = "/api/v1/namespaces/wardle/services";
-const MERGE: &str = "application/merge-patch+json";
 const V2: (&str, &str) = ("accept", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList");
 
 fn api_service(cluster: &Cluster, group: &str, service: &str, port: u16) -> Value {
@@ -62,8 +62,7 @@ async fn discovered(admin: &Client, freshness: &str) -> Value {
 }
 
 async fn namespace_with_service(admin: &Client) {
-    let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "wardle" } });
-    admin.post("/api/v1/namespaces", &namespace).await.ok();
+    admin.post("/api/v1/namespaces", &bare("wardle")).await.ok();
     let service = json!({
         "apiVersion": "v1", "kind": "Service", "metadata": { "name": "api" },
         "spec": { "type": "ExternalName", "externalName": "localhost" },
@@ -93,13 +92,10 @@ async fn requests_go_to_the_server_behind_and_come_back() {
     let gone =
         until("it has ended", async || Some(admin.get(&flunders).await).filter(|answer| answer.code != 200))
             .await;
-    let text = String::from_utf8_lossy(&gone.body).into_owned();
+    let text = gone.text();
     assert!(gone.code == 503 && text.starts_with("error trying to reach service: "), "{} {text}", gone.code);
     // A change of the Service has it looked at again.
-    admin
-        .patch(&format!("{SERVICES}/api"), MERGE, &json!({ "metadata": { "labels": { "a": "b" } } }))
-        .await
-        .ok();
+    admin.merge(&format!("{SERVICES}/api"), &json!({ "metadata": { "labels": { "a": "b" } } })).await.ok();
     let said = condition(&admin, name, |said| said.starts_with("False")).await;
     assert!(
         said.starts_with("False FailedDiscoveryCheck failing or missing response from https://localhost:"),
@@ -121,12 +117,8 @@ async fn documents(admin: &Client) {
     let group = admin.get("/apis/wardle.example.com").await.ok();
     assert_eq!(group["preferredVersion"]["groupVersion"], "wardle.example.com/v1alpha1");
     let groups = admin.get("/apis").await.ok();
-    let names: Vec<&Value> =
-        groups["groups"].as_array().expect("groups").iter().map(|group| &group["name"]).collect();
-    assert_eq!(
-        (names.first().copied(), names.last().copied()),
-        (Some(&json!("apiregistration.k8s.io")), Some(&json!("wardle.example.com")))
-    );
+    let names = each(&groups["groups"], "/name");
+    assert_eq!((names[0], names[names.len() - 1]), ("apiregistration.k8s.io", "wardle.example.com"));
     // Schemas are fetched after the condition is written.
     let described = async || admin.get("/openapi/v3").await.ok()["paths"].get(&PATH[1..]).map(drop);
     until("its schemas are published", described).await;
@@ -235,12 +227,12 @@ async fn the_status_says_what_is_missing() {
         let said = condition(&admin, &format!("v1alpha1.{group}"), |said| said.starts_with("False")).await;
         assert_eq!(said, expect);
     }
-    let table = [("accept", "application/json;as=Table;v=v1;g=meta.k8s.io")];
+    let table = [("accept", TABLE)];
     let rows = admin.send(Method::GET, &format!("{API_SERVICES}/v1alpha1.a.example"), &table, "").await.ok();
     assert_eq!(rows["rows"][0]["cells"][2], "False (ServiceNotFound)");
     let own = json!({ "spec": { "service": { "namespace": "wardle", "name": "api" } } });
-    let refused = admin.patch(&format!("{API_SERVICES}/v1.apps"), MERGE, &own).await.failure();
-    assert!(refused.contains("spec.service: Forbidden: this server answers the version itself"), "{refused}");
+    let reply = admin.merge(&format!("{API_SERVICES}/v1.apps"), &own).await;
+    reply.refused_with("spec.service: Forbidden: this server answers the version itself");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -254,14 +246,7 @@ async fn a_proxy_in_front_says_who_asks() {
     let review = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview" });
     let ask = async |client: &Client, headers: &[(&str, &str)]| {
         let headers = [&[("content-type", "application/json")], headers].concat();
-        client
-            .send(
-                Method::POST,
-                "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-                &headers,
-                review.to_string(),
-            )
-            .await
+        client.send(Method::POST, SELF_REVIEWS, &headers, review.to_string()).await
     };
     let headers = [
         ("X-Remote-User", "jane"),

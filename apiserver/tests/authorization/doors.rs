@@ -13,7 +13,9 @@ use serde_json::{Value, json};
 use tonic::transport::Channel;
 
 use super::{Right, world};
+use crate::grpc::{kept_open, with_header};
 use crate::harness::{Client, Cluster};
+use crate::{APPLY, MERGE};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Door {
@@ -184,8 +186,8 @@ impl Doors {
 
     async fn rest(&mut self, method: Method, path: &str, user: &str, ask: &Ask) -> Outcome {
         let content_type = match (ask.verb, ask.is_apply) {
-            ("patch", true) => "application/apply-patch+yaml",
-            ("patch", false) => "application/merge-patch+json",
+            ("patch", true) => APPLY,
+            ("patch", false) => MERGE,
             _ => "application/json",
         };
         let request = Request::builder().method(method).uri(path).header("host", "localhost");
@@ -260,9 +262,7 @@ impl Doors {
     /// Returns the first state of a watch over gRPC.
     pub async fn subscribe(&mut self, user: &str, create: pb::WatchCreate) -> Result<Outcome, tonic::Status> {
         let first = pb::WatchRequest { request: Some(Watching::Create(create)) };
-        // Stays open: the end of the requests is the end of the watch.
-        let requests = futures::StreamExt::chain(futures::stream::iter([first]), futures::stream::pending());
-        let mut answers = self.grpc.watch(by(user, requests)).await?.into_inner();
+        let mut answers = self.grpc.watch(by(user, kept_open(vec![first]))).await?.into_inner();
         let mut items = Vec::new();
         while let Some(answer) = answers.message().await? {
             match answer.response {
@@ -276,8 +276,7 @@ impl Doors {
 }
 
 fn by<T>(user: &str, message: T) -> tonic::Request<T> {
-    let mut request = tonic::Request::new(message);
-    request.metadata_mut().insert("impersonate-user", user.parse().expect("visible ASCII"));
+    let mut request = with_header("impersonate-user", user, message);
     request.metadata_mut().insert("impersonate-group", world::GROUP.parse().expect("visible ASCII"));
     request
 }

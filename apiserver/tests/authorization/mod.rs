@@ -10,8 +10,8 @@ mod pod_addresses;
 mod world;
 
 use balsa_apiserver::kinds::{self, Kind};
-use serde_json::Value;
 
+use crate::each;
 use doors::{Ask, Door, Outcome};
 use world::World;
 
@@ -193,18 +193,12 @@ async fn discovery_offers_what_the_walk_walks_over() {
     let mut offered = Vec::new();
     for kind in kinds::all() {
         let list = world.admin().get(&doors::group_path(kind)).await.ok();
-        let resources = list["resources"].as_array().expect("resources").clone();
-        let text = |value: &Value| value.as_str().expect("text").to_owned();
-        for resource in resources {
-            let name = text(&resource["name"]);
-            let (plural, subresource) = name.split_once('/').unwrap_or((name.as_str(), ""));
-            for verb in resource["verbs"].as_array().expect("verbs") {
-                offered.push(format!(
-                    "{} {}/{} {plural}/{subresource}",
-                    text(verb),
-                    kind.group,
-                    kind.version
-                ));
+        let Kind { group, version, .. } = &**kind;
+        for resource in list["resources"].as_array().expect("resources") {
+            let name = resource["name"].as_str().expect("text");
+            let (plural, subresource) = name.split_once('/').unwrap_or((name, ""));
+            for verb in each(&resource["verbs"], "") {
+                offered.push(format!("{verb} {group}/{version} {plural}/{subresource}"));
             }
         }
     }

@@ -5,21 +5,14 @@ use serde_json::json;
 
 use super::doors::Doors;
 use crate::harness::{Cluster, until};
+use crate::{ACCOUNTS, PODS, bare};
 
 #[tokio::test]
 async fn pod_addresses_hide_the_rest_of_a_pod() {
     let cluster = Cluster::start().await;
     let (admin, mut doors) = (cluster.admin(), Doors::new(&cluster));
-    let binding = json!({
-        "metadata": {"name": "peer"},
-        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "balsa:node-services"},
-        "subjects": [{"kind": "User", "name": "peer"}],
-    });
-    admin.post("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding).await.ok();
-    admin
-        .post("/api/v1/namespaces/default/serviceaccounts", &json!({"metadata": {"name": "hidden"}}))
-        .await
-        .ok();
+    admin.bind_role("peer", "balsa:node-services", "peer", None).await;
+    admin.post(ACCOUNTS, &bare("hidden")).await.ok();
     let pod = json!({
         "metadata": {"name": "p", "labels": {"app": "shown"}, "annotations": {"a": "hidden"}},
         "spec": {"serviceAccountName": "hidden", "containers": [{
@@ -27,7 +20,7 @@ async fn pod_addresses_hide_the_rest_of_a_pod() {
             "ports": [{"name": "web", "containerPort": 8123}],
         }]},
     });
-    admin.post("/api/v1/namespaces/default/pods", &pod).await.ok();
+    admin.post(PODS, &pod).await.ok();
 
     let mut watch = async |user: &str, projection: pb::Projection, field_selector: &str| {
         let (group, version, resource) =

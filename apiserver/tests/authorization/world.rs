@@ -193,15 +193,7 @@ impl World {
 
     /// Without the namespaces in which the server writes for itself, and the addresses that Services hold.
     async fn state(&mut self, kind: &Kind) -> State {
-        let prefix = kind.prefix().unwrap_or_default();
-        let start = format!("/registry/{prefix}/");
-        let end = format!("/registry/{prefix}0");
-        let request = etcd::RangeRequest {
-            key: start.into(),
-            range_end: end.into(),
-            keys_only: true,
-            ..Default::default()
-        };
+        let request = etcd::RangeRequest { keys_only: true, ..range(kind.prefix().unwrap_or_default()) };
         let found = self.store.range(request).await.expect("a range").into_inner().kvs;
         let keys =
             found.into_iter().map(|kv| (String::from_utf8_lossy(&kv.key).into_owned(), kv.mod_revision));
@@ -217,13 +209,8 @@ impl World {
     }
 
     async fn wait_for_condition(&mut self, prefix: &str, condition: &str) {
-        let request = etcd::RangeRequest {
-            key: format!("/registry/{prefix}/").into(),
-            range_end: format!("/registry/{prefix}0").into(),
-            ..Default::default()
-        };
         crate::harness::until(condition, async || {
-            let found = self.store.range(request.clone()).await.expect("a range").into_inner().kvs;
+            let found = self.store.range(range(prefix)).await.expect("a range").into_inner().kvs;
             let has_it = found.iter().all(|kv| String::from_utf8_lossy(&kv.value).contains(condition));
             (has_it && !found.is_empty()).then_some(())
         })
@@ -264,6 +251,12 @@ fn is_allowed(right: &Right, place: &str) -> bool {
         ("create", "") => place.starts_with(&format!("{namespace}.made")),
         _ => place == format!("{namespace}.{name}"),
     }
+}
+
+/// Asks for all objects under the prefix.
+fn range(prefix: &str) -> etcd::RangeRequest {
+    let (start, end) = (format!("/registry/{prefix}/"), format!("/registry/{prefix}0"));
+    etcd::RangeRequest { key: start.into(), range_end: end.into(), ..Default::default() }
 }
 
 fn key(prefix: &str, namespace: &str, name: &str) -> String {

@@ -7,14 +7,9 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{Client, Cluster};
-use crate::names;
+use crate::{APPLY, DEFINITIONS, JSON_PATCH, STRATEGIC, TABLE, each, names};
 
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
-const MERGE: &str = "application/merge-patch+json";
-const JSON_PATCH: &str = "application/json-patch+json";
-const APPLY: &str = "application/apply-patch+yaml";
-const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /// Two versions, a status, a scale, columns, a keyed list and a default.
 fn definition() -> Value {
@@ -73,7 +68,7 @@ fn widget(name: &str, spec: Value) -> Value {
     json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": name }, "spec": spec })
 }
 
-fn condition(object: &Value, kind: &str) -> Value {
+pub fn condition(object: &Value, kind: &str) -> Value {
     let conditions = object["status"]["conditions"].as_array().cloned().unwrap_or_default();
     conditions.into_iter().find(|condition| condition["type"] == kind).unwrap_or_default()
 }
@@ -111,7 +106,7 @@ async fn a_definition_makes_a_kind_with_all_verbs_until_it_goes() {
 
     // What has a finalizer holds its definition.
     let held = json!({ "metadata": { "finalizers": ["example.com/wait"] } });
-    admin.patch(&format!("{WIDGETS}/one"), MERGE, &held).await.ok();
+    admin.merge(&format!("{WIDGETS}/one"), &held).await.ok();
     let mut events = admin.watch(&format!("{WIDGETS}?watch=1&fieldSelector=metadata.name%3Done")).await;
     assert_eq!(events.line().await, "ADDED one");
     let path = format!("{DEFINITIONS}/widgets.example.com");
@@ -123,7 +118,7 @@ async fn a_definition_makes_a_kind_with_all_verbs_until_it_goes() {
     let mut definitions = admin
         .watch(&format!("{DEFINITIONS}?watch=1&fieldSelector=metadata.name%3Dwidgets.example.com"))
         .await;
-    admin.patch(&format!("{WIDGETS}/one"), MERGE, &json!({ "metadata": { "finalizers": null } })).await.ok();
+    admin.merge(&format!("{WIDGETS}/one"), &json!({ "metadata": { "finalizers": null } })).await.ok();
     while definitions.next().await.expect("the definition goes")["type"] != "DELETED" {}
     while admin.get(WIDGETS).await.code != 404 {}
     assert_eq!(admin.get("/apis/example.com/v1").await.code, 404);
@@ -135,8 +130,7 @@ async fn a_definition_makes_a_kind_with_all_verbs_until_it_goes() {
 
 async fn writes_are_checked(admin: &Client) {
     let made = admin.post(WIDGETS, &widget("one", json!({ "size": 3, "unknown": 1 }))).await;
-    let warning = made.headers.get("warning").expect("a warning").to_str().expect("text").to_owned();
-    assert_eq!(warning, "299 - \"unknown field \\\"spec.unknown\\\"\"");
+    assert_eq!(made.header("warning"), "299 - \"unknown field \\\"spec.unknown\\\"\"");
     let made = made.ok();
     assert_eq!(made["spec"], json!({ "size": 3, "color": "red" }));
     assert_eq!(made["metadata"]["generation"], 1);
@@ -153,7 +147,7 @@ async fn writes_are_checked(admin: &Client) {
     );
     let mut other = widget("two", json!({ "size": 1 }));
     other["kind"] = json!("Gadget");
-    assert!(admin.post(WIDGETS, &other).await.failure().contains("must be Widget"));
+    admin.post(WIDGETS, &other).await.refused_with("must be Widget");
 }
 
 async fn reads_and_patches(admin: &Client) {
@@ -166,12 +160,11 @@ async fn reads_and_patches(admin: &Client) {
     assert_eq!((&updated["metadata"]["generation"], &updated["status"]), (&json!(2), &Value::Null));
     assert_eq!(admin.put(&path, &wanted).await.code, 409);
 
-    let merged = admin.patch(&path, MERGE, &json!({ "spec": { "color": "blue" } })).await.ok();
+    let merged = admin.merge(&path, &json!({ "spec": { "color": "blue" } })).await.ok();
     assert_eq!(merged["spec"]["color"], "blue");
     let replace = json!([{ "op": "replace", "path": "/spec/size", "value": 5 }]);
     assert_eq!(admin.patch(&path, JSON_PATCH, &replace).await.ok()["spec"]["size"], 5);
-    let strategic = "application/strategic-merge-patch+json";
-    assert_eq!(admin.patch(&path, strategic, &json!({})).await.code, 415);
+    assert_eq!(admin.patch(&path, STRATEGIC, &json!({})).await.code, 415);
 
     // Two managers, each with an element of the keyed list.
     for (manager, part) in [("a", "left"), ("b", "right")] {
@@ -185,8 +178,8 @@ async fn reads_and_patches(admin: &Client) {
         json!([{ "name": "left", "count": 1 }, { "name": "right", "count": 1 }])
     );
     let unknown = widget("one", json!({ "size": 5, "none": 1 }));
-    let refused = admin.patch(&format!("{path}?fieldManager=a"), APPLY, &unknown).await.failure();
-    assert!(refused.contains(".spec.none: field not declared in schema"), "{refused}");
+    let reply = admin.patch(&format!("{path}?fieldManager=a"), APPLY, &unknown).await;
+    reply.refused_with(".spec.none: field not declared in schema");
 
     // The other version shows the same object.
     let beta = admin.get("/apis/example.com/v1beta1/namespaces/default/widgets/one").await.ok();
@@ -214,11 +207,10 @@ async fn reads_and_patches(admin: &Client) {
 async fn subresources(admin: &Client) {
     let path = format!("{WIDGETS}/one");
     let report = json!({ "spec": { "size": 9 }, "status": { "phase": "Ready", "replicas": 2 } });
-    let reported = admin.patch(&format!("{path}/status"), MERGE, &report).await.ok();
+    let reported = admin.merge(&format!("{path}/status"), &report).await.ok();
     assert_eq!((&reported["spec"]["size"], &reported["status"]["phase"]), (&json!(5), &json!("Ready")));
     assert_eq!(admin.get(&format!("{path}/scale")).await.code, 500);
-    let scaled =
-        admin.patch(&format!("{path}/scale"), MERGE, &json!({ "spec": { "replicas": 3 } })).await.ok();
+    let scaled = admin.merge(&format!("{path}/scale"), &json!({ "spec": { "replicas": 3 } })).await.ok();
     assert_eq!((&scaled["kind"], &scaled["spec"]["replicas"]), (&json!("Scale"), &json!(3)));
     assert_eq!(admin.get(&path).await.ok()["spec"]["replicas"], 3);
     assert_eq!(admin.get(&format!("{path}/scale")).await.ok()["status"]["replicas"], 2);
@@ -226,9 +218,7 @@ async fn subresources(admin: &Client) {
 
 async fn documents_tell_of_it(admin: &Client) {
     let resources = admin.get("/apis/example.com/v1").await.ok();
-    let listed: Vec<&Value> =
-        resources["resources"].as_array().expect("resources").iter().map(|one| &one["name"]).collect();
-    assert_eq!(listed, ["widgets", "widgets/scale", "widgets/status"]);
+    assert_eq!(each(&resources["resources"], "/name"), ["widgets", "widgets/scale", "widgets/status"]);
     let group = admin.get("/apis/example.com").await.ok();
     assert_eq!(group["preferredVersion"]["version"], "v1");
     let v3 = admin.get("/openapi/v3/apis/example.com/v1").await.ok();
@@ -304,12 +294,12 @@ async fn doubles_keep_every_digit_through_every_kind_of_write() {
     // The text is compared, so that the test does not depend on its own parser.
     let assert_stored = async |round: u32| {
         let stored = admin.get(&path).await;
-        assert!(String::from_utf8_lossy(&stored.body).contains(&doubles(round).to_string()), "round {round}");
+        assert!(stored.text().contains(&doubles(round).to_string()), "round {round}");
     };
     let with = |round| widget("one", json!({ "size": 1, "doubles": doubles(round) }));
     admin.post(WIDGETS, &with(0)).await.ok();
     assert_stored(0).await;
-    admin.patch(&path, MERGE, &with(1)).await.ok();
+    admin.merge(&path, &with(1)).await.ok();
     assert_stored(1).await;
     admin
         .patch(&path, JSON_PATCH, &json!([{ "op": "add", "path": "/spec/doubles", "value": doubles(2) }]))
@@ -329,7 +319,7 @@ async fn a_finalizer_without_a_domain_gets_a_warning_when_it_is_added() {
     establish(&admin, &definition()).await;
     admin.post(WIDGETS, &widget("w", json!({ "size": 1 }))).await.ok();
     let (path, patch) = (format!("{WIDGETS}/w"), json!({ "metadata": { "finalizers": ["bare"] } }));
-    let added = admin.patch(&path, MERGE, &patch).await;
-    assert!(added.headers["warning"].to_str().expect("text").contains("prefer a domain-qualified finalizer"));
-    assert!(!admin.patch(&path, MERGE, &patch).await.headers.contains_key("warning"));
+    let added = admin.merge(&path, &patch).await;
+    assert!(added.header("warning").contains("prefer a domain-qualified finalizer"));
+    assert!(!admin.merge(&path, &patch).await.headers.contains_key("warning"));
 }

@@ -3,10 +3,11 @@
 use balsa_wire::resources as pb;
 use serde_json::{Value, json};
 
-use super::{DEFINITIONS, MERGE, WIDGETS, definition, establish, widget};
+use super::{WIDGETS, definition, establish, widget};
+use crate::grpc::{kept_open, next};
 use crate::harness::Cluster;
 use crate::harness::webhook::Webhook;
-use crate::names;
+use crate::{DEFINITIONS, each, names};
 
 const BETA: &str = "/apis/example.com/v1beta1/namespaces/default/widgets";
 
@@ -38,7 +39,7 @@ async fn each_version_is_checked_by_its_own_schema() {
     let list = admin.get(BETA).await.ok();
     assert_eq!((names(&list), &list["items"][1]["spec"]["size"]), (vec!["one", "two"], &json!(11)));
     assert_eq!(list["items"][1]["apiVersion"], "example.com/v1beta1");
-    let changed = admin.patch(&format!("{BETA}/one"), MERGE, &json!({ "spec": { "size": 8 } })).await.ok();
+    let changed = admin.merge(&format!("{BETA}/one"), &json!({ "spec": { "size": 8 } })).await.ok();
     assert_eq!(
         (&changed["apiVersion"], &changed["metadata"]["generation"]),
         (&made["apiVersion"], &json!(2))
@@ -53,12 +54,9 @@ async fn each_version_is_checked_by_its_own_schema() {
     };
     let create = pb::WatchCreate { watch_id: 1, target: Some(target), ..Default::default() };
     let request = pb::WatchRequest { request: Some(pb::watch_request::Request::Create(create)) };
-    let requests = futures::StreamExt::chain(
-        futures::stream::iter([request]),
-        futures::stream::pending::<pb::WatchRequest>(),
-    );
-    let mut answers = cluster.resources().watch(requests).await.expect("a stream").into_inner();
-    let first = answers.message().await.expect("an answer").and_then(|answer| answer.response);
+    let mut answers =
+        cluster.resources().watch(kept_open(vec![request])).await.expect("a stream").into_inner();
+    let first = next(&mut answers).await;
     let Some(pb::watch_response::Response::Events(events)) = first else { panic!("no events: {first:?}") };
     let first: Value = serde_json::from_slice(&events.events[0].json).expect("JSON");
     assert_eq!((&first["apiVersion"], &first["spec"]["size"]), (&json!("example.com/v1beta1"), &json!(8)));
@@ -104,9 +102,7 @@ async fn a_webhook_converts_between_versions() {
     assert_eq!(admin.get(&format!("{WIDGETS}/one")).await.ok()["spec"]["size"], 10);
     admin.post(WIDGETS, &widget("two", json!({ "size": 3 }))).await.ok();
     let list = admin.get(BETA).await.ok();
-    let sizes: Vec<&Value> =
-        list["items"].as_array().expect("items").iter().map(|item| &item["spec"]["size"]).collect();
-    assert_eq!(sizes, ["large", "small"]);
+    assert_eq!(each(&list["items"], "/spec/size"), ["large", "small"]);
     let mut events = admin.watch(&format!("{BETA}?watch=1&fieldSelector=metadata.name%3Dtwo")).await;
     assert_eq!(events.next().await.expect("its state")["object"]["spec"]["size"], "small");
     let (small, large) = (
@@ -117,8 +113,7 @@ async fn a_webhook_converts_between_versions() {
     assert_eq!(names(&admin.get(&large).await.ok()), ["one"]);
     let mut small = admin.watch(&format!("{small}&watch=1")).await;
     let mut large = admin.watch(&format!("{large}&watch=1")).await;
-    let grown =
-        admin.patch(&format!("{BETA}/two"), MERGE, &json!({ "spec": { "size": "large" } })).await.ok();
+    let grown = admin.merge(&format!("{BETA}/two"), &json!({ "spec": { "size": "large" } })).await.ok();
     assert_eq!(grown["spec"]["size"], "large");
     assert_eq!(events.next().await.expect("a change")["object"]["spec"]["size"], "large");
     assert_eq!([small.line().await, small.line().await], ["ADDED two", "DELETED two"]);
@@ -128,7 +123,7 @@ async fn a_webhook_converts_between_versions() {
     let refusing =
         json!({ "spec": { "conversion": { "webhook": { "clientConfig": webhook.at("refuse") } } } });
     let path = format!("{DEFINITIONS}/widgets.example.com");
-    admin.patch(&path, MERGE, &refusing).await.ok();
+    admin.merge(&path, &refusing).await.ok();
     let refused = loop {
         let answer = admin.get(&format!("{BETA}/one")).await;
         if answer.code != 200 {

@@ -7,7 +7,7 @@ use http_body_util::{BodyExt, Full};
 use serde_json::{Value, json};
 
 use crate::harness::{Client, Cluster, Reply};
-use crate::{MAPS, config_map, deployment, names};
+use crate::{DEPLOYMENTS, MAPS, config_map, deployment, names};
 
 const PROTOBUF: &str = protobuf::CONTENT_TYPE;
 const ALL_TYPES: &str = "application/json, application/yaml, application/vnd.kubernetes.protobuf";
@@ -60,10 +60,7 @@ async fn typed_go_clients_speak_protobuf() {
     // Discovery, subresources and reviews.
     assert_eq!(read(&get("/apis", both).await)["groups"][1]["name"], "apps");
     let web = deployment("web", 2);
-    assert_eq!(
-        send(&admin, Method::POST, "/apis/apps/v1/namespaces/default/deployments", both, &web).await.code,
-        201
-    );
+    assert_eq!(send(&admin, Method::POST, DEPLOYMENTS, both, &web).await.code, 201);
     let path = "/apis/apps/v1/namespaces/default/deployments/web/scale";
     let mut scale = read(&get(path, both).await);
     scale["spec"]["replicas"] = json!(5);
@@ -82,10 +79,7 @@ async fn typed_go_clients_speak_protobuf() {
 
 /// The names in a list: `{ metadata = 1, items = 2 { metadata = 1 { name = 1 } } }` behind what says the kind.
 fn list_names(reply: &Reply) -> Vec<String> {
-    assert_eq!(
-        (reply.code, &reply.headers["content-type"]),
-        (200, &PROTOBUF.parse().expect("a header value"))
-    );
+    assert_eq!((reply.code, reply.header("content-type")), (200, PROTOBUF));
     let unknown = reply.body.strip_prefix(protobuf::MAGIC).expect("an envelope");
     let list = fields(unknown, 2)[0];
     assert!(reply.body.ends_with(list), "the length is that of the list");
@@ -181,12 +175,12 @@ async fn yaml_is_read_and_written_and_the_rest_refused() {
     let yaml = [("content-type", "application/yaml; charset=utf-8"), ("accept", "application/yaml")];
     let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: one}\ndata:\n  a: |\n    1\n    2\n";
     let made = admin.send(Method::POST, MAPS, &yaml, map).await;
-    assert_eq!((made.code, &made.headers["content-type"]), (201, &"application/yaml".parse().expect("text")));
-    assert!(String::from_utf8_lossy(&made.body).contains("kind: ConfigMap\n"));
+    assert_eq!((made.code, made.header("content-type")), (201, "application/yaml"));
+    assert!(made.text().contains("kind: ConfigMap\n"));
     assert_eq!(admin.get(&format!("{MAPS}/one")).await.ok()["data"]["a"], "1\n2\n");
     let gone = admin.send(Method::GET, &format!("{MAPS}/none"), &yaml, "").await;
     assert_eq!(gone.code, 404);
-    assert!(String::from_utf8_lossy(&gone.body).contains("reason: NotFound\n"));
+    assert!(gone.text().contains("reason: NotFound\n"));
     let options = "apiVersion: v1\nkind: DeleteOptions\npreconditions: {uid: other}\n";
     assert_eq!(admin.send(Method::DELETE, &format!("{MAPS}/one"), &yaml, options).await.code, 409);
 
@@ -202,7 +196,5 @@ async fn yaml_is_read_and_written_and_the_rest_refused() {
     let expect = format!("406 NotAcceptable: only the following media types are accepted: {ALL_TYPES}");
     assert_eq!(refused.failure(), expect);
     let refused = admin.send(Method::GET, &format!("{MAPS}?watch=1"), &yaml[1..], "").await;
-    assert!(
-        String::from_utf8_lossy(&refused.body).contains("application/vnd.kubernetes.protobuf;stream=watch")
-    );
+    assert!(refused.text().contains("application/vnd.kubernetes.protobuf;stream=watch"));
 }

@@ -4,9 +4,7 @@ use serde_json::{Value, json};
 
 use crate::harness::webhook::Webhook;
 use crate::harness::{Cluster, until};
-
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
+use crate::{ACCOUNTS, PODS, bare};
 
 fn words(line: &str) -> Vec<String> {
     line.split_whitespace().map(str::to_owned).collect()
@@ -35,7 +33,7 @@ async fn the_command_line_of_kubeadm_starts_the_server() {
     });
     let mut cluster = started.await;
     let admin = cluster.admin();
-    admin.post(ACCOUNTS, &object("ServiceAccount", "default", json!({}))).await.ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
     let mut stored = admin.post(PODS, &privileged("stored")).await.ok();
 
     cluster.flags = words("--allow-privileged=false");
@@ -58,7 +56,7 @@ async fn durations_and_names_follow_their_flags() {
     admin.post(events, &object("Event", "e", json!({}))).await.ok();
     let mut watch = admin.watch("/api/v1/nodes?watch=1").await;
 
-    admin.post(ACCOUNTS, &object("ServiceAccount", "default", json!({}))).await.ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
     let pod = admin.post(PODS, &privileged("p")).await.ok();
     assert_eq!([0, 1].map(|at| pod["spec"]["tolerations"][at]["tolerationSeconds"].clone()), [7, 300]);
     let request = json!({ "spec": { "expirationSeconds": 100_000 } });
@@ -71,7 +69,7 @@ async fn durations_and_names_follow_their_flags() {
         .await;
 
     cluster.signal_server();
-    until("/readyz fails", async || (admin.get("/readyz").await.code == 500).then_some(())).await;
+    admin.until_code("/readyz", 500).await;
     admin.post(PODS, &privileged("during-the-delay")).await.ok();
 }
 
@@ -85,7 +83,7 @@ async fn admission_plugins_follow_their_configuration() {
     });
     let cluster = started.await;
     let admin = cluster.admin();
-    admin.post(ACCOUNTS, &object("ServiceAccount", "default", json!({}))).await.ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
     admin.post(PODS, &privileged("unlimited")).await.ok();
     let mut pod = privileged("p");
     pod["spec"]["priorityClassName"] = json!("system-node-critical");

@@ -1,6 +1,6 @@
 //! Priority and fairness on a running server: its objects, what they do to requests, and what is refused.
 
-use http::{HeaderMap, Method};
+use http::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{Client, Cluster, until};
@@ -30,10 +30,6 @@ fn schema(name: &str, level: &str, user: &str) -> Value {
     })
 }
 
-fn header<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
-}
-
 async fn dangling(admin: &Client, schema: &str, expect: &str) {
     until("the condition is told", async || {
         let schema = admin.get(&format!("{SCHEMAS}/{schema}")).await.ok();
@@ -59,24 +55,19 @@ async fn schemas_and_levels_sort_requests() {
     let uid = |object: &Value| object["metadata"]["uid"].as_str().expect("a uid").to_owned();
     let reply = until("requests are sorted anew", async || {
         let reply = jane.get("/version").await;
-        (header(&reply.headers, "x-kubernetes-pf-flowschema-uid") == uid(&made)).then_some(reply)
+        (reply.header("x-kubernetes-pf-flowschema-uid") == uid(&made)).then_some(reply)
     })
     .await;
-    assert_eq!(header(&reply.headers, "x-kubernetes-pf-prioritylevel-uid"), uid(&own));
-    let page = admin.get("/debug/api_priority_and_fairness/dump_priority_levels").await;
-    let page = String::from_utf8(page.body.to_vec()).expect("text");
+    assert_eq!(reply.header("x-kubernetes-pf-prioritylevel-uid"), uid(&own));
+    let page = admin.get("/debug/api_priority_and_fairness/dump_priority_levels").await.text();
     assert!(page.starts_with("PriorityLevelName,") && page.contains("\nmine, "), "{page}");
 
     // Without seats all are refused, through both doors.
     admin.put(&format!("{LEVELS}/mine"), &level("mine", 0)).await.ok();
-    let refused = until("there are no seats", async || {
-        let reply = jane.get("/version").await;
-        (reply.code == 429).then_some(reply)
-    })
-    .await;
+    let refused = jane.until_code("/version", 429).await;
     assert_eq!(refused.body, "Too many requests, please try again later.\n");
-    assert!(header(&refused.headers, "retry-after").parse::<u32>().is_ok_and(|seconds| seconds > 0));
-    assert_eq!(header(&refused.headers, "x-kubernetes-pf-flowschema-uid"), uid(&made));
+    assert!(refused.header("retry-after").parse::<u32>().is_ok_and(|seconds| seconds > 0));
+    assert_eq!(refused.header("x-kubernetes-pf-flowschema-uid"), uid(&made));
     assert_eq!(cluster.user("joe", &[]).get("/version").await.code, 200);
 }
 
@@ -84,15 +75,12 @@ async fn schemas_and_levels_sort_requests() {
 async fn what_the_server_needs_cannot_be_changed() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    let patch = async |path: &str, patch: Value| {
-        admin.patch(path, "application/merge-patch+json", &patch).await.failure()
-    };
     let more_shares = json!({ "spec": { "limited": { "nominalConcurrencyShares": 7 } } });
-    let refusal = patch(&format!("{LEVELS}/catch-all"), more_shares).await;
-    assert!(refusal.contains("spec of 'catch-all' must equal the fixed value"));
+    let reply = admin.merge(&format!("{LEVELS}/catch-all"), &more_shares).await;
+    reply.refused_with("spec of 'catch-all' must equal the fixed value");
     let lends = json!({ "spec": { "exempt": { "lendablePercent": 50 } } });
     let path = format!("{LEVELS}/exempt");
-    admin.patch(&path, "application/merge-patch+json", &lends).await.ok();
+    admin.merge(&path, &lends).await.ok();
 
     let mut wrong = schema("wrong", "exempt", "jane");
     wrong["spec"]["rules"][0]["subjects"] = json!([{ "kind": "Group" }]);

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use super::{code_of, grant, maps, on_maps, subscribe, watch};
+use super::{code_of, maps, next, on_maps, subscribe, watch};
 use crate::harness::{Cluster, until};
 use crate::{MAPS, MERGE};
 
@@ -77,9 +77,7 @@ async fn a_watch_sends_large_objects_one_at_a_time() {
     let channel = cluster.channel(Some(("admin", &["system:masters"])));
     let mut answers = watch(&channel, vec![subscribe(1, "default")]).await.expect("a stream");
     let mut counts = Vec::new();
-    while let Some(Told::Events(told)) =
-        answers.message().await.expect("it is open").and_then(|answer| answer.response)
-    {
+    while let Some(Told::Events(told)) = next(&mut answers).await {
         counts.push(told.events.len());
     }
     assert_eq!(counts, [1, 1, 1]);
@@ -89,7 +87,7 @@ async fn a_watch_sends_large_objects_one_at_a_time() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_message_cannot_change_its_target_after_it_was_authorized() {
     let cluster = Cluster::start().await;
-    grant(&cluster, "jane", Some("default"), json!([on_maps("*")])).await;
+    cluster.admin().grant("jane", "jane", Some("default"), json!([on_maps("*")])).await;
     let json =
         json!({ "metadata": { "name": "m" }, "data": { "a": " ".repeat(200_000) } }).to_string().into();
     let allowed = pb::CreateRequest { target: maps("default", ""), json, ..Default::default() };

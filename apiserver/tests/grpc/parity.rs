@@ -7,24 +7,17 @@ use http::Method;
 use serde_json::{Value, json};
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{code_of, grant, maps, on_maps, subscribe};
+use super::{code_of, maps, next, on_maps, subscribe, with_header};
 use crate::harness::{Cluster, until};
-use crate::{MAPS, config_map};
-
-const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
-
-fn with_header<T>(name: &'static str, value: &str, message: T) -> tonic::Request<T> {
-    let mut request = tonic::Request::new(message);
-    request.metadata_mut().insert(name, value.parse().expect("visible ASCII"));
-    request
-}
+use crate::recorded::audit_flags;
+use crate::{ACCOUNTS, MAPS, bare, config_map};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_account_opens_no_watch_on_its_old_stream() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    admin.post(ACCOUNTS, &json!({ "metadata": { "name": "bot" } })).await.ok();
-    grant(&cluster, "system:serviceaccount:default:bot", None, json!([on_maps("*")])).await;
+    admin.post(ACCOUNTS, &bare("bot")).await.ok();
+    admin.grant("bot", "system:serviceaccount:default:bot", None, json!([on_maps("*")])).await;
     let issued = admin.post(&format!("{ACCOUNTS}/bot/token"), &json!({ "spec": {} })).await.ok();
     let bearer = format!("Bearer {}", issued["status"]["token"].as_str().expect("a token"));
     let (requests, sent) = tokio::sync::mpsc::channel(1);
@@ -32,7 +25,7 @@ async fn a_deleted_account_opens_no_watch_on_its_old_stream() {
     let mut answers =
         ResourcesClient::new(cluster.channel(None)).watch(request).await.expect("a stream").into_inner();
     requests.send(subscribe(1, "default")).await.expect("it is open");
-    let first = answers.message().await.expect("it is open").and_then(|answer| answer.response);
+    let first = next(&mut answers).await;
     assert!(matches!(first, Some(Told::Synced(_))), "{first:?}");
 
     admin.delete(&format!("{ACCOUNTS}/bot"), &json!({})).await.ok();
@@ -45,23 +38,19 @@ async fn a_deleted_account_opens_no_watch_on_its_old_stream() {
     assert_eq!(answers.message().await.expect_err("the stream ends").code(), tonic::Code::Unauthenticated);
 }
 
+async fn let_agent_list_as_others(cluster: &Cluster) {
+    let users = json!({ "verbs": ["impersonate:user-info"], "apiGroups": ["authentication.k8s.io"], "resources": ["users"] });
+    let rules = json!([users, on_maps("impersonate-on:user-info:list")]);
+    cluster.admin().grant("agent", "agent", None, rules).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn impersonation_is_constrained_and_audited_for_each_request() {
-    let cluster = Cluster::start_with(async |_, directory| {
-        let policy = directory.join("policy.yaml");
-        let rules = "rules: [{level: Metadata, omitStages: [RequestReceived], users: [agent]}]";
-        std::fs::write(&policy, format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{rules}"))
-            .expect("a policy");
-        let log = directory.join("audit.log");
-        vec![
-            format!("--audit-policy-file={}", policy.display()),
-            format!("--audit-log-path={}", log.display()),
-        ]
-    })
-    .await;
-    let users = json!({ "verbs": ["impersonate:user-info"], "apiGroups": ["authentication.k8s.io"], "resources": ["users"] });
-    grant(&cluster, "agent", None, json!([users, on_maps("impersonate-on:user-info:list")])).await;
-    grant(&cluster, "jane", None, json!([on_maps("*")])).await;
+    let rules = "rules: [{level: Metadata, omitStages: [RequestReceived], users: [agent]}]";
+    let policy = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{rules}");
+    let cluster = Cluster::start_with(async |_, directory| audit_flags(directory, &policy)).await;
+    let_agent_list_as_others(&cluster).await;
+    cluster.admin().grant("jane", "jane", None, json!([on_maps("*")])).await;
 
     let (rest, as_jane) = (cluster.user("agent", &[]), [("impersonate-user", "jane")]);
     assert_eq!(rest.send(Method::GET, MAPS, &as_jane, "").await.code, 200);
@@ -88,8 +77,7 @@ async fn impersonation_is_constrained_and_audited_for_each_request() {
 async fn without_its_gate_constrained_impersonation_gives_no_right() {
     let flags = vec!["--feature-gates=ConstrainedImpersonation=false".to_owned()];
     let cluster = Cluster::start_with(async |_, _| flags).await;
-    let users = json!({ "verbs": ["impersonate:user-info"], "apiGroups": ["authentication.k8s.io"], "resources": ["users"] });
-    grant(&cluster, "agent", None, json!([users, on_maps("impersonate-on:user-info:list")])).await;
+    let_agent_list_as_others(&cluster).await;
     let refused =
         cluster.user("agent", &[]).send(Method::GET, MAPS, &[("impersonate-user", "jürgen")], "").await;
     assert_eq!(

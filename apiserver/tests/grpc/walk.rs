@@ -24,9 +24,9 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use tower::ServiceExt;
 
-use super::{code_of, grant, maps, on_maps, subscribe, watch};
+use super::{code_of, maps, next, on_maps, subscribe, watch};
 use crate::harness::{Client, Cluster};
-use crate::{MAPS, MERGE, config_map};
+use crate::{MAPS, bare, config_map};
 
 const PROTO: &str = include_str!("../../../proto/wire/proto/balsa/resources/v1/resources.proto");
 /// The tenant's namespace, and one in which it has no rights.
@@ -101,7 +101,7 @@ async fn call(channel: &Channel, method: &str, namespace: &str, padding: usize) 
         return send(channel.clone(), method, stream::iter([framed(method, namespace, padding)])).await;
     }
     let mut answers = watch(channel, vec![subscribe(1, namespace)]).await.expect("a stream");
-    match answers.message().await.expect("it is open").and_then(|answer| answer.response) {
+    match next(&mut answers).await {
         Some(Told::Ended(end)) => code_of(&end.status),
         Some(Told::Events(_) | Told::Synced(_)) => 200,
         other => panic!("{other:?}"),
@@ -205,7 +205,7 @@ impl Visitor {
 
 /// A small write over REST and a large one over gRPC.
 async fn write(admin: &Client, channel: &Channel, number: u64) {
-    admin.patch(&format!("{MAPS}/small"), MERGE, &json!({ "data": { "a": number.to_string() } })).await.ok();
+    admin.merge(&format!("{MAPS}/small"), &json!({ "data": { "a": number.to_string() } })).await.ok();
     let body = json!({ "data": { "a": format!("{number}{}", " ".repeat(100_000)) } }).to_string().into();
     let r#type = pb::patch_request::Type::Merge as i32;
     let patch = pb::PatchRequest { target: maps(FOREIGN, "large"), r#type, body, ..Default::default() };
@@ -213,8 +213,7 @@ async fn write(admin: &Client, channel: &Channel, number: u64) {
 }
 
 async fn store_calls(admin: &Client) -> u64 {
-    let page = admin.get("/metrics").await.body;
-    let page = String::from_utf8_lossy(&page);
+    let page = admin.get("/metrics").await.text();
     let lines = page.lines().filter(|line| line.starts_with("etcd_requests_total{"));
     let calls = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum();
     assert!(calls > 0, "{page}");
@@ -224,11 +223,11 @@ async fn store_calls(admin: &Client) -> u64 {
 async fn walk(is_tenant: bool) {
     let cluster = Cluster::start().await;
     let (admin, admin_channel) = (cluster.admin(), cluster.channel(Some(("admin", &["system:masters"]))));
-    admin.post("/api/v1/namespaces", &json!({ "metadata": { "name": OWN } })).await.ok();
+    admin.post("/api/v1/namespaces", &bare(OWN)).await.ok();
     for name in ["small", "large"] {
         admin.post(MAPS, &config_map(name, json!({}))).await.ok();
     }
-    grant(&cluster, "jane", Some(OWN), json!([on_maps("*")])).await;
+    admin.grant("jane", "jane", Some(OWN), json!([on_maps("*")])).await;
     let (done, writes) = (CancellationToken::new(), Arc::new(AtomicU64::new(0)));
     let writer = tokio::spawn({
         let (admin, channel, done, writes) =

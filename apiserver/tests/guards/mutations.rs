@@ -3,30 +3,17 @@
 use serde_json::{Value, json};
 
 use crate::harness::{Client, Cluster};
-
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+use crate::{DEPLOYMENTS, MAPS};
 
 /// A policy for new objects of a resource, bound to all of them.
 async fn lay_down(admin: &Client, name: &str, [group, resource]: [&str; 2], mutations: Value) {
-    let rule = json!({
-        "apiGroups": [group], "apiVersions": ["v1"], "resources": [resource], "operations": ["CREATE"],
-    });
+    let rules = super::rules([group, "v1", resource, "CREATE"]);
     let spec = json!({
-        "matchConstraints": { "resourceRules": [rule] }, "mutations": mutations, "reinvocationPolicy": "IfNeeded",
+        "matchConstraints": { "resourceRules": rules }, "mutations": mutations, "reinvocationPolicy": "IfNeeded",
         "matchConditions": [{ "name": "c", "expression": "object.metadata.name != 'free'" }],
         "variables": [{ "name": "who", "expression": "request.userInfo.username" }],
     });
-    let binding = json!({ "policyName": name });
-    for (plural, spec) in [("mutatingadmissionpolicies", spec), ("mutatingadmissionpolicybindings", binding)]
-    {
-        admin
-            .post(&format!("{ADMISSION}/{plural}"), &json!({ "metadata": { "name": name }, "spec": spec }))
-            .await
-            .ok();
-        // Policies are read from the cache, and a list waits until it knows all that is stored.
-        admin.get(&format!("{ADMISSION}/{plural}")).await.ok();
-    }
+    admin.bind_policy("mutating", name, spec, json!({})).await;
 }
 
 fn applied(expression: &str) -> Value {
@@ -59,29 +46,21 @@ async fn policies_change_what_is_written() {
     assert_eq!(made["data"], json!({ "a": "1" }));
     assert_eq!(admin.post(MAPS, &map("free")).await.ok()["metadata"]["labels"], json!({ "own": "x" }));
 
-    let sidecar = applied(
-        "Object{spec: Object.spec{template: Object.spec.template{spec: Object.spec.template.spec{\
-         containers: [Object.spec.template.spec.containers{name: 'sidecar', image: 'y'}]}}}}",
-    );
-    lay_down(&admin, "sidecar", ["apps", "deployments"], json!([sidecar])).await;
-    let path = "/apis/apps/v1/namespaces/default/deployments";
-    let made = admin.post(path, &crate::deployment("d", 1)).await.ok();
+    let container = |fields: &str| {
+        json!([applied(&format!(
+            "Object{{spec: Object.spec{{template: Object.spec.template{{spec: Object.spec.template.spec{{\
+             containers: [Object.spec.template.spec.containers{fields}]}}}}}}}}"
+        ))])
+    };
+    lay_down(&admin, "sidecar", ["apps", "deployments"], container("{name: 'sidecar', image: 'y'}")).await;
+    let made = admin.post(DEPLOYMENTS, &crate::deployment("d", 1)).await.ok();
     let containers = made["spec"]["template"]["spec"]["containers"].as_array().expect("containers");
     let names: Vec<&Value> = containers.iter().map(|container| &container["name"]).collect();
     assert_eq!(names, ["main", "sidecar"]);
     assert_eq!(containers[1]["terminationMessagePath"], "/dev/termination-log");
 
     // What would replace a whole list by accident is refused.
-    lay_down(
-        &admin,
-        "args",
-        ["apps", "replicasets"],
-        json!([applied(
-            "Object{spec: Object.spec{template: Object.spec.template{spec: Object.spec.template.spec{\
-         containers: [Object.spec.template.spec.containers{name: 'main', args: ['x']}]}}}}",
-        )]),
-    )
-    .await;
+    lay_down(&admin, "args", ["apps", "replicasets"], container("{name: 'main', args: ['x']}")).await;
     let mut set = crate::deployment("r", 1);
     set["kind"] = json!("ReplicaSet");
     assert_eq!(

@@ -2,10 +2,8 @@
 
 use serde_json::json;
 
-use super::grant;
-use crate::harness::{Cluster, until};
-
-const API: &str = "/apis/admissionregistration.k8s.io/v1";
+use crate::harness::Cluster;
+use crate::{ADMISSION, named};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parameters_take_the_right_to_read_them() {
@@ -15,10 +13,10 @@ async fn parameters_take_the_right_to_read_them() {
         { "apiGroups": ["admissionregistration.k8s.io"], "resources": ["*"], "verbs": ["*"] },
         { "apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"] },
     ]);
-    grant(&admin, "author", "author", rules).await;
+    admin.grant("author", "author", None, rules).await;
     let [policies, bindings] =
-        ["policies", "policybindings"].map(|end| format!("{API}/validatingadmission{end}"));
-    until("the rights count", async || (author.get(&policies).await.code == 200).then_some(())).await;
+        ["policies", "policybindings"].map(|end| format!("{ADMISSION}/validatingadmission{end}"));
+    author.until_code(&policies, 200).await;
     let policy = |kind: &str| {
         let rule = json!({ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"] });
         json!({ "metadata": { "name": kind.to_lowercase() }, "spec": {
@@ -27,8 +25,7 @@ async fn parameters_take_the_right_to_read_them() {
         } })
     };
     author.post(&policies, &policy("ConfigMap")).await.ok();
-    let refusal = author.post(&policies, &policy("Secret")).await.failure();
-    assert!(refusal.contains("spec.paramKind: Forbidden"), "{refusal}");
+    author.post(&policies, &policy("Secret")).await.refused_with("spec.paramKind: Forbidden");
     admin.post(&policies, &policy("Secret")).await.ok();
 
     let bind = async |policy: &str| {
@@ -40,13 +37,13 @@ async fn parameters_take_the_right_to_read_them() {
     };
     assert_eq!([bind("configmap").await, bind("secret").await, bind("absent").await], [201, 422, 422]);
     let moved = json!({ "spec": { "policyName": "secret" } });
-    let answer = author.patch(&format!("{bindings}/configmap"), "application/merge-patch+json", &moved).await;
+    let answer = author.merge(&format!("{bindings}/configmap"), &moved).await;
     assert_eq!(answer.code, 422);
 
     let reference = json!({ "name": "p", "namespace": "kube-system", "parameterNotFoundAction": "Allow" });
     let spec = json!({ "policyName": "secret", "validationActions": ["Audit"], "paramRef": reference });
-    admin.post(&bindings, &json!({ "metadata": { "name": "secret" }, "spec": spec })).await.ok();
+    admin.post(&bindings, &named("secret", spec)).await.ok();
     let louder = json!({ "spec": { "validationActions": ["Warn"] } });
-    let answer = author.patch(&format!("{bindings}/secret"), "application/merge-patch+json", &louder).await;
-    assert!(answer.failure().contains("spec.paramRef: Forbidden"));
+    let answer = author.merge(&format!("{bindings}/secret"), &louder).await;
+    answer.refused_with("spec.paramRef: Forbidden");
 }

@@ -2,19 +2,17 @@
 
 use serde_json::{Value, json};
 
-use super::{assert_refused, create, lay_down};
-use crate::MERGE;
+use super::lay_down;
 use crate::harness::{Client, Cluster};
+use crate::{ACCOUNTS, BUDGETS, PODS, STRATEGIC, bare, named};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/main";
 const MIRROR: &str = "kubernetes.io/config.mirror";
 
 async fn start() -> (Cluster, Client) {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    create(&admin, ACCOUNTS, json!({ "metadata": { "name": "default" } })).await;
+    admin.create(ACCOUNTS, bare("default")).await;
     (cluster, admin)
 }
 
@@ -22,16 +20,16 @@ fn pod(name: &str, mut spec: Value) -> Value {
     if spec["containers"].is_null() {
         spec["containers"] = json!([{ "name": "main", "image": "x" }]);
     }
-    json!({ "metadata": { "name": name }, "spec": spec })
+    named(name, spec)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn app_armor_and_mirror_annotations_are_fixed_at_creation() {
     let (_cluster, admin) = start().await;
-    create(&admin, PODS, pod("plain", json!({}))).await;
+    admin.create(PODS, pod("plain", json!({}))).await;
     let mut marked = pod("marked", json!({ "nodeName": "n1" }));
     marked["metadata"]["annotations"] = json!({ APP_ARMOR: "runtime/default", MIRROR: "hash" });
-    create(&admin, PODS, marked).await;
+    admin.create(PODS, marked).await;
     for (key, what) in [(APP_ARMOR, "AppArmor annotations"), (MIRROR, "mirror pod annotation")] {
         let annotated = |value: Value| json!({ "metadata": { "annotations": { key: value } } });
         for subresource in ["", "/status"] {
@@ -40,34 +38,33 @@ async fn app_armor_and_mirror_annotations_are_fixed_at_creation() {
                 ("marked", json!("unconfined"), "remove or update"),
                 ("marked", Value::Null, "remove or update"),
             ] {
-                let reply =
-                    admin.patch(&format!("{PODS}/{name}{subresource}"), MERGE, &annotated(value)).await;
-                assert_refused(&reply, 422, &format!("may not {verb} {what}"));
+                let reply = admin.merge(&format!("{PODS}/{name}{subresource}"), &annotated(value)).await;
+                reply.refused(422, &format!("may not {verb} {what}"));
             }
         }
         let mut binding = annotated(json!("unconfined"));
         binding["metadata"]["name"] = json!("plain");
         binding["target"] = json!({ "name": "n1" });
-        assert_refused(&admin.post(&format!("{PODS}/plain/binding"), &binding).await, 422, what);
+        admin.post(&format!("{PODS}/plain/binding"), &binding).await.refused(422, what);
     }
     let other = json!({ "metadata": { "annotations": { "a": "b" } } });
-    admin.patch(&format!("{PODS}/marked"), MERGE, &other).await.ok();
+    admin.merge(&format!("{PODS}/marked"), &other).await.ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_binding_is_admitted_under_both_its_names_and_passes_on_its_labels() {
     const BINDINGS: &str = "/api/v1/namespaces/default/bindings";
     let (_cluster, admin) = start().await;
-    create(&admin, PODS, pod("p", json!({}))).await;
+    admin.create(PODS, pod("p", json!({}))).await;
     for (node, resource) in [("one", "bindings"), ("two", "pods/binding")] {
         let validation = json!({ "expression": format!("object.target.name != '{node}'") });
         lay_down(&admin, node, ["", "v1", resource, "CREATE"], validation, Value::Null).await;
     }
     let binding = |node: &str, label: &str| json!({ "metadata": { "name": "p", "labels": { "a": label } }, "target": { "name": node } });
     for node in ["one", "two"] {
-        assert_refused(&admin.post(BINDINGS, &binding(node, "b")).await, 422, &format!("Policy '{node}'"));
+        admin.post(BINDINGS, &binding(node, "b")).await.refused(422, &format!("Policy '{node}'"));
     }
-    assert_refused(&admin.post(BINDINGS, &binding("three", "no label")).await, 422, "metadata.labels");
+    admin.post(BINDINGS, &binding("three", "no label")).await.refused(422, "metadata.labels");
     admin.post(BINDINGS, &binding("three", "b")).await.ok();
     assert_eq!(admin.get(&format!("{PODS}/p")).await.ok()["metadata"]["labels"], json!({ "a": "b" }));
 }
@@ -87,8 +84,8 @@ async fn a_gated_pod_can_only_narrow_its_nodes() {
     let mut spec = required(json!([term(&["a"])]));
     spec["schedulingGates"] = json!([{ "name": "wait" }]);
     spec["nodeSelector"] = json!({ "pool": "tenants" });
-    create(&admin, PODS, pod("p", spec)).await;
-    let change = async |spec: Value| admin.patch(&format!("{PODS}/p"), MERGE, &json!({ "spec": spec })).await;
+    admin.create(PODS, pod("p", spec)).await;
+    let change = async |spec: Value| admin.merge(&format!("{PODS}/p"), &json!({ "spec": spec })).await;
     let far = json!([{ "topologyKey": "zone", "namespaces": ["other"] }]);
     for (spec, why) in [
         (json!({ "nodeSelector": null }), "only additions to spec.nodeSelector"),
@@ -99,7 +96,7 @@ async fn a_gated_pod_can_only_narrow_its_nodes() {
             "pod updates may not change fields",
         ),
     ] {
-        assert_refused(&change(spec).await, 422, why);
+        change(spec).await.refused(422, why);
     }
     change(json!({ "nodeSelector": { "zone": "z" } })).await.ok();
     change(required(json!([term(&["a", "b"])]))).await.ok();
@@ -111,7 +108,8 @@ async fn pods_use_only_the_secrets_that_their_account_lists() {
     let metadata =
         json!({ "name": "strict", "annotations": { "kubernetes.io/enforce-mountable-secrets": "True" } });
     let listed = json!([{ "name": "listed" }]);
-    create(&admin, ACCOUNTS, json!({ "metadata": metadata, "secrets": listed, "imagePullSecrets": listed }))
+    admin
+        .create(ACCOUNTS, json!({ "metadata": metadata, "secrets": listed, "imagePullSecrets": listed }))
         .await;
     let containers = |secret: &str| {
         let variable =
@@ -140,47 +138,41 @@ async fn pods_use_only_the_secrets_that_their_account_lists() {
         admin.post(&dry, &strict(listed)).await.ok();
         admin.post(&dry, &pod("p", other.clone())).await.ok();
         let why = "\"other\" is not allowed because service account strict does not reference that";
-        assert_refused(&admin.post(&dry, &strict(other.clone())).await, 403, why);
+        admin.post(&dry, &strict(other.clone())).await.refused(403, why);
 
         let mut mirror = pod("p", other);
         mirror["spec"]["nodeName"] = json!("n1");
         mirror["metadata"]["annotations"] = json!({ MIRROR: "hash" });
-        assert_refused(&admin.post(&dry, &mirror).await, 403, "a mirror pod may not reference secrets");
+        admin.post(&dry, &mirror).await.refused(403, "a mirror pod may not reference secrets");
     }
-    create(&admin, PODS, pod("p", json!({ "serviceAccountName": "strict" }))).await;
+    admin.create(PODS, pod("p", json!({ "serviceAccountName": "strict" }))).await;
     for list in containers("other") {
         let debugger = json!({ "spec": { "ephemeralContainers": list } });
-        let reply = admin.patch(&format!("{PODS}/p/ephemeralcontainers"), MERGE, &debugger).await;
-        assert_refused(&reply, 403, "ephemeral container c with env");
+        let reply = admin.merge(&format!("{PODS}/p/ephemeralcontainers"), &debugger).await;
+        reply.refused(403, "ephemeral container c with env");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_eviction_is_no_delete_to_admission() {
-    const BUDGETS: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
     let (_cluster, admin) = start().await;
-    create(&admin, PODS, pod("p", json!({ "nodeName": "n1" }))).await;
+    admin.create(PODS, pod("p", json!({ "nodeName": "n1" }))).await;
     let running =
         json!({ "status": { "phase": "Running", "conditions": [{ "type": "Ready", "status": "True" }] } });
-    admin.patch(&format!("{PODS}/p/status"), MERGE, &running).await.ok();
-    create(
-        &admin,
-        BUDGETS,
-        json!({ "metadata": { "name": "b" }, "spec": { "minAvailable": 0, "selector": {} } }),
-    )
-    .await;
+    admin.merge(&format!("{PODS}/p/status"), &running).await.ok();
+    admin.create(BUDGETS, named("b", json!({ "minAvailable": 0, "selector": {} }))).await;
     let counted = json!({ "status": { "observedGeneration": 1, "disruptionsAllowed": 1 } });
-    admin.patch(&format!("{BUDGETS}/b/status"), MERGE, &counted).await.ok();
+    admin.merge(&format!("{BUDGETS}/b/status"), &counted).await.ok();
     lay_down(&admin, "kept", ["", "v1", "pods", "DELETE"], json!({ "expression": "false" }), Value::Null)
         .await;
-    assert_refused(&admin.delete(&format!("{PODS}/p"), &json!({})).await, 422, "'kept'");
+    admin.delete(&format!("{PODS}/p"), &json!({})).await.refused(422, "'kept'");
 
     let evict = async |options: Value| {
         let eviction = json!({ "metadata": { "name": "p" }, "deleteOptions": options });
         admin.post(&format!("{PODS}/p/eviction"), &eviction).await
     };
     // A refusal leaves the only disruption to the next eviction.
-    assert_refused(&evict(json!({ "propagationPolicy": "Sideways" })).await, 422, "propagationPolicy");
+    evict(json!({ "propagationPolicy": "Sideways" })).await.refused(422, "propagationPolicy");
     evict(json!({})).await.ok();
     assert!(admin.get(&format!("{PODS}/p")).await.ok()["metadata"]["deletionTimestamp"].is_string());
 }
@@ -189,16 +181,16 @@ async fn an_eviction_is_no_delete_to_admission() {
 async fn a_resize_beyond_the_node_is_refused() {
     let (_cluster, admin) = start().await;
     let status = json!({ "allocatable": { "cpu": "2", "memory": "1Gi" } });
-    create(&admin, "/api/v1/nodes", json!({ "metadata": { "name": "n1" }, "status": status })).await;
+    admin.create("/api/v1/nodes", json!({ "metadata": { "name": "n1" }, "status": status })).await;
     let containers =
         |cpu: &str| json!([{ "name": "main", "image": "x", "resources": { "requests": { "cpu": cpu } } }]);
-    create(&admin, PODS, pod("p", json!({ "nodeName": "n1", "containers": containers("1") }))).await;
+    admin.create(PODS, pod("p", json!({ "nodeName": "n1", "containers": containers("1") }))).await;
     let resize = async |cpu: &str| {
         let patch = json!({ "spec": { "containers": containers(cpu) } });
-        admin.patch(&format!("{PODS}/p/resize"), crate::STRATEGIC, &patch).await
+        admin.patch(&format!("{PODS}/p/resize"), STRATEGIC, &patch).await
     };
     let refused = resize("3").await;
-    assert_refused(&refused, 403, "enough allocatable resources: cpu, requested: 3000, allocatable: 2000");
+    refused.refused(403, "enough allocatable resources: cpu, requested: 3000, allocatable: 2000");
     assert_eq!(refused.json()["details"]["causes"][0]["reason"], "NodeCapacity");
     resize("2").await.ok();
 }

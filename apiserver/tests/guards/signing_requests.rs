@@ -4,8 +4,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::{assert_refused, create, grant};
-use crate::MERGE;
 use crate::harness::Cluster;
 
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
@@ -31,8 +29,8 @@ async fn a_second_pem_block_hides_nothing() {
     let admin = cluster.admin();
     let (masters, team) = (pem("system:masters"), pem("team"));
     let hidden = request(&(masters.replace("CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST") + &team));
-    assert_refused(&admin.post(REQUESTS, &hidden).await, 422, "PEM block type must be CERTIFICATE REQUEST");
-    assert_refused(&admin.post(REQUESTS, &request(&(masters + &team))).await, 403, "system:masters");
+    admin.post(REQUESTS, &hidden).await.refused(422, "PEM block type must be CERTIFICATE REQUEST");
+    admin.post(REQUESTS, &request(&(masters + &team))).await.refused(403, "system:masters");
     for (field, value, why) in [
         ("usages", json!(["client auth", "client auth"]), "spec.usages[1]: Duplicate value"),
         ("usages", json!(["anything"]), "spec.usages[0]: Unsupported value"),
@@ -41,46 +39,39 @@ async fn a_second_pem_block_hides_nothing() {
     ] {
         let mut wrong = request(&team);
         wrong["spec"][field] = value;
-        assert_refused(&admin.post(REQUESTS, &wrong).await, 422, why);
+        admin.post(REQUESTS, &wrong).await.refused(422, why);
     }
 
     // An older server may have stored it. It can still be labelled and denied.
     cluster.etcdctl(&["put", "/registry/certificatesigningrequests/r"], hidden.to_string().as_bytes());
-    admin
-        .patch(&format!("{REQUESTS}/r"), MERGE, &json!({ "metadata": { "labels": { "a": "b" } } }))
-        .await
-        .ok();
+    admin.merge(&format!("{REQUESTS}/r"), &json!({ "metadata": { "labels": { "a": "b" } } })).await.ok();
     let denied = json!({ "status": { "conditions": [{ "type": "Denied", "status": "True" }] } });
-    admin.patch(&format!("{REQUESTS}/r/approval"), MERGE, &denied).await.ok();
+    admin.merge(&format!("{REQUESTS}/r/approval"), &denied).await.ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_signer_writes_the_status_and_only_one_certificate() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    create(&admin, REQUESTS, request(&pem("team"))).await;
+    admin.create(REQUESTS, request(&pem("team"))).await;
     let approved = |reason: &str| json!({ "type": "Approved", "status": "True", "reason": reason });
     let conditions = |list: Value| json!({ "status": { "conditions": list } });
-    admin.patch(&format!("{REQUESTS}/r/approval"), MERGE, &conditions(json!([approved("Fine")]))).await.ok();
+    admin.merge(&format!("{REQUESTS}/r/approval"), &conditions(json!([approved("Fine")]))).await.ok();
 
     let status = format!("{REQUESTS}/r/status");
     let rule =
         json!({ "apiGroups": ["*"], "resources": ["certificatesigningrequests/status"], "verbs": ["patch"] });
-    grant(&admin, "status", "ann", json!([rule])).await;
+    admin.grant("status", "ann", None, json!([rule])).await;
     let noted = conditions(json!([approved("Reworded"), { "type": "Noted", "status": "True" }]));
-    assert_refused(
-        &cluster.user("ann", &[]).patch(&status, MERGE, &noted).await,
-        403,
-        "not permitted to sign",
-    );
-    let written = admin.patch(&status, MERGE, &noted).await.ok();
+    cluster.user("ann", &[]).merge(&status, &noted).await.refused(403, "not permitted to sign");
+    let written = admin.merge(&status, &noted).await.ok();
     assert_eq!(written["status"]["conditions"][0]["reason"], "Fine");
     assert!(written["status"]["conditions"][1]["lastUpdateTime"].is_string());
 
     let issue = async |pem: &str| {
-        admin.patch(&status, MERGE, &json!({ "status": { "certificate": STANDARD.encode(pem) } })).await
+        admin.merge(&status, &json!({ "status": { "certificate": STANDARD.encode(pem) } })).await
     };
-    assert_refused(&issue("text").await, 422, "must contain at least one CERTIFICATE PEM block");
+    issue("text").await.refused(422, "must contain at least one CERTIFICATE PEM block");
     issue(cluster.pki.ca_pem()).await.ok();
-    assert_refused(&issue("").await, 422, "updates may not modify existing certificate content");
+    issue("").await.refused(422, "updates may not modify existing certificate content");
 }

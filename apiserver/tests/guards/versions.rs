@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{assert_refused, create};
+use crate::DEFINITIONS;
 use crate::harness::webhook::Webhook;
-use crate::harness::{Client, Cluster, until};
+use crate::harness::{Client, Cluster};
 
 const V1: &str = "/apis/example.com/v1/namespaces/default/boxes";
 const V2: &str = "/apis/example.com/v2/namespaces/default/boxes";
@@ -40,22 +40,13 @@ async fn start() -> (Cluster, Client) {
             },
         },
     });
-    create(&admin, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition).await;
-    until("boxes are served", async || (admin.get(V2).await.code == 200).then_some(())).await;
+    admin.create(DEFINITIONS, definition).await;
+    admin.until_code(V2, 200).await;
     (cluster, admin)
 }
 
 fn rules(version: &str) -> Value {
-    json!([{ "apiGroups": ["example.com"], "apiVersions": [version], "resources": ["boxes"], "operations": ["CREATE"] }])
-}
-
-/// `sort` is `validating` or `mutating`.
-async fn bind(admin: &Client, sort: &str, policy: Value, mut binding: Value) {
-    binding["policyName"] = json!("p");
-    for (ending, spec) in [("ies", policy), ("ybindings", binding)] {
-        let path = format!("/apis/admissionregistration.k8s.io/v1/{sort}admissionpolic{ending}");
-        create(admin, &path, json!({ "metadata": { "name": "p" }, "spec": spec })).await;
-    }
+    super::rules(["example.com", version, "boxes", "CREATE"])
 }
 
 fn in_v2(name: &str, volume: i64) -> Value {
@@ -65,17 +56,19 @@ fn in_v2(name: &str, volume: i64) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_validating_policy_gets_objects_and_parameters_in_its_version() {
     let (_cluster, admin) = start().await;
-    create(&admin, V2, in_v2("limit", 5)).await;
+    admin.create(V2, in_v2("limit", 5)).await;
     let policy = json!({
         "matchConstraints": { "resourceRules": rules("v1") },
         "paramKind": { "apiVersion": "example.com/v1", "kind": "Box" },
         "validations": [{ "expression": "object.spec.size <= params.spec.size", "message": "too large" }],
     });
     let limit = json!({ "name": "limit", "parameterNotFoundAction": "Deny" });
-    bind(&admin, "validating", policy, json!({ "validationActions": ["Deny"], "paramRef": limit })).await;
+    admin
+        .bind_policy("validating", "p", policy, json!({ "validationActions": ["Deny"], "paramRef": limit }))
+        .await;
     admin.post(V2, &in_v2("a", 5)).await.ok();
-    assert_refused(&admin.post(V2, &in_v2("b", 6)).await, 422, "too large");
-    assert_refused(&admin.post(V2, &in_v2("b", 13)).await, 422, "failed to convert object version");
+    admin.post(V2, &in_v2("b", 6)).await.refused(422, "too large");
+    admin.post(V2, &in_v2("b", 13)).await.refused(422, "failed to convert object version");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,9 +79,9 @@ async fn a_mutating_policy_changes_the_object_in_its_version() {
         "matchConstraints": { "resourceRules": rules("v1") }, "reinvocationPolicy": "Never",
         "mutations": [{ "patchType": "JSONPatch", "jsonPatch": { "expression": doubled } }],
     });
-    bind(&admin, "mutating", policy, json!({})).await;
+    admin.bind_policy("mutating", "p", policy, json!({})).await;
     assert_eq!(admin.post(V2, &in_v2("a", 2)).await.ok()["spec"], json!({ "volume": 4 }));
-    assert_refused(&admin.post(V2, &in_v2("b", 13)).await, 403, "failed to convert object version");
+    admin.post(V2, &in_v2("b", 13)).await.refused(403, "failed to convert object version");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,10 +93,10 @@ async fn an_exclusion_holds_for_equivalent_versions() {
         "matchConstraints": { "resourceRules": rules("*"), "excludeResourceRules": excluded },
         "validations": [{ "expression": "false" }],
     });
-    bind(&admin, "validating", policy, json!({ "validationActions": ["Deny"] })).await;
+    admin.bind_policy("validating", "p", policy, json!({ "validationActions": ["Deny"] })).await;
     admin.post(V2, &in_v2("free", 1)).await.ok();
     let other = json!({ "apiVersion": "example.com/v1", "kind": "Box", "metadata": { "name": "other" }, "spec": { "size": 1 } });
-    assert_refused(&admin.post(V1, &other).await, 422, "failed expression: false");
+    admin.post(V1, &other).await.refused(422, "failed expression: false");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,6 +105,6 @@ async fn a_policy_outlives_the_serving_of_its_version() {
     let validation =
         json!({ "expression": "object.apiVersion != 'example.com/v3'", "message": "seen in v3" });
     let policy = json!({ "matchConstraints": { "resourceRules": rules("v3") }, "validations": [validation] });
-    bind(&admin, "validating", policy, json!({ "validationActions": ["Deny"] })).await;
-    assert_refused(&admin.post(V2, &in_v2("a", 1)).await, 422, "seen in v3");
+    admin.bind_policy("validating", "p", policy, json!({ "validationActions": ["Deny"] })).await;
+    admin.post(V2, &in_v2("a", 1)).await.refused(422, "seen in v3");
 }

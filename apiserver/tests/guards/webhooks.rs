@@ -7,11 +7,10 @@ use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use serde_json::{Value, json};
 
+use super::{post_scaler, rules};
 use crate::harness::webhook::Webhook;
 use crate::harness::{Client, Cluster};
-
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+use crate::{ACCOUNTS, ADMISSION, MAPS, PODS, bare, named};
 
 fn answer(path: &str, request: &Value) -> Value {
     let patch = |operations: Value| json!({ "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(operations.to_string()) });
@@ -42,12 +41,11 @@ fn answer(path: &str, request: &Value) -> Value {
     }
 }
 
-fn hook(name: &str, client: Value, [group, version, resource, operations]: [&str; 4], more: Value) -> Value {
-    let operations: Vec<&str> = operations.split(' ').collect();
+fn hook(name: &str, client: Value, rule: [&str; 4], more: Value) -> Value {
     let mut hook = json!({
         "name": format!("{name}.example.com"), "clientConfig": client, "admissionReviewVersions": ["v1"],
         "sideEffects": "None", "timeoutSeconds": 2,
-        "rules": [{ "apiGroups": [group], "apiVersions": [version], "resources": [resource], "operations": operations }],
+        "rules": rules(rule),
     });
     hook.as_object_mut().expect("an object").extend(more.as_object().cloned().unwrap_or_default());
     hook
@@ -56,9 +54,7 @@ fn hook(name: &str, client: Value, [group, version, resource, operations]: [&str
 /// One configuration, in force when this returns.
 async fn configure(admin: &Client, plural: &str, name: &str, hooks: Value) {
     let configuration = json!({ "metadata": { "name": name }, "webhooks": hooks });
-    admin.post(&format!("{ADMISSION}/{plural}"), &configuration).await.ok();
-    // Configurations are read from the cache, and a list waits until it knows all that is stored.
-    admin.get(&format!("{ADMISSION}/{plural}")).await.ok();
+    admin.create(&format!("{ADMISSION}/{plural}"), configuration).await;
 }
 
 fn map(name: &str, data: Value) -> Value {
@@ -80,11 +76,9 @@ async fn webhooks_change_objects_and_see_later_changes() {
     let made = admin.post(MAPS, &map("m", json!({ "own": "1" }))).await.ok();
     assert_eq!(made["data"], json!({ "own": "1", "second": "yes", "first": "saw second" }));
 
-    let account = json!({ "metadata": { "name": "default" } });
-    admin.post("/api/v1/namespaces/default/serviceaccounts", &account).await.ok();
-    let pod =
-        json!({ "metadata": { "name": "p" }, "spec": { "containers": [{ "name": "main", "image": "x" }] } });
-    let made = admin.post("/api/v1/namespaces/default/pods", &pod).await.ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
+    let pod = named("p", json!({ "containers": [{ "name": "main", "image": "x" }] }));
+    let made = admin.post(PODS, &pod).await.ok();
     let added = &made["spec"]["initContainers"][0];
     assert_eq!((&added["name"], &added["terminationMessagePolicy"]), (&json!("added"), &json!("File")));
     assert!(added["volumeMounts"][0]["name"].is_string(), "plugins see what was added: {added}");
@@ -105,10 +99,7 @@ async fn webhooks_judge_what_they_match() {
     ]);
     configure(&admin, "validatingwebhookconfigurations", "judge", hooks).await;
     let made = admin.post(MAPS, &map("m", json!({}))).await;
-    assert_eq!(
-        (made.code, &made.headers["warning"]),
-        (201, &"299 - \"think twice\"".parse().expect("a value"))
-    );
+    assert_eq!((made.code, made.header("warning")), (201, "299 - \"think twice\""));
     let denied = |webhook: &str, why: &str| {
         format!("admission webhook \"{webhook}.example.com\" denied the request: {why}")
     };
@@ -127,11 +118,7 @@ async fn webhooks_judge_what_they_match() {
     );
 
     // A webhook for one version sees requests in the others, in its own.
-    let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "d" });
-    let scaler =
-        json!({ "metadata": { "name": "s" }, "spec": { "maxReplicas": 2, "scaleTargetRef": target } });
-    let path = "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers";
-    let seen = admin.post(path, &scaler).await.failure();
+    let seen = post_scaler(&admin).await.failure();
     assert_eq!(seen, format!("400 : {}", denied("version", r#"["autoscaling/v2","v1"]"#)));
 }
 
@@ -158,10 +145,8 @@ async fn a_webhook_that_is_gone_refuses_only_what_it_matches() {
         hook("hanging", silent, maps, hanging),
     ]);
     configure(&admin, "validatingwebhookconfigurations", "gone", hooks).await;
-    let make = |label: &str| {
-        let map = json!({ "metadata": { "name": label, "labels": { "for": label } } });
-        let admin = admin.clone();
-        async move { admin.post(MAPS, &map).await }
+    let make = async |label: &str| {
+        admin.post(MAPS, &json!({ "metadata": { "name": label, "labels": { "for": label } } })).await
     };
     make("nobody").await.ok();
     make("open").await.ok();
@@ -173,8 +158,7 @@ async fn a_webhook_that_is_gone_refuses_only_what_it_matches() {
         )
     );
     let started = Instant::now();
-    let late = make("hanging").await.failure();
-    assert!(late.ends_with("?timeout=1s\": context deadline exceeded"), "{late}");
+    make("hanging").await.refused_ending("?timeout=1s\": context deadline exceeded");
     assert!(started.elapsed() < Duration::from_secs(10));
 
     // Whoever laid it down can take it back.
@@ -224,10 +208,8 @@ async fn a_broken_webhook_for_everything_can_be_removed() {
     });
     for sort in ["mutating", "validating"] {
         let all = format!("/apis/admissionregistration.k8s.io/v1/{sort}webhookconfigurations");
-        admin.post(&all, &json!({ "metadata": { "name": "all" }, "webhooks": [hook] })).await.ok();
-        // A list waits until the cache has the configuration.
-        admin.get(&all).await.ok();
-        assert_eq!(admin.post(crate::MAPS, &crate::config_map("one", json!({}))).await.code, 500);
+        admin.create(&all, json!({ "metadata": { "name": "all" }, "webhooks": [hook] })).await;
+        assert_eq!(admin.post(MAPS, &crate::config_map("one", json!({}))).await.code, 500);
         admin.delete(&format!("{all}/all"), &json!({})).await.ok();
     }
 }
@@ -257,7 +239,7 @@ async fn with_aggregator_routing_a_webhook_is_called_at_an_endpoint() {
     let hooks =
         json!([hook("warn", client, ["", "v1", "configmaps", "CREATE"], json!({ "timeoutSeconds": 30 }))]);
     configure(&admin, "validatingwebhookconfigurations", "routed", hooks).await;
-    let reply = admin.post(MAPS, &json!({ "metadata": { "name": "a" } })).await;
+    let reply = admin.post(MAPS, &bare("a")).await;
     reply.ok();
     assert_eq!(reply.headers["warning"], r#"299 - "think twice""#);
 }

@@ -1,5 +1,7 @@
 //! A stock etcd and our apiserver on loopback, with temporary directories, and a plain HTTPS client.
 
+pub mod https;
+mod setup;
 pub mod webhook;
 
 use std::convert::Infallible;
@@ -22,7 +24,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{PrivateKeyDer, ServerName};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::net::{TcpSocket, TcpStream};
@@ -166,28 +168,26 @@ impl Cluster {
         Client::new(self.port, self.pki.ca_pem(), None)
     }
 
-    /// Runs etcdctl on this cluster's etcd, with `stdin` to read.
-    pub fn etcdctl(&self, arguments: &[&str], stdin: &[u8]) {
+    /// Runs etcdctl on this cluster's etcd, with `stdin` to read. Returns its output.
+    pub fn etcdctl(&self, arguments: &[&str], stdin: &[u8]) -> Vec<u8> {
         let mut child = Command::new("etcdctl")
             .env("ETCDCTL_API", "3")
             .arg(format!("--endpoints=127.0.0.1:{}", self.etcd_port))
             .args(arguments)
             .stdin(Stdio::piped())
-            .stdout(Stdio::null())
+            .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
             .expect(NEEDS_ETCDCTL);
         child.stdin.take().expect("it is piped").write_all(stdin).expect("etcdctl reads");
-        assert!(child.wait().expect("etcdctl ends").success(), "etcdctl {arguments:?}");
+        let output = child.wait_with_output().expect("etcdctl ends");
+        assert!(output.status.success(), "etcdctl {arguments:?}");
+        output.stdout
     }
 
     /// As it lies in etcd.
     pub fn etcd_value(&self, key: &str) -> Vec<u8> {
-        let endpoint = format!("--endpoints=127.0.0.1:{}", self.etcd_port);
-        let mut etcdctl = Command::new("etcdctl");
-        let got =
-            etcdctl.env("ETCDCTL_API", "3").args([&endpoint, "get", "--print-value-only", key]).output();
-        got.expect(NEEDS_ETCDCTL).stdout
+        self.etcdctl(&["get", "--print-value-only", key], b"")
     }
 
     /// Ends etcd, and starts it again with what a snapshot holds.
@@ -203,21 +203,6 @@ impl Cluster {
 
     pub fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
-    }
-
-    /// Compacts etcd at its present revision.
-    pub fn compact(&self, revision: u64) {
-        let status = Command::new("etcdctl")
-            .env("ETCDCTL_API", "3")
-            .args([
-                format!("--endpoints=127.0.0.1:{}", self.etcd_port),
-                "compact".into(),
-                revision.to_string(),
-            ])
-            .stdout(Stdio::null())
-            .status()
-            .expect(NEEDS_ETCDCTL);
-        assert!(status.success(), "etcdctl compact {revision}");
     }
 }
 
@@ -269,14 +254,22 @@ pub struct Reply {
 }
 
 impl Reply {
+    pub fn text(&self) -> String {
+        String::from_utf8_lossy(&self.body).into_owned()
+    }
+
+    /// Empty if the header is absent.
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).map_or("", |value| value.to_str().expect("text"))
+    }
+
     pub fn json(&self) -> Value {
-        serde_json::from_slice(&self.body)
-            .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&self.body)))
+        serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {}", self.text()))
     }
 
     /// The object of a success; panics with the body otherwise.
     pub fn ok(&self) -> Value {
-        assert!(self.code < 300, "{} {}", self.code, String::from_utf8_lossy(&self.body));
+        assert!(self.code < 300, "{} {}", self.code, self.text());
         self.json()
     }
 
@@ -288,22 +281,32 @@ impl Reply {
         let text = |name: &str| status[name].as_str().unwrap_or_default().to_owned();
         format!("{} {}: {}", self.code, text("reason"), text("message"))
     }
+
+    #[track_caller]
+    pub fn refused(&self, code: u16, text: &str) {
+        assert_eq!(self.code, code, "wanted {text}, got {}", self.text());
+        self.refused_with(text);
+    }
+
+    #[track_caller]
+    pub fn refused_with(&self, text: &str) {
+        assert!(self.failure().contains(text), "wanted {text}, got {}", self.text());
+    }
+
+    #[track_caller]
+    pub fn refused_ending(&self, text: &str) {
+        assert!(self.failure().ends_with(text), "wanted {text}, got {}", self.text());
+    }
 }
 
 impl Client {
     pub fn new(port: u16, ca_pem: &str, certificate: Option<&CertKey>) -> Client {
-        let mut roots = rustls::RootCertStore::empty();
-        for ca in CertificateDer::pem_slice_iter(ca_pem.as_bytes()) {
-            roots.add(ca.expect("PEM")).expect("a CA");
-        }
-        let builder = rustls::ClientConfig::builder().with_root_certificates(roots);
+        let builder = rustls::ClientConfig::builder().with_root_certificates(https::roots(ca_pem));
         let config = match certificate {
             None => builder.with_no_client_auth(),
             Some(pair) => {
-                let chain = CertificateDer::pem_slice_iter(pair.cert_pem.as_bytes());
-                let chain = chain.collect::<Result<Vec<_>, _>>().expect("PEM");
                 let key = PrivateKeyDer::from_pem_slice(pair.key_pem.as_bytes()).expect("PEM");
-                builder.with_client_auth_cert(chain, key).expect("a pair")
+                builder.with_client_auth_cert(https::chain(&pair.cert_pem), key).expect("a pair")
             }
         };
         Client { port, source: Ipv4Addr::LOCALHOST, tls: tokio_rustls::TlsConnector::from(Arc::new(config)) }
@@ -357,6 +360,12 @@ impl Client {
         self.send(Method::GET, path, &[], "").await
     }
 
+    /// Gets the path again until the reply has this code.
+    pub async fn until_code(&self, path: &str, code: u16) -> Reply {
+        let ask = async || Some(self.get(path).await).filter(|reply| reply.code == code);
+        until(&format!("{path} answers {code}"), ask).await
+    }
+
     pub async fn post(&self, path: &str, body: &Value) -> Reply {
         self.send(Method::POST, path, &[("content-type", "application/json")], body.to_string()).await
     }
@@ -367,6 +376,10 @@ impl Client {
 
     pub async fn patch(&self, path: &str, content_type: &str, body: &Value) -> Reply {
         self.send(Method::PATCH, path, &[("content-type", content_type)], body.to_string()).await
+    }
+
+    pub async fn merge(&self, path: &str, body: &Value) -> Reply {
+        self.patch(path, crate::MERGE, body).await
     }
 
     pub async fn delete(&self, path: &str, body: &Value) -> Reply {
@@ -398,7 +411,7 @@ impl Client {
             let line = metrics.lines().find_map(|line| line.strip_prefix(name));
             line.and_then(|number| number.parse::<usize>().ok()).unwrap_or(0)
         };
-        while seen(&String::from_utf8_lossy(&self.get("/metrics").await.body)) < count {}
+        while seen(&self.get("/metrics").await.text()) < count {}
         tasks
     }
 

@@ -4,16 +4,14 @@ use http::Method;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde_json::json;
 
+use crate::TOKEN_TRACKING;
 use crate::harness::{Cluster, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_use_is_noted_and_generated_tokens_are_warned_about() {
     let cluster = Cluster::start().await;
     let (admin, core) = (cluster.admin(), "/api/v1/namespaces/kube-system");
-    let tracking = admin
-        .get(&format!("{core}/configmaps/kube-apiserver-legacy-service-account-token-tracking"))
-        .await
-        .ok();
+    let tracking = admin.get(TOKEN_TRACKING).await.ok();
     let since = tracking["data"]["since"].as_str().unwrap();
     let account = json!({ "metadata": { "name": "a" }, "secrets": [{ "name": "generated" }] });
     let account = admin.post(&format!("{core}/serviceaccounts"), &account).await.ok();
@@ -31,9 +29,7 @@ async fn each_use_is_noted_and_generated_tokens_are_warned_about() {
         let labels = json!({ "kubernetes.io/legacy-token-invalid-since": invalid_since });
         let secret =
             json!({ "metadata": { "name": name, "labels": labels }, "stringData": { "token": token } });
-        admin.post(&format!("{core}/secrets"), &secret).await.ok();
-        // A list waits until the cache has the Secret.
-        admin.get(&format!("{core}/secrets")).await.ok();
+        admin.create(&format!("{core}/secrets"), secret).await;
         let reply = cluster
             .nobody()
             .send(Method::GET, "/api", &[("authorization", &format!("Bearer {token}"))], "")

@@ -14,6 +14,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
+use crate::SELF_REVIEWS;
 use crate::harness::{Client, Cluster, NEEDS_KUBECTL, until};
 use remote::{Remote, Signer};
 
@@ -28,8 +29,7 @@ async fn whoami(client: &Client, token: &str) -> String {
     let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
     let authorization = format!("Bearer {token}");
     let headers = [("content-type", "application/json"), ("authorization", authorization.as_str())];
-    let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
-    let reply = client.send(Method::POST, path, &headers, review.to_string()).await;
+    let reply = client.send(Method::POST, SELF_REVIEWS, &headers, review.to_string()).await;
     if reply.code != 201 {
         return reply.code.to_string();
     }
@@ -54,7 +54,6 @@ fn authentication(issuer: &Remote, pki: &Pki, prefix: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_of_every_sort_name_their_users() {
-    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let mut remote = None;
     let mut signer = None;
     let cluster = Cluster::start_with(async |pki, directory| {
@@ -139,7 +138,6 @@ async fn tokens_of_every_sort_name_their_users() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn junk_tokens_from_one_address_leave_the_webhook_to_others() {
-    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let mut remote = None;
     let cluster = Cluster::start_with(async |pki, directory| {
         let known =
@@ -193,7 +191,6 @@ fn authorization(remote: &Remote, directory: &Path, conditions: &[&str]) -> Stri
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_decides_only_on_what_it_is_asked_about() {
-    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let mut remote = None;
     let only_secrets = "has(request.resourceAttributes) && request.resourceAttributes.resource == 'secrets'";
     let cluster = Cluster::start_with(async |pki, directory| {
@@ -269,7 +266,7 @@ async fn a_webhook_decides_only_on_what_it_is_asked_about() {
     let config = authorization(&remote, &directory, &["request.resourceAttributes.resource != 'secrets'"]);
     std::fs::write(directory.join("authz.json"), config).expect("written");
     let maps = "/api/v1/namespaces/open/configmaps";
-    until("the new configuration counts", async || (jane.get(maps).await.code == 200).then_some(())).await;
+    jane.until_code(maps, 200).await;
     assert_eq!(jane.get(&secrets("open")).await.code, 403);
 }
 
@@ -285,12 +282,6 @@ async fn without_credentials_roles_decide() {
         "403 Forbidden: namespaces is forbidden: User \"system:anonymous\" cannot list resource \"namespaces\" in API group \
          \"\" at the cluster scope"
     );
-    let binding = json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": "open"},
-        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"},
-        "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "system:anonymous"}],
-    });
-    cluster.admin().post("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding).await.ok();
-    until("the binding counts", async || (nobody.get("/api/v1/namespaces").await.code == 200).then_some(()))
-        .await;
+    cluster.admin().bind_role("open", "view", "system:anonymous", None).await;
+    nobody.until_code("/api/v1/namespaces", 200).await;
 }

@@ -6,29 +6,19 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::{Value, json};
 
+use crate::custom::condition;
 use crate::harness::Cluster;
-
-const MERGE: &str = "application/merge-patch+json";
-const STRATEGIC: &str = "application/strategic-merge-patch+json";
-const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
-
-fn condition<'o>(object: &'o Value, kind: &str) -> &'o Value {
-    let conditions = object["status"]["conditions"].as_array().expect("conditions");
-    conditions.iter().find(|condition| condition["type"] == kind).expect("the condition")
-}
+use crate::{ACCOUNTS, APPLY, DEFINITIONS, JSON_PATCH, PODS, RBAC, STRATEGIC, TABLE, bare, named, names};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn component_statuses_are_looked_at_when_asked_for() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let list = admin.get("/api/v1/componentstatuses").await;
-    let warning = list.headers.get("warning").expect("a warning").to_str().expect("text");
-    assert_eq!(warning, "299 - \"v1 ComponentStatus is deprecated in v1.19+\"");
+    assert_eq!(list.header("warning"), "299 - \"v1 ComponentStatus is deprecated in v1.19+\"");
     let list = list.ok();
     assert_eq!(list["metadata"], json!({}));
-    let names: Vec<_> =
-        list["items"].as_array().expect("items").iter().map(|item| &item["metadata"]["name"]).collect();
-    assert_eq!(names, ["controller-manager", "etcd-0", "scheduler"]);
+    assert_eq!(names(&list), ["controller-manager", "etcd-0", "scheduler"]);
     let etcd = admin.get("/api/v1/componentstatuses/etcd-0").await.ok();
     assert_eq!(etcd["conditions"], json!([{ "type": "Healthy", "status": "True", "message": "ok" }]));
     let rows =
@@ -59,13 +49,12 @@ fn definition(name: &str) -> Value {
 async fn definitions_are_completed_and_checked() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    let made = admin.post(PATH, &definition("widgets.example.com")).await.ok();
+    let made = admin.post(DEFINITIONS, &definition("widgets.example.com")).await.ok();
     assert_eq!(made["spec"]["names"]["listKind"], "WidgetList");
     assert_eq!(made["spec"]["conversion"]["strategy"], "None");
     assert_eq!(made["status"]["storedVersions"], json!(["v1"]));
     assert_eq!(
-        admin.post(PATH, &definition("gadgets.example.com")).await.failure(),
+        admin.post(DEFINITIONS, &definition("gadgets.example.com")).await.failure(),
         "422 Invalid: CustomResourceDefinition.apiextensions.k8s.io \"gadgets.example.com\" is invalid: metadata.name: \
          Invalid value: \"gadgets.example.com\": must be spec.names.plural+\".\"+spec.group"
     );
@@ -73,7 +62,7 @@ async fn definitions_are_completed_and_checked() {
         { "name": "v1", "served": true, "storage": false, "schema": { "openAPIV3Schema": { "type": "object" } } },
         { "name": "v2", "served": true, "storage": true, "schema": { "openAPIV3Schema": { "type": "object" } } },
     ] } });
-    let moved = admin.patch(&format!("{PATH}/widgets.example.com"), MERGE, &more).await.ok();
+    let moved = admin.merge(&format!("{DEFINITIONS}/widgets.example.com"), &more).await.ok();
     assert_eq!(moved["status"]["storedVersions"], json!(["v1", "v2"]));
     assert_eq!(moved["metadata"]["generation"], 2);
 }
@@ -98,16 +87,11 @@ async fn api_services_tell_what_is_answered_here() {
     let path = format!("{PATH}/v1beta1.metrics.k8s.io");
     let rows = admin.send(Method::GET, &path, &[("accept", TABLE)], "").await.ok();
     assert_eq!(rows["rows"][0]["cells"][1], "kube-system/metrics-server");
-    assert!(
-        admin
-            .put(&path, &foreign)
-            .await
-            .failure()
-            .ends_with("metadata.resourceVersion: Invalid value: 0: must be specified for an update")
-    );
+    let reply = admin.put(&path, &foreign).await;
+    reply.refused_ending("metadata.resourceVersion: Invalid value: 0: must be specified for an update");
     let mut misnamed = foreign.clone();
     misnamed["metadata"]["name"] = json!("other");
-    assert!(admin.post(PATH, &misnamed).await.failure().contains("must be `spec.version+\".\"+spec.group`"));
+    admin.post(PATH, &misnamed).await.refused_with("must be `spec.version+\".\"+spec.group`");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,28 +105,11 @@ async fn signing_requests_are_approved_by_those_who_may() {
         "spec": { "request": k8s_openapi::ByteString(pem.into()), "signerName": "example.com/one", "usages": ["client auth"] },
     });
     admin.post(PATH, &request).await.ok();
-    let role = json!({
-        "metadata": { "name": "approver" },
-        "rules": [{
-            "apiGroups": ["certificates.k8s.io"], "resources": ["certificatesigningrequests/approval"],
-            "verbs": ["update", "patch"],
-        }],
+    let rule = json!({
+        "apiGroups": ["certificates.k8s.io"], "resources": ["certificatesigningrequests/approval"],
+        "verbs": ["update", "patch"],
     });
-    let binding = json!({
-        "metadata": { "name": "approver" },
-        "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "approver" },
-        "subjects": [{ "kind": "User", "name": "ann", "apiGroup": "rbac.authorization.k8s.io" }],
-    });
-    const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-    admin.post(&format!("{RBAC}/clusterroles"), &role).await.ok();
-    admin.post(&format!("{RBAC}/clusterrolebindings"), &binding).await.ok();
-    // Rights are read from the cache, and a list waits until the cache knows all that is stored.
-    let rights_are_known = async || {
-        for plural in ["clusterroles", "clusterrolebindings"] {
-            admin.get(&format!("{RBAC}/{plural}")).await.ok();
-        }
-    };
-    rights_are_known().await;
+    admin.grant("approver", "ann", None, json!([rule])).await;
     let verdict = json!({
         "spec": { "signerName": "example.com/other" },
         "status": { "certificate": "eA==", "conditions": [{ "type": "Approved", "status": "True", "reason": "Fine" }] },
@@ -150,7 +117,7 @@ async fn signing_requests_are_approved_by_those_who_may() {
     let approval = format!("{PATH}/r/approval");
     let ann = cluster.user("ann", &[]);
     assert_eq!(
-        ann.patch(&approval, MERGE, &verdict).await.failure(),
+        ann.merge(&approval, &verdict).await.failure(),
         "403 Forbidden: certificatesigningrequests.certificates.k8s.io \"r\" is forbidden: user not permitted to approve \
          requests with signerName \"example.com/one\""
     );
@@ -161,31 +128,23 @@ async fn signing_requests_are_approved_by_those_who_may() {
             "verbs": ["approve"],
         },
     }]);
-    admin.patch(&format!("{RBAC}/clusterroles/approver"), "application/json-patch+json", &signers).await.ok();
-    rights_are_known().await;
-    let approved = ann.patch(&approval, MERGE, &verdict).await.ok();
+    admin.patch(&format!("{RBAC}/clusterroles/approver"), JSON_PATCH, &signers).await.ok();
+    // Rights are read from the cache, and a list waits until the cache knows all that is stored.
+    admin.get(&format!("{RBAC}/clusterroles")).await.ok();
+    let approved = ann.merge(&approval, &verdict).await.ok();
     assert_eq!(approved["spec"]["signerName"], "example.com/one");
     assert!(approved["status"]["certificate"].is_null());
     assert!(condition(&approved, "Approved")["lastTransitionTime"].is_string());
     let through_status = json!({ "status": { "conditions": null } });
-    assert!(
-        admin
-            .patch(&format!("{PATH}/r/status"), MERGE, &through_status)
-            .await
-            .failure()
-            .contains("updates may not remove a condition of type \"Approved\"")
-    );
+    let reply = admin.merge(&format!("{PATH}/r/status"), &through_status).await;
+    reply.refused_with("updates may not remove a condition of type \"Approved\"");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pods_take_debuggers_and_resources_through_their_own_doors() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    const PODS: &str = "/api/v1/namespaces/default/pods";
-    admin
-        .post("/api/v1/namespaces/default/serviceaccounts", &json!({ "metadata": { "name": "default" } }))
-        .await
-        .ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
     let resources = json!({ "requests": { "cpu": "100m" } });
     let pod = json!({
         "metadata": { "name": "p" },
@@ -216,11 +175,10 @@ async fn pods_take_debuggers_and_resources_through_their_own_doors() {
 async fn both_doors_refuse_unknown_fields_in_what_is_applied() {
     let cluster = Cluster::start().await;
     const PATH: &str = "/api/v1/namespaces/default/configmaps/m?fieldManager=component";
-    let apply = "application/apply-patch+yaml";
     let wrong = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "m" }, "dataa": { "a": "1" } });
     let refusal =
         "failed to create typed patch object (/m; v1, Kind=ConfigMap): .dataa: field not declared in schema";
-    let rest = cluster.admin().patch(PATH, apply, &wrong).await;
+    let rest = cluster.admin().patch(PATH, APPLY, &wrong).await;
     assert_eq!(rest.json()["message"], refusal);
 
     let component = cluster.component("component", &["system:masters"]);
@@ -245,21 +203,20 @@ async fn ambiguous_ranges_pass_only_without_the_gate_and_stay_writable_with_it()
     let gate = "--feature-gates=StrictIPCIDRValidation=false";
     let mut cluster = Cluster::start_with(async |_, _| vec![gate.to_owned()]).await;
     let admin = cluster.admin();
-    let policy = |name: &str| json!({ "metadata": { "name": name }, "spec": { "ingress": [{ "from": [{ "ipBlock": { "cidr": "10.0.0.1/8" } }] }] } });
+    let policy = |name: &str| {
+        named(name, json!({ "ingress": [{ "from": [{ "ipBlock": { "cidr": "10.0.0.1/8" } }] }] }))
+    };
     admin.post(POLICIES, &policy("old")).await.ok();
     let loopback =
         json!({ "metadata": { "name": "e" }, "subsets": [{ "addresses": [{ "ip": "::ffff:127.0.0.1" }] }] });
-    let refusal = admin.post("/api/v1/namespaces/default/endpoints", &loopback).await.failure();
-    assert!(refusal.contains("may not be in the loopback range"), "{refusal}");
+    let reply = admin.post("/api/v1/namespaces/default/endpoints", &loopback).await;
+    reply.refused_with("may not be in the loopback range");
 
     cluster.flags = Vec::new();
     cluster.restart_server().await;
-    let refusal = admin.post(POLICIES, &policy("new")).await.failure();
-    assert!(refusal.ends_with("must not have bits set beyond the prefix length"), "{refusal}");
-    admin
-        .patch(&format!("{POLICIES}/old"), MERGE, &json!({ "metadata": { "labels": { "a": "b" } } }))
-        .await
-        .ok();
+    let reply = admin.post(POLICIES, &policy("new")).await;
+    reply.refused_ending("must not have bits set beyond the prefix length");
+    admin.merge(&format!("{POLICIES}/old"), &json!({ "metadata": { "labels": { "a": "b" } } })).await.ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,18 +224,17 @@ async fn the_write_path_runs_the_rules_that_depend_on_the_request() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let event = json!({ "metadata": { "name": "e" }, "type": "Normal" });
-    let refusal = admin.post("/apis/events.k8s.io/v1/namespaces/default/events", &event).await.failure();
-    assert!(refusal.ends_with("eventTime: Required value"), "{refusal}");
+    let reply = admin.post("/apis/events.k8s.io/v1/namespaces/default/events", &event).await;
+    reply.refused_ending("eventTime: Required value");
     admin.post("/api/v1/namespaces/default/events", &event).await.ok();
 
     let spec = json!({ "accessModes": ["ReadWriteOnce"], "capacity": { "storage": "1Gi" }, "nfs": { "server": "s", "path": "/" }, "persistentVolumeReclaimPolicy": "Recycle" });
-    let made =
-        admin.post("/api/v1/persistentvolumes", &json!({ "metadata": { "name": "v" }, "spec": spec })).await;
-    assert!(made.headers["warning"].to_str().expect("text").contains("Recycle reclaim policy is deprecated"));
+    let made = admin.post("/api/v1/persistentvolumes", &named("v", spec)).await;
+    assert!(made.header("warning").contains("Recycle reclaim policy is deprecated"));
     let phase = json!({ "status": { "phase": "Available", "lastPhaseTransitionTime": null } });
-    let changed = admin.patch("/api/v1/persistentvolumes/v/status", MERGE, &phase).await.ok();
+    let changed = admin.merge("/api/v1/persistentvolumes/v/status", &phase).await.ok();
     assert!(changed["status"]["lastPhaseTransitionTime"].is_string());
 
-    let namespace = json!({ "metadata": { "name": "default" }, "spec": { "finalizers": ["mine"] } });
+    let namespace = named("default", json!({ "finalizers": ["mine"] }));
     assert_eq!(admin.put("/api/v1/namespaces/default/finalize", &namespace).await.code, 422);
 }

@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
 use crate::harness::{Cluster, until};
-use crate::{MAPS, MERGE, config_map};
+use crate::{ACCOUNTS, MAPS, bare, config_map, named};
 
 /// Puts a proxy between the server and its etcd, which holds watch events back while the returned switch is true.
 async fn hold_events(cluster: &mut Cluster) -> watch::Sender<bool> {
@@ -62,17 +62,17 @@ async fn changes_start_from_what_the_store_has() {
     held.send_replace(true);
     let set = |value: &str| json!({ "data": { "a": value } });
 
-    admin.patch(&one, MERGE, &set("2")).await.ok();
+    admin.merge(&one, &set("2")).await.ok();
     assert_eq!(admin.get(&format!("{one}?resourceVersion=0")).await.ok()["data"]["a"], "1", "the cache lags");
     assert_eq!(admin.get(&one).await.ok()["data"]["a"], "2");
-    let tried = admin.patch(&format!("{one}?dryRun=All"), MERGE, &json!({ "data": { "b": "1" } })).await.ok();
+    let tried = admin.merge(&format!("{one}?dryRun=All"), &json!({ "data": { "b": "1" } })).await.ok();
     assert_eq!(tried["data"], json!({ "a": "2", "b": "1" }));
 
-    admin.patch(&one, MERGE, &set("1")).await.ok();
+    admin.merge(&one, &set("1")).await.ok();
     assert_eq!(admin.get(&one).await.ok()["data"]["a"], "1", "a change back to the cached state is written");
 
     admin.delete(&one, &json!({})).await.ok();
-    assert_eq!(admin.patch(&one, MERGE, &set("1")).await.code, 404);
+    assert_eq!(admin.merge(&one, &set("1")).await.code, 404);
     assert_eq!(admin.delete(&one, &json!({ "dryRun": ["All"] })).await.code, 404);
 }
 
@@ -87,10 +87,7 @@ async fn admission_sees_the_object_that_is_deleted() {
     let policy = json!({ "matchConstraints": { "resourceRules": [rule] }, "validations": [validation] });
     let binding = json!({ "policyName": "keep", "validationActions": ["Deny"] });
     for (ending, spec) in [("ies", policy), ("ybindings", binding)] {
-        admin
-            .post(&format!("{POLICIES}{ending}"), &json!({ "metadata": { "name": "keep" }, "spec": spec }))
-            .await
-            .ok();
+        admin.post(&format!("{POLICIES}{ending}"), &named("keep", spec)).await.ok();
     }
     for keep in ["yes", "no"] {
         admin.post(MAPS, &config_map(keep, json!({ "keep": keep }))).await.ok();
@@ -101,7 +98,7 @@ async fn admission_sees_the_object_that_is_deleted() {
     held.send_replace(true);
     for (cached, stored, code) in [("no", "yes", 422), ("yes", "no", 200)] {
         let path = format!("{MAPS}/{cached}");
-        admin.patch(&path, MERGE, &json!({ "metadata": { "labels": { "keep": stored } } })).await.ok();
+        admin.merge(&path, &json!({ "metadata": { "labels": { "keep": stored } } })).await.ok();
         assert_eq!(admin.delete(&path, &json!({})).await.code, code, "keep={stored}");
     }
 }
@@ -112,7 +109,7 @@ async fn a_namespace_that_the_cache_lacks_is_not_reported_absent() {
     let held = hold_events(&mut cluster).await;
     let admin = cluster.admin();
     held.send_replace(true);
-    admin.post("/api/v1/namespaces", &json!({ "metadata": { "name": "new" } })).await.ok();
+    admin.post("/api/v1/namespaces", &bare("new")).await.ok();
     let create =
         async || admin.post("/api/v1/namespaces/new/configmaps", &config_map("one", json!({}))).await;
     assert_eq!(create().await.code, 504, "the cache cannot catch up, so the client is to try again");
@@ -122,7 +119,6 @@ async fn a_namespace_that_the_cache_lacks_is_not_reported_absent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_or_role_that_the_cache_lacks_is_not_reported_absent() {
-    const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
     const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
     let binding = |name: &str| json!({ "metadata": { "name": name }, "roleRef": { "kind": "Role", "name": name }, "subjects": [{ "kind": "User", "name": "jane" }] });
     let mut cluster = Cluster::start().await;
@@ -135,10 +131,10 @@ async fn an_account_or_role_that_the_cache_lacks_is_not_reported_absent() {
         .await
         .ok();
     admin.post(&bindings, &binding("binder")).await.ok();
-    until("the binding counts", async || (jane.get(&bindings).await.code == 200).then_some(())).await;
+    jane.until_code(&bindings, 200).await;
 
     held.send_replace(true);
-    let new = json!({ "metadata": { "name": "new" } });
+    let new = bare("new");
     admin.post(ACCOUNTS, &new).await.ok();
     admin.post(&format!("{RBAC}/roles"), &new).await.ok();
     let (token, request, binding) = (format!("{ACCOUNTS}/new/token"), json!({ "spec": {} }), binding("new"));
@@ -157,8 +153,7 @@ async fn patches_of_one_object_in_parallel_all_come_through() {
     let cluster = Cluster::start().await;
     let (admin, one) = (cluster.admin(), format!("{MAPS}/one"));
     admin.post(MAPS, &config_map("one", json!({}))).await.ok();
-    let write =
-        async |number| admin.patch(&one, MERGE, &json!({ "data": { format!("k{number}"): "" } })).await.ok();
+    let write = async |number| admin.merge(&one, &json!({ "data": { format!("k{number}"): "" } })).await.ok();
     futures::future::join_all((0..WRITERS).map(write)).await;
     assert_eq!(admin.get(&one).await.ok()["data"].as_object().map(serde_json::Map::len), Some(WRITERS + 1));
 }

@@ -7,13 +7,9 @@ use balsa_wire::resources as pb;
 use http::Method;
 use serde_json::{Value, json};
 
+use crate::grpc::code_of;
 use crate::harness::{Client, Cluster, Reply};
-
-const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const BUDGETS: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
-const MERGE: &str = "application/merge-patch+json";
-const JSON_PATCH: &str = "application/json-patch+json";
+use crate::{ACCOUNTS, BUDGETS, DEPLOYMENTS, JSON_PATCH, MAPS, PODS, bare, each, named};
 
 fn deployment(name: &str, pod: Value) -> Value {
     let labels = json!({ "app": name });
@@ -24,10 +20,6 @@ fn deployment(name: &str, pod: Value) -> Value {
             "template": { "metadata": { "labels": labels }, "spec": pod },
         },
     })
-}
-
-fn warning(reply: &Reply) -> &str {
-    reply.headers.get("warning").map_or("", |value| value.to_str().expect("text"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,9 +72,9 @@ async fn templates_keep_their_ports_and_claims() {
     set["spec"]["volumeClaimTemplates"] = json!([{ "metadata": { "name": "data" }, "spec": claim }]);
     let made = admin.post("/apis/apps/v1/namespaces/default/statefulsets", &set).await;
     assert!(made.ok()["spec"]["template"]["spec"]["volumes"].is_null());
-    let policy = json!({ "metadata": { "name": "none" }, "spec": { "podSelector": {} } });
+    let policy = named("none", json!({ "podSelector": {} }));
     let made = admin.post("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", &policy).await;
-    assert_eq!(warning(&made), "");
+    assert_eq!(made.header("warning"), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,9 +88,7 @@ async fn events_are_selected_by_the_fields_of_their_version() {
     }
     const EVENTS: &str = "/apis/events.k8s.io/v1/namespaces/default/events?fieldSelector=";
     let found = admin.get(&format!("{EVENTS}regarding.name%3Da,reason%3DTested")).await.ok();
-    let names: Vec<&Value> =
-        found["items"].as_array().expect("items").iter().map(|event| &event["regarding"]["name"]).collect();
-    assert_eq!(names, ["a"]);
+    assert_eq!(each(&found["items"], "/regarding/name"), ["a"]);
     assert_eq!(
         admin.get(&format!("{EVENTS}involvedObject.name%3Da")).await.failure(),
         "400 BadRequest: field label not supported: involvedObject.name"
@@ -114,7 +104,7 @@ async fn running(admin: &Client, name: &str, ready: &str) {
     admin.post(PODS, &pod).await.ok();
     let status =
         json!({ "status": { "phase": "Running", "conditions": [{ "type": "Ready", "status": ready }] } });
-    admin.patch(&format!("{PODS}/{name}/status"), MERGE, &status).await.ok();
+    admin.merge(&format!("{PODS}/{name}/status"), &status).await.ok();
 }
 
 fn pod(name: &str) -> pb::Target {
@@ -131,13 +121,12 @@ async fn evict(admin: &Client, name: &str, query: &str) -> Reply {
 async fn evictions_keep_to_the_disruption_budget() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    let accounts = "/api/v1/namespaces/default/serviceaccounts";
-    admin.post(accounts, &json!({ "metadata": { "name": "default" } })).await.ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
     for (name, ready) in [("a", "True"), ("b", "True"), ("sick", "False")] {
         running(&admin, name, ready).await;
     }
     let selector = json!({ "matchLabels": { "app": "web" } });
-    let budget = |name: &str| json!({ "metadata": { "name": name }, "spec": { "minAvailable": 1, "selector": selector } });
+    let budget = |name: &str| named(name, json!({ "minAvailable": 1, "selector": selector }));
     admin.post(BUDGETS, &budget("web")).await.ok();
 
     // Nobody has counted yet.
@@ -154,7 +143,7 @@ async fn evictions_keep_to_the_disruption_budget() {
     let counted = json!({ "status": {
         "observedGeneration": 1, "disruptionsAllowed": 1, "currentHealthy": 2, "desiredHealthy": 1, "expectedPods": 3,
     } });
-    admin.patch(&format!("{BUDGETS}/web/status"), MERGE, &counted).await.ok();
+    admin.merge(&format!("{BUDGETS}/web/status"), &counted).await.ok();
     assert_eq!(evict(&admin, "a", "?dryRun=All").await.code, 201);
     assert_eq!(admin.get(&format!("{BUDGETS}/web")).await.ok()["status"]["disruptionsAllowed"], 1);
     // The same wish in the options of the body, through the other door.
@@ -186,10 +175,7 @@ async fn evictions_keep_to_the_disruption_budget() {
     let message =
         "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
     assert_eq!(two.failure(), format!("500 : {message}"));
-    admin
-        .patch(&format!("{PODS}/b/status"), MERGE, &json!({ "status": { "phase": "Succeeded" } }))
-        .await
-        .ok();
+    admin.merge(&format!("{PODS}/b/status"), &json!({ "status": { "phase": "Succeeded" } })).await.ok();
     assert_eq!(evict(&admin, "b", "").await.code, 201);
 }
 
@@ -198,9 +184,8 @@ async fn requests_whose_bodies_never_arrive_take_no_place() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
     // More than may be answered at one time.
-    let _stalled = admin.stall("/api/v1/namespaces/default/configmaps", 700).await;
-    let map = json!({ "metadata": { "name": "m" } });
-    assert_eq!(admin.post("/api/v1/namespaces/default/configmaps", &map).await.code, 201);
+    let _stalled = admin.stall(MAPS, 700).await;
+    assert_eq!(admin.post(MAPS, &bare("m")).await.code, 201);
     assert_eq!(admin.send(Method::GET, "/api/v1/namespaces/default/configmaps/m", &[], "").await.code, 200);
 }
 
@@ -216,7 +201,6 @@ async fn calls_are_held_to_the_limits_of_rest() {
     };
     for (size_bytes, code) in [(3 << 20, 400), ((3 << 20) + (64 << 10), 413)] {
         let refused = call(size_bytes).await;
-        let status: Value = serde_json::from_slice(refused.details()).expect("a Status");
-        assert_eq!(status["code"], code, "{status}");
+        assert_eq!(code_of(refused.details()), code, "{refused}");
     }
 }

@@ -2,11 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{DEPLOYMENTS, JSON_PATCH, MERGE};
 use crate::harness::Cluster;
-use crate::{MAPS, config_map, deployment};
-
-const APPLY: &str = "application/apply-patch+yaml";
+use crate::{APPLY, DEPLOYMENTS, JSON_PATCH, MAPS, config_map, deployment};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replace_adds_an_absent_member() {
@@ -36,9 +33,7 @@ async fn a_dry_run_may_create_with_a_resource_version() {
     };
     let dry = format!("{MAPS}?dryRun=All");
     assert_eq!(admin.post(&dry, &with("7")).await.ok()["metadata"]["resourceVersion"], "7");
-    assert!(
-        admin.post(MAPS, &with("7")).await.failure().ends_with("should not be set on objects to be created")
-    );
+    admin.post(MAPS, &with("7")).await.refused_ending("should not be set on objects to be created");
     admin.post(MAPS, &with("0")).await.ok();
     assert_eq!(admin.post(&dry, &with("7")).await.code, 409);
 }
@@ -56,24 +51,15 @@ async fn an_applied_scale_shares_the_owners_of_the_replicas() {
     };
     assert_eq!(scale("", json!({ "replicas": 3 })).await.code, 404);
     whole("").await.ok();
-    assert!(
-        scale("", json!({ "replicas": 3 }))
-            .await
-            .failure()
-            .ends_with("conflict with \"deployer\": .spec.replicas")
-    );
+    scale("", json!({ "replicas": 3 })).await.refused_ending("conflict with \"deployer\": .spec.replicas");
     let scaled = scale("&force=true", json!({ "replicas": 3 })).await.ok();
     assert_eq!((&scaled["kind"], &scaled["spec"]["replicas"]), (&json!("Scale"), &json!(3)));
-    let conflict = whole("").await.failure();
-    assert!(
-        conflict.ends_with("conflict with \"scaler\" with subresource \"scale\": .spec.replicas"),
-        "{conflict}"
-    );
+    whole("").await.refused_ending("conflict with \"scaler\" with subresource \"scale\": .spec.replicas");
 
     scale("", json!({ "replicas": 0 })).await.ok();
     assert_eq!(admin.get(&path).await.ok()["spec"]["replicas"], 0);
-    assert!(scale("", json!({ "other": 1 })).await.failure().ends_with("field not declared in schema"));
+    scale("", json!({ "other": 1 })).await.refused_ending("field not declared in schema");
     // A Scale without replicas leaves those of another owner alone.
-    admin.patch(&path, MERGE, &json!({ "spec": { "replicas": 5 } })).await.ok();
+    admin.merge(&path, &json!({ "spec": { "replicas": 5 } })).await.ok();
     assert_eq!(scale("", json!({})).await.ok()["spec"]["replicas"], 5);
 }

@@ -4,9 +4,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use serde_json::{Value, json};
 
-use super::{RBAC, named, refused, start};
-use crate::MERGE;
+use super::start;
 use crate::harness::Client;
+use crate::{bare, named};
 
 const BUNDLES: &str = "/apis/certificates.k8s.io/v1beta1/clustertrustbundles";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1beta1/namespaces/default/podcertificaterequests";
@@ -15,20 +15,12 @@ const REQUESTS: &str = "/apis/certificates.k8s.io/v1beta1/namespaces/default/pod
 async fn grant(admin: &Client, verb: &str, resource: &str, names: &[&str]) {
     let rule =
         json!({ "apiGroups": ["*"], "resources": [resource], "verbs": [verb], "resourceNames": names });
-    let role = json!({ "metadata": { "name": verb }, "rules": [rule] });
-    let binding = json!({
-        "metadata": { "name": verb }, "roleRef": { "kind": "ClusterRole", "name": verb },
-        "subjects": [{ "kind": "User", "name": "signer" }],
-    });
-    create(admin, &format!("{RBAC}/clusterroles"), role).await;
-    create(admin, &format!("{RBAC}/clusterrolebindings"), binding).await;
+    admin.grant(verb, "signer", None, json!([rule])).await;
 }
 
 /// Returns the UID once the cache has the object.
 async fn create(admin: &Client, path: &str, object: Value) -> Value {
-    let mut made = admin.post(path, &object).await.ok();
-    admin.get(path).await.ok();
-    made["metadata"]["uid"].take()
+    admin.create(path, object).await["metadata"]["uid"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,12 +34,12 @@ async fn the_bundle_of_a_signer_takes_the_right_to_attest() {
     grant(&admin, "*", "clustertrustbundles", &[]).await;
     grant(&admin, "attest", "signers", &["own.test/*"]).await;
     signer.post(BUNDLES, &bundle("own.test")).await.ok();
-    refused(signer.post(BUNDLES, &bundle("other.test")).await, "not permitted to attest");
+    signer.post(BUNDLES, &bundle("other.test")).await.refused_with("not permitted to attest");
     admin.post(BUNDLES, &bundle("other.test")).await.ok();
     let change = async |metadata: Value| {
-        signer.patch(&format!("{BUNDLES}/other.test:s:x"), MERGE, &json!({ "metadata": metadata })).await
+        signer.merge(&format!("{BUNDLES}/other.test:s:x"), &json!({ "metadata": metadata })).await
     };
-    refused(change(json!({ "labels": { "live": "yes" } })).await, "not permitted to attest");
+    change(json!({ "labels": { "live": "yes" } })).await.refused_with("not permitted to attest");
     change(json!({ "finalizers": ["a.test/f"] })).await.ok();
 }
 
@@ -57,8 +49,7 @@ async fn a_node_asks_for_its_own_pods_and_only_the_signer_answers() {
     let (admin, signer) = (cluster.admin(), cluster.user("signer", &[]));
     let [node, other] = ["system:node:n", "system:node:o"].map(|name| cluster.user(name, &["system:nodes"]));
     let core = "/api/v1/namespaces/default";
-    let account =
-        create(&admin, &format!("{core}/serviceaccounts"), json!({ "metadata": { "name": "a" } })).await;
+    let account = create(&admin, &format!("{core}/serviceaccounts"), bare("a")).await;
     let pod = async |node: &str| {
         let spec = json!({ "nodeName": node, "serviceAccountName": "a", "containers": [{ "name": "c", "image": "i" }] });
         create(&admin, &format!("{core}/pods"), named(node, spec)).await
@@ -80,7 +71,7 @@ async fn a_node_asks_for_its_own_pods_and_only_the_signer_answers() {
     ] {
         let mut spec = spec.clone();
         spec.as_object_mut().unwrap().extend(wrong.as_object().unwrap().clone());
-        refused(node.post(REQUESTS, &named("r", spec)).await, why);
+        node.post(REQUESTS, &named("r", spec)).await.refused_with(why);
     }
     node.post(REQUESTS, &named("r", spec)).await.ok();
     for path in ["?fieldSelector=spec.nodeName=n", "/r"].map(|rest| format!("{REQUESTS}{rest}")) {
@@ -92,14 +83,14 @@ async fn a_node_asks_for_its_own_pods_and_only_the_signer_answers() {
         |kind: &str| json!([{ "type": kind, "status": "True", "reason": "R", "lastTransitionTime": then }]);
     let denied = json!({ "status": { "conditions": outcome("Denied") } });
     grant(&admin, "patch", "podcertificaterequests/status", &[]).await;
-    refused(node.patch(&path, MERGE, &denied).await, "403");
-    refused(signer.patch(&path, MERGE, &denied).await, r#"not permitted to "sign""#);
+    node.merge(&path, &denied).await.refused_with("403");
+    signer.merge(&path, &denied).await.refused_with(r#"not permitted to "sign""#);
     grant(&admin, "sign", "signers", &["a.test/s"]).await;
     (params.not_before, params.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(2020, 1, 2));
     let backdated = json!({ "status": {
         "conditions": outcome("Issued"), "certificateChain": params.self_signed(&key).unwrap().pem(),
         "notBefore": then, "beginRefreshAt": "2020-01-01T12:00:00Z", "notAfter": "2020-01-02T00:00:00Z",
     } });
-    refused(signer.patch(&path, MERGE, &backdated).await, "within 5 minutes");
-    signer.patch(&path, MERGE, &denied).await.ok();
+    signer.merge(&path, &backdated).await.refused_with("within 5 minutes");
+    signer.merge(&path, &denied).await.ok();
 }

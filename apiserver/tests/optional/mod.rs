@@ -4,11 +4,10 @@ mod certificates;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, Reply, until};
-use crate::{MERGE, deployment};
+use crate::harness::{Cluster, until};
+use crate::{APPLY, DEFINITIONS, DEPLOYMENTS, RBAC, deployment, named};
 
 const GROUPS: &str = "/apis/scheduling.k8s.io/v1alpha2/namespaces/default/podgroups";
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 
 fn flags(api: &str, gates: &str) -> Vec<String> {
     vec![format!("--runtime-config={api}"), format!("--feature-gates={gates}")]
@@ -18,20 +17,10 @@ async fn start(api: &str, gates: &str) -> Cluster {
     Cluster::start_with(async |_, _| flags(api, gates)).await
 }
 
-fn named(name: &str, spec: Value) -> Value {
-    json!({ "metadata": { "name": name }, "spec": spec })
-}
-
-#[track_caller]
-fn refused(reply: Reply, why: &str) {
-    assert!(reply.failure().contains(why), "{}", reply.failure());
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kind_its_role_and_its_field_come_with_the_flags() {
     let mut cluster = Cluster::start().await;
     let admin = cluster.admin();
-    let deployments = "/apis/apps/v1/namespaces/default/deployments";
     let role = format!("{RBAC}/clusterroles/system:controller:podgroup-protection-controller");
     let has_group = |object: Value| object.pointer("/spec/template/spec/schedulingGroup").is_some();
     assert_eq!((admin.get(GROUPS).await.code, admin.get(&role).await.code), (404, 404));
@@ -44,12 +33,11 @@ async fn a_kind_its_role_and_its_field_come_with_the_flags() {
         }
         let mut object = deployment(name, 1);
         object["spec"]["template"]["spec"]["schedulingGroup"] = json!({ "podGroupName": "g" });
-        let reply = admin.post(deployments, &object).await;
+        let reply = admin.post(DEPLOYMENTS, &object).await;
         assert_eq!((has_group(reply.ok()), reply.headers.contains_key("warning")), (is_on, !is_on));
     }
     admin.get(&role).await.ok();
-    let scaled =
-        admin.patch(&format!("{deployments}/on"), MERGE, &json!({ "spec": { "replicas": 2 } })).await;
+    let scaled = admin.merge(&format!("{DEPLOYMENTS}/on"), &json!({ "spec": { "replicas": 2 } })).await;
     assert!(has_group(scaled.ok()), "a field that is in use stays");
 }
 
@@ -58,32 +46,24 @@ async fn a_gang_needs_its_template_and_fixes_the_size_of_its_job() {
     let cluster = start("api/alpha=true", "GenericWorkload=true").await;
     let (admin, workloads) = (cluster.admin(), GROUPS.replace("podgroups", "workloads"));
     let gang = json!({ "gang": { "minCount": 2 } });
-    admin
-        .post(
-            &workloads,
-            &named("w", json!({ "podGroupTemplates": [{ "name": "t", "schedulingPolicy": gang }] })),
-        )
-        .await
-        .ok();
-    // A list waits until the cache, which admission reads, has all that is stored.
-    admin.get(&workloads).await.ok();
+    let workload = named("w", json!({ "podGroupTemplates": [{ "name": "t", "schedulingPolicy": gang }] }));
+    admin.create(&workloads, workload).await;
     let group = |workload: &str, template: &str| {
         let reference = json!({ "workload": { "workloadName": workload, "podGroupTemplateName": template } });
         named("g", json!({ "podGroupTemplateRef": reference, "schedulingPolicy": gang }))
     };
-    refused(admin.post(GROUPS, &group("x", "t")).await, r#"Workload "x" not found"#);
-    refused(admin.post(GROUPS, &group("w", "x")).await, r#"PodGroupTemplate "x" not found"#);
-    let made = admin.post(GROUPS, &group("w", "t")).await.ok();
+    admin.post(GROUPS, &group("x", "t")).await.refused_with(r#"Workload "x" not found"#);
+    admin.post(GROUPS, &group("w", "x")).await.refused_with(r#"PodGroupTemplate "x" not found"#);
+    let made = admin.create(GROUPS, group("w", "t")).await;
     assert_eq!(made["metadata"]["finalizers"], json!(["scheduling.k8s.io/podgroup-protection"]));
-    admin.get(GROUPS).await.ok();
 
     let jobs = "/apis/batch/v1/namespaces/default/jobs";
     let pod = json!({
         "restartPolicy": "Never", "containers": [{ "name": "c", "image": "i" }], "schedulingGroup": { "podGroupName": "g" },
     });
     admin.post(jobs, &named("j", json!({ "template": { "spec": pod } }))).await.ok();
-    let resized = admin.patch(&format!("{jobs}/j"), MERGE, &json!({ "spec": { "parallelism": 3 } })).await;
-    refused(resized, "cannot change parallelism");
+    let resized = admin.merge(&format!("{jobs}/j"), &json!({ "spec": { "parallelism": 3 } })).await;
+    resized.refused_with("cannot change parallelism");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,7 +76,7 @@ async fn a_rule_is_served_without_its_stored_version_and_a_new_effect_restarts_i
         .await
         .ok();
     for (taint, keeps_time) in [(json!({ "value": "v" }), true), (json!({ "effect": "NoExecute" }), false)] {
-        admin.patch(&format!("{rules}/r"), MERGE, &json!({ "spec": { "taint": taint } })).await.ok();
+        admin.merge(&format!("{rules}/r"), &json!({ "spec": { "taint": taint } })).await.ok();
         let listed = admin.get(rules).await.ok();
         assert_eq!(listed["items"][0]["spec"]["taint"]["timeAdded"] == then, keeps_time, "{listed}");
     }
@@ -131,32 +111,31 @@ async fn a_server_announces_its_versions_and_removes_only_expired_leases_of_serv
 #[tokio::test(flavor = "multi_thread")]
 async fn the_empty_apply_of_a_migrator_rewrites_an_old_version_once() {
     let cluster = Cluster::start().await;
-    let (admin, definitions) = (cluster.admin(), "/apis/apiextensions.k8s.io/v1/customresourcedefinitions");
+    let admin = cluster.admin();
     let version = |name: &str, storage: bool| json!({ "name": name, "served": true, "storage": storage, "schema": { "openAPIV3Schema": { "type": "object" } } });
     let names = json!({ "kind": "Thing", "plural": "things" });
     let spec =
         json!({ "group": "a.test", "scope": "Cluster", "names": names, "versions": [version("v1", true)] });
-    admin.post(definitions, &named("things.a.test", spec)).await.ok();
+    admin.post(DEFINITIONS, &named("things.a.test", spec)).await.ok();
     let thing = json!({ "apiVersion": "a.test/v1", "kind": "Thing", "metadata": { "name": "t" } });
     until("v1 is served", async || {
         (admin.post("/apis/a.test/v1/things", &thing).await.code == 201).then_some(())
     })
     .await;
     let change = json!({ "spec": { "versions": [version("v1", false), version("v2", true)] } });
-    admin.patch(&format!("{definitions}/things.a.test"), MERGE, &change).await.ok();
+    admin.merge(&format!("{DEFINITIONS}/things.a.test"), &change).await.ok();
     let path = "/apis/a.test/v2/things/t";
-    let old =
-        until("v2 is served", async || Some(admin.get(path).await).filter(|reply| reply.code == 200)).await;
+    let old = admin.until_code(path, 200).await;
 
     let migrate = async |object: &Value| {
         let metadata = &object["metadata"];
         let guard = json!({ "uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"] });
         let empty = json!({ "apiVersion": "a.test/v2", "kind": "Thing", "metadata": guard });
-        admin.patch(&format!("{path}?fieldManager=m"), "application/apply-patch+yaml", &empty).await
+        admin.patch(&format!("{path}?fieldManager=m"), APPLY, &empty).await
     };
     let new = migrate(&old.ok()).await.ok();
     assert!(cluster.etcd_value("/registry/a.test/things/t").starts_with(br#"{"apiVersion":"a.test/v2""#));
     assert_eq!(migrate(&new).await.ok(), new);
     admin.delete(path, &json!({})).await.ok();
-    refused(migrate(&new).await, "409 Conflict");
+    migrate(&new).await.refused_with("409 Conflict");
 }

@@ -1,62 +1,28 @@
 //! Requests that go on to nodes and pods: where they may go, as whom, and what a browser gets.
 
-use std::net::Ipv4Addr;
-use std::sync::Arc;
-
-use bytes::Bytes;
-use http::{Method, Request, Response};
+use http::{Method, Request};
 use http_body_util::Full;
-use hyper::body::Incoming;
-use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio_rustls::TlsAcceptor;
 
-use crate::harness::{Client, Cluster};
-
-const PODS: &str = "/api/v1/namespaces/default/pods";
+use crate::harness::{Client, Cluster, https};
+use crate::{ACCOUNTS, PODS, TOKEN_TRACKING, bare};
 
 /// A kubelet on loopback that answers everything with a line of logs, and tells who asked for what.
 async fn kubelet(cluster: &Cluster) -> (u16, mpsc::UnboundedReceiver<String>) {
     let serving =
         cluster.pki.issue_server("system:node:n1", &["127.0.0.1".to_owned()]).expect("a certificate");
-    let chain = |pem: &str| -> Vec<CertificateDer<'static>> {
-        CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().expect("PEM")
-    };
-    let mut roots = rustls::RootCertStore::empty();
-    chain(cluster.pki.ca_pem()).into_iter().for_each(|ca| roots.add(ca).expect("a CA"));
-    let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build().expect("a verifier");
-    let key = PrivateKeyDer::from_pem_slice(serving.key_pem.as_bytes()).expect("PEM");
-    let config = rustls::ServerConfig::builder()
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(chain(&serving.cert_pem), key)
-        .expect("a pair");
-    let acceptor = TlsAcceptor::from(Arc::new(config));
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
-    let port = listener.local_addr().expect("its address").port();
+    let tls = https::tls(&serving, https::signed_by(cluster.pki.ca_pem()));
     let (seen, told) = mpsc::unbounded_channel();
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            let Ok(stream) = acceptor.accept(stream).await else { continue };
-            let peer = stream.get_ref().1.peer_certificates().expect("a certificate is demanded")[0].clone();
-            let seen = seen.clone();
-            let service = service_fn(move |request: Request<Incoming>| {
-                let (_, peer) = x509_parser::parse_x509_certificate(&peer).expect("X.509");
-                let upgrade = request.headers().contains_key("upgrade");
-                let _ = seen.send(format!("{} {} upgrade={upgrade}", peer.subject(), request.uri()));
-                async { Ok::<_, std::convert::Infallible>(Response::new(Full::new(Bytes::from("a line\n")))) }
-            });
-            tokio::spawn(
-                hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service),
-            );
-        }
-    });
+    let (port, _) = https::serve(tls, move |request, peer| {
+        let (_, peer) = x509_parser::parse_x509_certificate(peer.expect("it is demanded")).expect("X.509");
+        let upgrade = request.headers().contains_key("upgrade");
+        let _ = seen.send(format!("{} {} upgrade={upgrade}", peer.subject(), request.uri()));
+        async { https::response("a line\n") }
+    })
+    .await;
     (port, told)
 }
 
@@ -70,15 +36,14 @@ async fn node_with_pod(admin: &Client, port: u16, address: &str) {
         },
     });
     admin.post("/api/v1/nodes", &node).await.ok();
-    let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "default" } });
-    admin.post("/api/v1/namespaces/default/serviceaccounts", &account).await.ok();
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "p" },
         "spec": { "nodeName": "n1", "containers": [{ "name": "main", "image": "busybox" }] },
     });
     admin.post(PODS, &pod).await.ok();
     let status = json!({ "status": { "podIP": address, "podIPs": [{ "ip": address }] } });
-    admin.patch(&format!("{PODS}/p/status"), "application/merge-patch+json", &status).await.ok();
+    admin.merge(&format!("{PODS}/p/status"), &status).await.ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,8 +76,7 @@ async fn pages_are_redirected_to_their_own_root() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
     let moved = admin.get(&format!("{PODS}/p/proxy?a=b")).await;
-    let location = moved.headers.get("location").and_then(|value| value.to_str().ok());
-    assert_eq!((moved.code, location), (301, Some("/api/v1/namespaces/default/pods/p/proxy/?a=b")));
+    assert_eq!((moved.code, moved.header("location")), (301, "/api/v1/namespaces/default/pods/p/proxy/?a=b"));
     // What is not read is not redirected, since its body would be lost.
     let posted = admin.send(Method::POST, &format!("{PODS}/p/proxy"), &[], "").await;
     assert_eq!(posted.code, 404);
@@ -159,9 +123,7 @@ async fn browsers_get_logs_over_websocket() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_use_of_token_secrets_is_tracked_from_a_date() {
     let cluster = Cluster::start().await;
-    let path =
-        "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking";
-    let map: Value = cluster.admin().get(path).await.ok();
+    let map: Value = cluster.admin().get(TOKEN_TRACKING).await.ok();
     let since = map["data"]["since"].as_str().expect("a date");
     assert!(since.parse::<jiff::civil::Date>().is_ok(), "{since}");
 }

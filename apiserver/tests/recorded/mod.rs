@@ -1,11 +1,14 @@
 //! What the audit log says of requests at both doors.
 
+use std::path::Path;
+
 use balsa_wire::resources as pb;
 use http::Method;
 use serde_json::{Value, json};
 
+use crate::grpc::maps;
 use crate::harness::Cluster;
-use crate::{MAPS, MERGE, config_map};
+use crate::{MAPS, config_map};
 
 const POLICY: &str = r#"
 apiVersion: audit.k8s.io/v1
@@ -19,6 +22,13 @@ rules:
 - {level: Metadata, omitStages: [RequestReceived], userGroups: [team]}
 - {level: Metadata, nonResourceURLs: ["/version"]}
 "#;
+
+/// Writes the policy into the directory, and has the server log to `audit.log` beside it.
+pub fn audit_flags(directory: &Path, policy: &str) -> Vec<String> {
+    let (file, log) = (directory.join("policy.yaml"), directory.join("audit.log"));
+    std::fs::write(&file, policy).expect("a policy");
+    vec![format!("--audit-policy-file={}", file.display()), format!("--audit-log-path={}", log.display())]
+}
 
 /// An event in a line: what was asked, by whom, and how it ended.
 fn line(event: &Value) -> String {
@@ -43,18 +53,13 @@ fn line(event: &Value) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_request_is_recorded_as_the_policy_says() {
     let mut cluster = Cluster::start().await;
-    let (policy, log) = (cluster.path("policy.yaml"), cluster.path("audit.log"));
-    std::fs::write(&policy, POLICY).expect("a policy");
-    cluster.flags = vec![
-        format!("--audit-policy-file={}", policy.display()),
-        format!("--audit-log-path={}", log.display()),
-    ];
+    cluster.flags = audit_flags(&cluster.path(""), POLICY);
     cluster.restart_server().await;
     let (admin, jane) = (cluster.admin(), cluster.user("jane", &["team"]));
 
     admin.post(MAPS, &config_map("a", json!({}))).await.ok();
     admin.get(MAPS).await.ok();
-    admin.patch(&format!("{MAPS}/a"), MERGE, &json!({ "data": { "a": "2" } })).await.ok();
+    admin.merge(&format!("{MAPS}/a"), &json!({ "data": { "a": "2" } })).await.ok();
     let secret = json!({ "metadata": { "name": "s" }, "stringData": { "a": "hush" } });
     admin.post("/api/v1/namespaces/default/secrets", &secret).await.ok();
     let as_joe = [("impersonate-user", "joe")];
@@ -66,20 +71,14 @@ async fn each_request_is_recorded_as_the_policy_says() {
     admin.get("/version").await.ok();
     let token = [("authorization", "Bearer nonsense")];
     assert_eq!(cluster.nobody().send(Method::GET, "/version", &token, "").await.code, 401);
-    let target = pb::Target {
-        version: "v1".into(),
-        resource: "configmaps".into(),
-        namespace: "default".into(),
-        ..pb::Target::default()
-    };
     let create = pb::CreateRequest {
-        target: Some(target),
+        target: maps("default", ""),
         json: config_map("b", json!({})).to_string().into(),
         ..pb::CreateRequest::default()
     };
     cluster.resources().create(create).await.expect("created");
 
-    let text = std::fs::read_to_string(&log).expect("a log");
+    let text = std::fs::read_to_string(cluster.path("audit.log")).expect("a log");
     assert!(!text.contains("hush") && !text.contains("aHVzaA"), "{text}");
     let events: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("an event")).collect();
     let lines = events.iter().map(line).filter(|line| !line.contains(" system:"));

@@ -10,14 +10,11 @@ use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use serde_json::json;
 
-use crate::harness::{self, Client, Cluster, Reply};
-use crate::{MAPS, config_map, names};
+use crate::grpc::{kept_open, next, subscribe, with_header};
+use crate::harness::{Cluster, until};
+use crate::{ACCOUNTS, MAPS, bare, config_map, named, names, version};
 
 const STOCK: &str = include_str!("../../src/cache/testdata/stock_store.txt");
-
-async fn until(client: &Client, path: &str, is_wanted: impl Fn(&Reply) -> bool) -> Reply {
-    harness::until(path, async || Some(client.get(path).await).filter(&is_wanted)).await
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_of_a_stock_server_are_served_and_changed() {
@@ -28,14 +25,14 @@ async fn objects_of_a_stock_server_are_served_and_changed() {
     let admin = cluster.admin();
     let pods = "/api/v1/namespaces/shop/pods";
     // As events, and as the state at a start.
-    until(&admin, pods, |reply| names(&reply.json()) == ["web"]).await;
+    until(pods, async || (names(&admin.get(pods).await.json()) == ["web"]).then_some(())).await;
     cluster.restart_server().await;
     assert_eq!(names(&admin.get(pods).await.ok()), ["web"]);
     assert_eq!(admin.get("/readyz").await.code, 200);
 
     let path = format!("{pods}/web");
     let labels = json!({ "metadata": { "labels": { "tier": "front" } } });
-    let changed = admin.patch(&path, "application/merge-patch+json", &labels).await.ok();
+    let changed = admin.merge(&path, &labels).await.ok();
     assert_eq!(changed["metadata"]["labels"], json!({ "app": "web", "tier": "front" }));
     assert_eq!(admin.get(&path).await.ok(), changed);
     // Its address is taken.
@@ -58,7 +55,7 @@ async fn a_list_is_never_silently_shorter() {
     cluster.etcdctl(&["put", key], b"k8s\0\xff");
     let expect = "500 InternalError: Internal error occurred: /registry/configmaps/default/bad in the store cannot be \
         read: it is no enveloped protobuf message";
-    let listed = until(&admin, MAPS, |reply| reply.code == 500).await;
+    let listed = admin.until_code(MAPS, 500).await;
     assert_eq!(listed.failure(), expect);
     let event = watch.next().await.expect("watches are told");
     assert_eq!((&event["type"], &event["object"]["code"]), (&json!("ERROR"), &json!(410)));
@@ -72,7 +69,7 @@ async fn a_list_is_never_silently_shorter() {
     assert_eq!(admin.get("/livez").await.code, 200);
 
     cluster.etcdctl(&["del", key], b"");
-    let listed = until(&admin, MAPS, |reply| reply.code == 200).await;
+    let listed = admin.until_code(MAPS, 200).await;
     assert!(names(&listed.json()).contains(&"good"));
     assert_eq!(admin.get("/readyz").await.code, 200);
 }
@@ -82,22 +79,20 @@ async fn a_list_is_never_silently_shorter() {
 async fn what_cannot_be_read_is_not_taken_for_absent_by_writes() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
-    let account = json!({ "metadata": { "name": "default" } });
-    admin.post("/api/v1/namespaces/default/serviceaccounts", &account).await.ok();
-    let pod =
-        json!({ "metadata": { "name": "p" }, "spec": { "containers": [{ "name": "main", "image": "x" }] } });
-    let service = json!({ "metadata": { "name": "s" }, "spec": { "ports": [{ "port": 80 }] } });
+    admin.post(ACCOUNTS, &bare("default")).await.ok();
+    let pod = named("p", json!({ "containers": [{ "name": "main", "image": "x" }] }));
+    let service = named("s", json!({ "ports": [{ "port": 80 }] }));
     for (prefix, plural, makes, object) in
         [("limitranges", "limitranges", "pods", pod), ("services/specs", "services", "services", service)]
     {
         let key = format!("/registry/{prefix}/default/bad");
         cluster.etcdctl(&["put", &key], b"damaged");
-        until(&admin, &format!("/api/v1/{plural}"), |reply| reply.code == 500).await;
+        admin.until_code(&format!("/api/v1/{plural}"), 500).await;
         let path = format!("/api/v1/namespaces/default/{makes}");
         let refused = admin.post(&path, &object).await.failure();
         assert!(refused.starts_with("500 ") && refused.contains(&key), "{refused}");
         cluster.etcdctl(&["del", &key], b"");
-        until(&admin, &format!("/api/v1/{plural}"), |reply| reply.code == 200).await;
+        admin.until_code(&format!("/api/v1/{plural}"), 200).await;
         assert_eq!(admin.post(&path, &object).await.code, 201);
     }
 }
@@ -126,7 +121,7 @@ async fn a_failure_of_the_server_is_logged_with_its_audit_id_and_cause() {
     let cluster = Cluster::start().await;
     let admin = cluster.admin();
     cluster.etcdctl(&["put", "/registry/configmaps/default/bad"], b"damaged");
-    until(&admin, MAPS, |reply| reply.code == 500).await;
+    admin.until_code(MAPS, 500).await;
     admin.send(Method::GET, MAPS, &[("audit-id", "the-one-that-failed")], "").await;
     watch_maps(&cluster, "the-watch-that-failed").await;
     let text = String::from_utf8(log.0.lock().expect("nobody panics here").clone()).expect("text");
@@ -150,17 +145,9 @@ async fn a_failure_of_the_server_is_logged_with_its_audit_id_and_cause() {
 
 /// Through the other door, where a stream succeeds and each watch on it has an end of its own.
 async fn watch_maps(cluster: &Cluster, audit_id: &'static str) {
-    let (version, resource, namespace) = ("v1".into(), "configmaps".into(), "default".into());
-    let target = Some(pb::Target { version, resource, namespace, ..Default::default() });
-    let create = pb::WatchCreate { watch_id: 1, target, ..Default::default() };
-    let first = pb::WatchRequest { request: Some(pb::watch_request::Request::Create(create)) };
-    let mut requests = tonic::Request::new(futures::StreamExt::chain(
-        futures::stream::iter([first]),
-        futures::stream::pending(),
-    ));
-    requests.metadata_mut().insert("audit-id", audit_id.parse().expect("visible ASCII"));
+    let requests = with_header("audit-id", audit_id, kept_open(vec![subscribe(1, "default")]));
     let mut answers = cluster.resources().watch(requests).await.expect("a stream").into_inner();
-    let answer = answers.message().await.expect("an answer").expect("one that ends the watch").response;
+    let answer = next(&mut answers).await;
     assert!(matches!(answer, Some(pb::watch_response::Response::Ended(_))), "{answer:?}");
 }
 
@@ -172,12 +159,12 @@ async fn a_store_that_went_back_is_noticed() {
     let snapshot = cluster.path("snapshot");
     cluster.etcdctl(&["snapshot", "save", &snapshot.display().to_string()], b"");
     let gone = admin.post(MAPS, &config_map("gone", json!({}))).await.ok();
-    let since = gone["metadata"]["resourceVersion"].as_str().expect("a version").to_owned();
+    let since = version(&gone);
     let mut watch = admin.watch(&format!("{MAPS}?watch=1&resourceVersion={since}")).await;
 
     cluster.restore(&snapshot);
     // From the first answer on.
-    let first = until(&admin, MAPS, |reply| reply.code == 200).await.json();
+    let first = admin.until_code(MAPS, 200).await.json();
     assert!(names(&first).contains(&"kept") && !names(&first).contains(&"gone"), "{first}");
     // Whatever the new history has come to by then: the server itself may write to it.
     let event = watch.next().await.expect("watches are told");
