@@ -10,9 +10,9 @@ use crate::pipeline::SharedApi;
 use crate::storage::Store;
 
 #[derive(Parser)]
-struct Cli {
+pub struct Cli {
     #[command(flatten)]
-    args: Args,
+    pub args: Args,
 }
 
 /// Its certificates are made in `directory`.

@@ -20,6 +20,20 @@ fn act(_: &mut (), command: &str, body: &str) -> String {
     }
 }
 
+pub(crate) fn manager(name: &str, operation: &str) -> Manager {
+    Manager {
+        name: name.into(),
+        operation: operation.into(),
+        api_version: "v1".into(),
+        subresource: String::new(),
+        time: "2026-11-21T10:00:00Z".into(),
+    }
+}
+
+fn members(count: usize, one: &dyn Fn(usize) -> String) -> String {
+    (0..count).map(one).collect::<Vec<_>>().join(",")
+}
+
 #[test]
 fn bodies() {
     let out = script::run(include_str!("testdata/decode.txt"), act);
@@ -42,8 +56,6 @@ fn a_body_of_nothing_but_brackets_is_refused() {
 #[test]
 fn long_bodies_take_no_longer_than_they_are() {
     let kind = script::kind("v1 Pod");
-    let members =
-        |count: usize, one: &dyn Fn(usize) -> String| (0..count).map(one).collect::<Vec<_>>().join(",");
     let unknown = format!("{{{}}}", members(100_000, &|at| format!("\"{at}\":0")));
     let repeated =
         format!("{{{}}}", members(100_000, &|at| format!("\"{}\":{{}}", ["spec", "status"][at / 50_000])));
@@ -56,13 +68,7 @@ fn long_bodies_take_no_longer_than_they_are() {
         "{{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{{\"name\":\"p\"}},\"spec\":{{\"containers\":[{containers}]}}}}"
     );
     let (applied, _) = apply_body(pod.as_bytes(), FieldValidation::Strict).expect("an object");
-    let manager = Manager {
-        name: "m".into(),
-        operation: "Apply".into(),
-        api_version: "v1".into(),
-        subresource: String::new(),
-        time: "2026-11-21T10:00:00Z".into(),
-    };
+    let manager = manager("m", "Apply");
     let made = apply(kind, None, &applied, &manager, false).expect("a pod");
     assert_eq!(apply(kind, Some(&made), &applied, &manager, false).expect("a pod"), made);
     patch::strategic(kind, &made, pod.as_bytes()).expect("a pod");
@@ -72,15 +78,7 @@ fn long_bodies_take_no_longer_than_they_are() {
 #[test]
 fn long_names_are_not_repeated_for_all_below_them() {
     let long = "x".repeat(1_000_000);
-    let members =
-        |count: usize, one: &dyn Fn(usize) -> String| (0..count).map(one).collect::<Vec<_>>().join(",");
-    let manager = Manager {
-        name: "m".into(),
-        operation: "Apply".into(),
-        api_version: "v1".into(),
-        subresource: String::new(),
-        time: "2026-11-21T10:00:00Z".into(),
-    };
+    let manager = manager("m", "Apply");
     // As what is owned.
     let variables = members(50_000, &|at| format!("{{\"name\":\"{at}\"}}"));
     let pod = format!(
@@ -126,13 +124,7 @@ fn deep_managed_fields_cost_no_more_than_their_size() {
     let sent =
         decode::object(kind, text.as_bytes(), "json", FieldValidation::Warn).expect("an object").object;
     let mut object = sent.clone();
-    let manager = Manager {
-        name: "other".into(),
-        operation: "Update".into(),
-        api_version: "v1".into(),
-        subresource: String::new(),
-        time: "2026-11-21T10:00:00Z".into(),
-    };
+    let manager = manager("other", "Update");
     update(kind, Some(&sent), &mut object, &manager);
     assert_eq!(object["metadata"]["managedFields"], sent["metadata"]["managedFields"]);
 }

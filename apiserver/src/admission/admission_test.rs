@@ -40,16 +40,62 @@ impl Reader for FakeReader {
     }
 }
 
+/// Owns what an [`AdmissionContext`] borrows.
+#[derive(Default)]
+pub(super) struct Fixture {
+    user: User,
+    config: AdmissionConfig,
+    warnings: Warnings,
+    audit: AuditContext,
+}
+
+impl Fixture {
+    /// For a user in the group `system:nodes`.
+    pub(super) fn in_nodes_group(name: &str) -> Fixture {
+        let user = User { name: name.into(), groups: vec!["system:nodes".into()], ..User::default() };
+        Fixture { user, ..Fixture::default() }
+    }
+
+    pub(super) fn context<'a>(
+        &'a self,
+        reader: &'a dyn Reader,
+        operation: Operation,
+        (group, plural, subresource): (&str, &str, &'a str),
+        (namespace, name): (&'a str, &'a str),
+    ) -> AdmissionContext<'a> {
+        AdmissionContext {
+            options: Options::Own,
+            operation,
+            kind: lookup_resource(group, plural).expect("a known resource"),
+            subresource,
+            namespace,
+            name,
+            user: &self.user,
+            dry_run: false,
+            config: &self.config,
+            reader,
+            warnings: &self.warnings,
+            audit: &self.audit,
+        }
+    }
+}
+
+pub(super) fn merged(one: &Value, other: &Value) -> Value {
+    let mut all = one.as_object().cloned().unwrap_or_default();
+    all.extend(other.as_object().cloned().unwrap_or_default());
+    Value::Object(all)
+}
+
+/// An object in the namespace `team`.
+pub(super) fn object(kind: &str, name: &str, rest: Value) -> Value {
+    merged(&json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "team"}}), &rest)
+}
+
 fn cluster() -> FakeReader {
-    let in_team = |kind: &str, name: &str, rest: Value| {
-        let mut object = json!({"kind": kind, "metadata": {"name": name, "namespace": "team"}});
-        object.as_object_mut().expect("an object").extend(rest.as_object().cloned().unwrap_or_default());
-        object
-    };
     FakeReader(vec![
         json!({"kind": "Namespace", "metadata": {"name": "team"}}),
         json!({"kind": "Namespace", "metadata": {"name": "ending", "deletionTimestamp": "2026-01-01T00:00:00Z"}}),
-        in_team("ServiceAccount", "default", json!({"imagePullSecrets": [{"name": "registry"}]})),
+        object("ServiceAccount", "default", json!({"imagePullSecrets": [{"name": "registry"}]})),
         json!({
             "kind": "RuntimeClass", "metadata": {"name": "gvisor"}, "handler": "runsc",
             "overhead": {"podFixed": {"memory": "100Mi"}},
@@ -59,7 +105,7 @@ fn cluster() -> FakeReader {
             },
         }),
         json!({"kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000, "preemptionPolicy": "Never"}),
-        in_team(
+        object(
             "LimitRange",
             "small",
             json!({"spec": {"limits": [
@@ -77,21 +123,8 @@ async fn run(
 ) -> Result<(), ApiError> {
     let reader = cluster();
     let group = if plural == "leases" { "coordination.k8s.io" } else { "" };
-    let user = User { name: user.into(), groups: vec!["system:nodes".into()], ..Default::default() };
-    let ctx = AdmissionContext {
-        options: Options::Own,
-        operation,
-        kind: lookup_resource(group, plural).expect("a known resource"),
-        subresource: "",
-        namespace,
-        name,
-        user: &user,
-        dry_run: false,
-        config: &AdmissionConfig::default(),
-        reader: &reader,
-        warnings: &Warnings::default(),
-        audit: &AuditContext::default(),
-    };
+    let fixture = Fixture::in_nodes_group(user);
+    let ctx = fixture.context(&reader, operation, (group, plural, ""), (namespace, name));
     admit(&ctx, object, old).await?;
     validate(&ctx, object, old).await
 }
@@ -162,14 +195,34 @@ async fn a_pod_takes_over_what_its_runtime_class_says() {
     }
 }
 
-/// Operation, resource, namespace and name; then who asks, the object, and the code and text of the refusal.
-type Case = ((Operation, &'static str, &'static str, &'static str), &'static str, Value, u16, &'static str);
-
 #[tokio::test]
 async fn refusals_speak_the_stock_texts() {
     let web = || pod(json!({"containers": [{"name": "web", "resources": {"limits": {"cpu": "2"}}}]}));
     let named = |field: &str, value: &str| pod(json!({field: value, "containers": []}));
-    let cases: Vec<Case> = vec![
+    let refusal = async |request, user, mut object: Value| {
+        let old = object.clone();
+        let error = run(request, user, &mut object, Some(&old)).await.expect_err("refused");
+        (error.code(), error.to_string())
+    };
+    for (user, pod, why) in [
+        ("jane", web(), "maximum cpu usage per Container is 1, but limit is 2"),
+        (
+            "jane",
+            named("serviceAccountName", "absent"),
+            "error looking up service account team/absent: serviceaccount \"absent\" not found",
+        ),
+        ("jane", named("priorityClassName", "absent"), "no PriorityClass with name absent was found"),
+        (
+            "system:node:n1",
+            named("nodeName", "n1"),
+            "pod does not have \"kubernetes.io/config.mirror\" annotation, node \"n1\" can only \
+             create mirror pods",
+        ),
+    ] {
+        let refused = refusal((Operation::Create, "pods", "team", "web"), user, pod).await;
+        assert_eq!(refused, (403, format!("pods \"web\" is forbidden: {why}")));
+    }
+    for (request, user, object, code, message) in [
         (
             (Operation::Create, "pods", "nowhere", "web"),
             "jane",
@@ -192,51 +245,19 @@ async fn refusals_speak_the_stock_texts() {
             "namespaces \"default\" is forbidden: this namespace may not be deleted",
         ),
         (
-            (Operation::Create, "pods", "team", "web"),
-            "jane",
-            web(),
-            403,
-            "pods \"web\" is forbidden: maximum cpu usage per Container is 1, but limit is 2",
-        ),
-        (
-            (Operation::Create, "pods", "team", "web"),
-            "jane",
-            named("serviceAccountName", "absent"),
-            403,
-            "pods \"web\" is forbidden: error looking up service account team/absent: serviceaccount \"absent\" not found",
-        ),
-        (
-            (Operation::Create, "pods", "team", "web"),
-            "jane",
-            named("priorityClassName", "absent"),
-            403,
-            "pods \"web\" is forbidden: no PriorityClass with name absent was found",
-        ),
-        (
-            (Operation::Create, "pods", "team", "web"),
-            "system:node:n1",
-            named("nodeName", "n1"),
-            403,
-            "pods \"web\" is forbidden: pod does not have \"kubernetes.io/config.mirror\" annotation, node \"n1\" can only \
-             create mirror pods",
-        ),
-        (
             (Operation::Update, "nodes", "", "n2"),
             "system:node:n1",
             json!({"metadata": {"name": "n2"}}),
             403,
             "nodes \"n2\" is forbidden: node \"n1\" is not allowed to modify node \"n2\"",
         ),
-    ];
-    for (request, user, mut object, code, message) in cases {
-        let old = object.clone();
-        let error = run(request, user, &mut object, Some(&old)).await.expect_err(message);
-        assert_eq!((error.code(), error.to_string().as_str()), (code, message));
+    ] {
+        assert_eq!(refusal(request, user, object).await, (code, message.to_owned()));
     }
 }
 
 /// The cluster, with one object of a resource that cannot be read.
-struct Damaged(&'static str);
+pub(crate) struct Damaged(pub(crate) &'static str);
 
 impl Reader for Damaged {
     fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
@@ -258,20 +279,8 @@ async fn an_object_that_cannot_be_read_is_not_taken_for_absent() {
     for plural in
         ["namespaces", "limitranges", "serviceaccounts", "priorityclasses", "runtimeclasses", "nodes"]
     {
-        let ctx = AdmissionContext {
-            options: Options::Own,
-            operation: Operation::Create,
-            kind: lookup_resource("", "pods").expect("a known resource"),
-            subresource: "",
-            namespace: "team",
-            name: "web",
-            user: &User::default(),
-            dry_run: false,
-            config: &AdmissionConfig::default(),
-            reader: &Damaged(plural),
-            warnings: &Warnings::default(),
-            audit: &AuditContext::default(),
-        };
+        let (fixture, reader) = (Fixture::default(), Damaged(plural));
+        let ctx = fixture.context(&reader, Operation::Create, ("", "pods", ""), ("team", "web"));
         let account = if plural == "serviceaccounts" { "named" } else { "default" };
         let mut pod = pod(json!({
             "serviceAccountName": account, "priorityClassName": "high", "runtimeClassName": "gvisor", "nodeName": "n1",

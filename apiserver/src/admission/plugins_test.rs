@@ -1,18 +1,16 @@
 //! Small plugins as data: what becomes of an object, or why it is refused.
 
-use balsa_kinds::kinds::lookup_resource;
-use balsa_kinds::warnings::Warnings;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::admission_test::FakeReader;
-use super::{AdmissionConfig, AdmissionContext, Operation, Options, admit, validate};
-use crate::audit::AuditContext;
-use crate::request::User;
+use super::admission_test::{FakeReader, Fixture, merged};
+use super::{AdmissionConfig, Operation, admit, validate};
 
 /// By `group/plural[/subresource]`.
 type Resource = &'static str;
+
+const CLAIMS: Resource = "/persistentvolumeclaims";
 
 /// `old` makes it an update. `Err` is the refusal without what it is about.
 async fn write(
@@ -27,20 +25,10 @@ async fn write(
     let enable: Vec<String> = enable.iter().map(|name| (*name).to_owned()).collect();
     let config = AdmissionConfig::from_flags(&enable, &[], None).expect("known plugins");
     object["metadata"] = merged(&object["metadata"], &json!({"name": "x", "namespace": "team"}));
-    let ctx = AdmissionContext {
-        options: Options::Own,
-        operation: if old.is_some() { Operation::Update } else { Operation::Create },
-        kind: lookup_resource(group, plural).expect("a known resource"),
-        subresource,
-        namespace: "team",
-        name: "x",
-        user: &User::default(),
-        dry_run: false,
-        config: &config,
-        reader: &cluster(),
-        warnings: &Warnings::default(),
-        audit: &AuditContext::default(),
-    };
+    let operation = if old.is_some() { Operation::Update } else { Operation::Create };
+    let (fixture, reader) = (Fixture::default(), cluster());
+    let mut ctx = fixture.context(&reader, operation, (group, plural, subresource), ("team", "x"));
+    ctx.config = &config;
     let refusal = |error: balsa_schema::error::ApiError| {
         let text = error.to_string();
         text.split_once(" is forbidden: ").map(|(_, why)| why.to_owned()).unwrap_or(text)
@@ -48,12 +36,6 @@ async fn write(
     admit(&ctx, &mut object, old.as_ref()).await.map_err(refusal)?;
     validate(&ctx, &object, old.as_ref()).await.map_err(refusal)?;
     Ok(object)
-}
-
-fn merged(one: &Value, other: &Value) -> Value {
-    let mut all = one.as_object().cloned().unwrap_or_default();
-    all.extend(other.as_object().cloned().unwrap_or_default());
-    Value::Object(all)
 }
 
 fn cluster() -> FakeReader {
@@ -107,11 +89,11 @@ async fn objects_get_what_the_cluster_has_for_them() {
         }}]}))
     };
     let cases: Vec<(&[&str], Resource, Value, &str, Value)> = vec![
-        (&[], "/persistentvolumeclaims", claim(None, "1Gi", ""), "/spec/storageClassName", json!("new")),
-        (&[], "/persistentvolumeclaims", claim(Some(""), "1Gi", ""), "/spec/storageClassName", json!("")),
+        (&[], CLAIMS, claim(None, "1Gi", ""), "/spec/storageClassName", json!("new")),
+        (&[], CLAIMS, claim(Some(""), "1Gi", ""), "/spec/storageClassName", json!("")),
         (
             &[],
-            "/persistentvolumeclaims",
+            CLAIMS,
             claim(None, "1Gi", ""),
             "/metadata/finalizers",
             json!(["kubernetes.io/pvc-protection"]),
@@ -163,90 +145,51 @@ async fn refusals_name_the_rule() {
     let two = json!({"name": "a", "resources": {"requests": {"cpu": "2"}, "limits": {"cpu": "2"}}});
     let far = json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}});
     let default_class = json!({"value": 1, "globalDefault": true});
-    type Case<'a> = (&'a [&'a str], Resource, Value, Option<Value>, &'a str);
-    let cases: Vec<Case<'_>> = vec![
+    let refused = async |enable: &[&str], resource, object, old, expected: &str| {
+        let refusal = write(enable, resource, object, old).await.expect_err(expected);
+        assert!(refusal.starts_with(expected), "{refusal}");
+    };
+    for (pod, why) in [
+        (sized("50m", "200m"), "minimum cpu usage per Container is 100m, but request is 50m"),
+        (sized("1", "3"), "maximum cpu usage per Container is 2, but limit is 3"),
         (
-            &[],
-            "/pods",
-            sized("50m", "200m"),
-            None,
-            "minimum cpu usage per Container is 100m, but request is 50m",
-        ),
-        (&[], "/pods", sized("1", "3"), None, "maximum cpu usage per Container is 2, but limit is 3"),
-        (
-            &[],
-            "/pods",
             sized("200m", "1"),
-            None,
             "cpu max limit to request ratio per Container is 4, but provided ratio is 5.000000",
         ),
+        (pod(json!({"containers": [two, two]})), "maximum cpu usage per Pod is 3, but limit is 4"),
         (
-            &[],
-            "/pods",
-            pod(json!({"containers": [two, two]})),
-            None,
-            "maximum cpu usage per Pod is 3, but limit is 4",
-        ),
-        (
-            &[],
-            "/persistentvolumeclaims",
-            claim(None, "20Gi", ""),
-            None,
-            "maximum storage usage per PersistentVolumeClaim is 10Gi, but request is 20Gi",
-        ),
-        (
-            &[],
-            "/persistentvolumeclaims",
-            claim(Some("old"), "2Gi", "Pending"),
-            Some(claim(Some("old"), "1Gi", "Pending")),
-            "Only bound persistent volume claims can be expanded",
-        ),
-        (
-            &[],
-            "/persistentvolumeclaims",
-            claim(Some("new"), "2Gi", "Bound"),
-            Some(claim(Some("new"), "1Gi", "Bound")),
-            "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support \
-             resize",
-        ),
-        (
-            &[],
-            "/pods",
             pod(json!({"preemptionPolicy": "Never"})),
-            None,
             "the string value of PreemptionPolicy (Never) must not be provided in pod spec; priority admission controller \
              computed PreemptLowerPriority from the given PriorityClass name",
         ),
+    ] {
+        refused(&[], "/pods", pod, None, why).await;
+    }
+    let why = "maximum storage usage per PersistentVolumeClaim is 10Gi, but request is 20Gi";
+    refused(&[], CLAIMS, claim(None, "20Gi", ""), None, why).await;
+    let why = "PriorityClass usual is already marked as default. Only one default can exist";
+    refused(&[], "scheduling.k8s.io/priorityclasses", default_class, None, why).await;
+    let exposed = json!({"spec": {"externalIPs": ["192.0.2.1"]}});
+    let why = "Use of external IPs is denied by admission control";
+    refused(&["DenyServiceExternalIPs"], "/services", exposed, None, why).await;
+    let why = "affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey rack but only key kubernetes.io/hostname is \
+             allowed";
+    refused(&["LimitPodHardAntiAffinityTopology"], "/pods", pod(json!({"affinity": far})), None, why).await;
+    for (class, phase, why) in [
+        ("old", "Pending", "Only bound persistent volume claims can be expanded"),
         (
-            &[],
-            "scheduling.k8s.io/priorityclasses",
-            default_class,
-            None,
-            "PriorityClass usual is already marked as default. Only one default can exist",
+            "new",
+            "Bound",
+            "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support \
+             resize",
         ),
-        (
-            &["DenyServiceExternalIPs"],
-            "/services",
-            json!({"spec": {"externalIPs": ["192.0.2.1"]}}),
-            None,
-            "Use of external IPs is denied by admission control",
-        ),
-        (
-            &["LimitPodHardAntiAffinityTopology"],
-            "/pods",
-            pod(json!({"affinity": far})),
-            None,
-            "affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey rack but only key kubernetes.io/hostname is \
-             allowed",
-        ),
-    ];
-    for (enable, resource, object, old, expected) in cases {
-        let refusal = write(enable, resource, object, old).await.expect_err(expected);
-        assert!(refusal.starts_with(expected), "{refusal}");
+    ] {
+        let [before, grown] = ["1Gi", "2Gi"].map(|size| claim(Some(class), size, phase));
+        refused(&[], CLAIMS, grown, Some(before), why).await;
     }
     let grown = claim(Some("old"), "2Gi", "Bound");
     let before = claim(Some("old"), "1Gi", "Bound");
-    write(&[], "/persistentvolumeclaims", grown, Some(before)).await.expect("its class allows it");
+    write(&[], CLAIMS, grown, Some(before)).await.expect("its class allows it");
 }
 
 #[tokio::test]

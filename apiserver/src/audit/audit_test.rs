@@ -43,52 +43,51 @@ fn creation() -> RequestInfo {
     RequestInfo::parse("POST", "/api/v1/namespaces/a/pods", "")
 }
 
-/// Lets the backends deliver everything.
-async fn drain(backends: Vec<Backend>) {
+/// The events in a batched log with these further `--audit-log-` flags. Its backend runs only after `requests`.
+async fn logged(rules: &str, more: &[&str], requests: impl AsyncFnOnce(&Auditor)) -> Vec<Value> {
+    let folder = tempfile::tempdir().expect("a folder");
+    let log = folder.path().join("audit.log");
+    let mut flags = vec![format!("--audit-log-path={}", log.display()), "--audit-log-mode=batch".to_owned()];
+    flags.extend(more.iter().map(|flag| format!("--audit-log-{flag}")));
+    let (auditor, backends) = auditor(folder.path(), rules, &flags);
+    requests(&auditor).await;
     let end = CancellationToken::new();
     let tasks: JoinSet<()> = backends.into_iter().map(|backend| backend.run(end.clone())).collect();
     end.cancel();
     tasks.join_all().await;
+    let text = std::fs::read_to_string(&log).expect("a log");
+    text.lines().map(|line| serde_json::from_str(line).expect("an event")).collect()
 }
 
 #[tokio::test]
 async fn a_flood_of_one_user_leaves_room_for_the_events_of_others() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let log = folder.path().join("audit.log");
-    let flags = ["mode=batch", "batch-buffer-size=2048", &format!("path={}", log.display())];
-    let flags = flags.map(|flag| format!("--audit-log-{flag}"));
-    let (auditor, backends) = auditor(folder.path(), "[{level: Metadata}]", &flags);
-    let jane = User { name: "jane".into(), ..User::default() };
-    for user in std::iter::repeat_n(&User::anonymous(), 2048).chain([&jane]) {
-        auditor.begin(Some(user), &creation(), &arrival()).reach(Stage::ResponseComplete).await;
-    }
-    drain(backends).await;
-    assert!(std::fs::read_to_string(&log).expect("a log").contains("jane"));
+    let requests = async |auditor: &Auditor| {
+        let jane = User { name: "jane".into(), ..User::default() };
+        for user in std::iter::repeat_n(&User::anonymous(), 2048).chain([&jane]) {
+            auditor.begin(Some(user), &creation(), &arrival()).reach(Stage::ResponseComplete).await;
+        }
+    };
+    let events = logged("[{level: Metadata}]", &["batch-buffer-size=2048"], requests).await;
+    assert!(events.iter().any(|event| event["user"]["username"] == "jane"));
 }
 
 #[tokio::test]
 async fn a_request_leaves_an_event_for_each_stage() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let log = folder.path().join("audit.log");
-    let flags = [format!("--audit-log-path={}", log.display()), "--audit-log-mode=batch".to_owned()];
-    let (auditor, backends) = auditor(folder.path(), ALL, &flags);
-    let user = User { name: "jane".into(), groups: vec!["team".into()], ..User::default() };
-    let audit = auditor.begin_for(Some(&user), &creation(), &arrival()).await.expect("begun");
-    audit.impersonates(&User { name: "joe".into(), ..User::default() });
-    audit.annotate("authorization.k8s.io/decision", "allow");
-    let pod = json!({"metadata": {"name": "p", "managedFields": []}, "spec": {}});
-    audit.sends(pod.to_string().as_bytes(), "application/json");
-    audit.answers_code(201);
-    audit.answers(pod.to_string().as_bytes(), "application/json");
-    audit.reach(Stage::ResponseComplete).await;
-    drop(audit);
-    // Nobody waits for the answer to this one.
-    drop(auditor.begin(None, &creation(), &arrival()));
-    drain(backends).await;
-
-    let text = std::fs::read_to_string(&log).expect("a log");
-    let mut events: Vec<Value> =
-        text.lines().map(|line| serde_json::from_str(line).expect("an event")).collect();
+    let requests = async |auditor: &Auditor| {
+        let user = User { name: "jane".into(), groups: vec!["team".into()], ..User::default() };
+        let audit = auditor.begin_for(Some(&user), &creation(), &arrival()).await.expect("begun");
+        audit.impersonates(&User { name: "joe".into(), ..User::default() });
+        audit.annotate("authorization.k8s.io/decision", "allow");
+        let pod = json!({"metadata": {"name": "p", "managedFields": []}, "spec": {}});
+        audit.sends(pod.to_string().as_bytes(), "application/json");
+        audit.answers_code(201);
+        audit.answers(pod.to_string().as_bytes(), "application/json");
+        audit.reach(Stage::ResponseComplete).await;
+        drop(audit);
+        // Nobody waits for the answer to this one.
+        drop(auditor.begin(None, &creation(), &arrival()));
+    };
+    let mut events = logged(ALL, &[], requests).await;
     for event in &mut events {
         let event = event.as_object_mut().expect("an object");
         let received = event.remove("requestReceivedTimestamp").expect("a time");
@@ -139,23 +138,14 @@ async fn only_the_strict_mode_refuses_requests_when_the_disk_is_full() {
 
 #[tokio::test]
 async fn a_queue_is_bounded_and_large_objects_are_left_out() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let log = folder.path().join("audit.log");
-    let flags = [
-        format!("--audit-log-path={}", log.display()),
-        "--audit-log-mode=batch".to_owned(),
-        "--audit-log-batch-buffer-size=1".to_owned(),
-        "--audit-log-truncate-enabled".to_owned(),
-        "--audit-log-truncate-max-event-size=1000".to_owned(),
-    ];
-    let (auditor, backends) = auditor(folder.path(), ALL, &flags);
-    for _ in 0..3 {
-        let audit = auditor.begin(None, &creation(), &arrival());
-        audit.sends(json!({"data": "x".repeat(1000)}).to_string().as_bytes(), "json");
-    }
-    drain(backends).await;
-    let text = std::fs::read_to_string(&log).expect("a log");
-    let events: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("an event")).collect();
+    let requests = async |auditor: &Auditor| {
+        for _ in 0..3 {
+            let audit = auditor.begin(None, &creation(), &arrival());
+            audit.sends(json!({"data": "x".repeat(1000)}).to_string().as_bytes(), "json");
+        }
+    };
+    let flags = ["batch-buffer-size=1", "truncate-enabled", "truncate-max-event-size=1000"];
+    let events = logged(ALL, &flags, requests).await;
     assert_eq!(events.len(), 1);
     assert_eq!(events[0]["annotations"], json!({"audit.k8s.io/truncated": "true"}));
     assert_eq!(events[0]["requestObject"], Value::Null);

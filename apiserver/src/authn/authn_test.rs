@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use balsa_kinds::kinds::Kind;
-use balsa_schema::error::ApiError;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use jiff::Timestamp;
@@ -12,10 +10,10 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 
 use super::{Authenticator, AuthnConfig, TokenKeys, impersonate};
+use crate::admission::admission_test::Damaged;
 use crate::authz::fake::{FakeReader, now};
 use crate::authz::{Authorizer, bootstrap};
-use crate::cache::{CachedObject, Reader};
-use crate::pki::{Pki, PkiOptions};
+use crate::pki::{Pki, pki_test::pki};
 use crate::request::User;
 
 const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
@@ -27,17 +25,6 @@ struct World {
     authenticator: Authenticator,
 }
 
-fn pki(directory: &std::path::Path) -> Pki {
-    let options = PkiOptions {
-        host_name: "n1".into(),
-        advertise_address: [127, 0, 0, 1].into(),
-        service_address: [10, 96, 0, 1].into(),
-        cluster_domain: "cluster.local".into(),
-        extra_sans: Vec::new(),
-    };
-    Pki::ensure(directory, &options).expect("certificates")
-}
-
 fn config(client_ca: &str, signing_key: &str) -> AuthnConfig {
     let keys = TokenKeys::from_pem(signing_key, &[]).expect("keys");
     AuthnConfig::new(client_ca.to_owned(), keys, vec![ISSUER.to_owned()])
@@ -45,7 +32,7 @@ fn config(client_ca: &str, signing_key: &str) -> AuthnConfig {
 
 fn world() -> World {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let pki = pki(directory.path());
+    let pki = pki(directory.path(), &[]);
     let reader = Arc::new(FakeReader::default());
     let config = config(pki.ca_pem(), &pki.token_key().private_pem);
     let authenticator = Authenticator::new(config, reader.clone()).expect("authenticator");
@@ -107,8 +94,7 @@ fn certificates_name_user_and_groups() {
 
 #[test]
 fn certificates_of_version_1_name_users_too() {
-    let directory = tempfile::tempdir().expect("temporary directory");
-    let key = pki(directory.path()).token_key().private_pem.clone();
+    let key = world().pki.token_key().private_pem.clone();
     let config = config(include_str!("../../../proto/base/tests/version_1/ca.crt"), &key);
     let authenticator = Authenticator::new(config, Arc::new(FakeReader::default())).expect("authenticator");
     let user_of =
@@ -122,9 +108,8 @@ fn certificates_of_version_1_name_users_too() {
 #[test]
 fn foreign_and_serving_certificates_are_unauthorized_everywhere() {
     let world = world();
-    let elsewhere = tempfile::tempdir().expect("temporary directory");
     let foreign =
-        pki(elsewhere.path()).issue_client("kubernetes-admin", &["system:masters"]).expect("certificate");
+        self::world().pki.issue_client("kubernetes-admin", &["system:masters"]).expect("certificate");
     let serving = world.pki.serving().clone();
     for pem in [&foreign.cert_pem, &serving.cert_pem] {
         for path in ["/api/v1/pods", "/livez"] {
@@ -137,8 +122,7 @@ fn foreign_and_serving_certificates_are_unauthorized_everywhere() {
 
 #[test]
 fn without_credentials_one_is_anonymous_where_that_is_allowed() {
-    let directory = tempfile::tempdir().expect("temporary directory");
-    let pki = pki(directory.path());
+    let pki = world().pki;
     let admitted = |anonymous: serde_json::Value, path: &str, token: &[(&str, &str)]| {
         let mut config = config(pki.ca_pem(), &pki.token_key().private_pem);
         config.anonymous = serde_json::from_value(anonymous).expect("a configuration");
@@ -241,10 +225,7 @@ fn tokens_for_others_expired_or_forged_are_refused() {
     let expired = world.authenticator.create_token("a", "bot", json!({"spec": {}}), long_ago).expect("token");
     assert_eq!(with_token(&world, expired["status"]["token"].as_str().expect("token")), None, "expired");
 
-    let elsewhere = tempfile::tempdir().expect("temporary directory");
-    let other = pki(elsewhere.path());
-    let config = config(other.ca_pem(), &other.token_key().private_pem);
-    let forger = Authenticator::new(config, world.reader.clone()).expect("authenticator");
+    let forger = self::world().authenticator;
     let forged = forger.create_token("a", "bot", json!({"spec": {}}), Timestamp::now()).expect("token");
     assert_eq!(with_token(&world, forged["status"]["token"].as_str().expect("token")), None, "forged");
 }
@@ -270,24 +251,9 @@ fn token_requests_are_checked() {
 
 #[test]
 fn an_account_that_cannot_be_read_is_not_reported_as_absent() {
-    struct Damaged;
-    impl Reader for Damaged {
-        fn get(&self, _: &Kind, _: &str, _: &str) -> Option<Arc<CachedObject>> {
-            None
-        }
-        fn list(&self, _: &Kind, _: &str) -> Vec<Arc<CachedObject>> {
-            Vec::new()
-        }
-        fn version(&self, _: &Kind) -> u64 {
-            1
-        }
-        fn complete(&self, _: &Kind) -> Result<(), ApiError> {
-            Err(ApiError::internal("an object cannot be read"))
-        }
-    }
     let pki = world().pki;
-    let authenticator =
-        Authenticator::new(config(pki.ca_pem(), &pki.token_key().private_pem), Arc::new(Damaged));
+    let reader = Arc::new(Damaged("serviceaccounts"));
+    let authenticator = Authenticator::new(config(pki.ca_pem(), &pki.token_key().private_pem), reader);
     let answer =
         authenticator.expect("authenticator").create_token("a", "bot", json!({"spec": {}}), Timestamp::now());
     assert_eq!(answer.expect_err("no token").code(), 500);

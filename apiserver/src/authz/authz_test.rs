@@ -30,6 +30,11 @@ fn binding(namespace: &str, name: &str, role: (&str, &str), subject: Value) -> V
     object
 }
 
+fn bind(reader: &FakeReader, namespace: &str, name: &str, role: (&str, &str), subject: Value) {
+    let plural = if namespace.is_empty() { "clusterrolebindings" } else { "rolebindings" };
+    reader.put(plural, &binding(namespace, name, role, subject));
+}
+
 fn user(name: &str, groups: &[&str]) -> User {
     let mut groups: Vec<String> = groups.iter().map(|group| (*group).to_owned()).collect();
     groups.push("system:authenticated".into());
@@ -61,13 +66,10 @@ fn check(authorizer: &Authorizer, who: &User, table: &[(&str, &str)]) {
 fn rbac_answers_with_stock_texts() {
     let (reader, authorizer) = cluster();
     let jane = json!({"kind": "User", "name": "jane", "apiGroup": "rbac.authorization.k8s.io"});
-    reader.put("rolebindings", &binding("dev", "editors", ("ClusterRole", "edit"), jane.clone()));
-    reader.put(
-        "rolebindings",
-        &binding("dev", "ghost", ("Role", "gone"), json!({"kind": "Group", "name": "ops"})),
-    );
+    bind(&reader, "dev", "editors", ("ClusterRole", "edit"), jane.clone());
+    bind(&reader, "dev", "ghost", ("Role", "gone"), json!({"kind": "Group", "name": "ops"}));
     let account = json!({"kind": "ServiceAccount", "name": "bot", "namespace": "ci"});
-    reader.put("clusterrolebindings", &binding("", "bots", ("ClusterRole", "view"), account));
+    bind(&reader, "", "bots", ("ClusterRole", "view"), account);
 
     check(
         &authorizer,
@@ -156,12 +158,9 @@ fn a_changed_or_removed_binding_counts_at_once() {
     let request = "GET /api/v1/namespaces/dev/configmaps";
     assert!(answer(&authorizer, &jane, request).starts_with("configmaps is forbidden"));
     let subject = json!({"kind": "User", "name": "jane"});
-    reader.put("rolebindings", &binding("dev", "b", ("ClusterRole", "view"), subject));
+    bind(&reader, "dev", "b", ("ClusterRole", "view"), subject);
     assert!(answer(&authorizer, &jane, request).starts_with("yes"));
-    reader.put(
-        "rolebindings",
-        &binding("dev", "b", ("ClusterRole", "view"), json!({"kind": "User", "name": "joe"})),
-    );
+    bind(&reader, "dev", "b", ("ClusterRole", "view"), json!({"kind": "User", "name": "joe"}));
     assert!(answer(&authorizer, &jane, request).starts_with("configmaps is forbidden"));
     assert!(answer(&authorizer, &user("joe", &[]), request).starts_with("yes"));
     reader.remove("rolebindings", "dev", "b");
@@ -272,7 +271,7 @@ fn components_hold_what_they_need() {
 fn nobody_grants_what_he_does_not_hold() {
     let (reader, authorizer) = cluster();
     let subject = json!({"kind": "User", "name": "jane"});
-    reader.put("rolebindings", &binding("dev", "b", ("ClusterRole", "admin"), subject.clone()));
+    bind(&reader, "dev", "b", ("ClusterRole", "admin"), subject.clone());
     let jane = user("jane", &[]);
     let role =
         |rules: Value| json!({"kind": "Role", "metadata": {"name": "r", "namespace": "dev"}, "rules": rules});
@@ -299,7 +298,7 @@ fn nobody_grants_what_he_does_not_hold() {
 fn a_label_passes_on_rules_as_a_rule_does() {
     let (reader, authorizer) = cluster();
     let subject = json!({"kind": "User", "name": "jane"});
-    reader.put("clusterrolebindings", &binding("", "b", ("ClusterRole", "admin"), subject));
+    bind(&reader, "", "b", ("ClusterRole", "admin"), subject);
     let jane = user("jane", &[]);
     let change = asked("PATCH /apis/rbac.authorization.k8s.io/v1/clusterroles/r");
     let role = |verbs: Value| {
@@ -333,7 +332,7 @@ fn a_session_in_a_pod_takes_the_right_to_create() {
     });
     reader.put("clusterroles", &role);
     let subject = json!({"kind": "User", "name": "jane"});
-    reader.put("rolebindings", &binding("dev", "b", ("ClusterRole", "reads"), subject));
+    bind(&reader, "dev", "b", ("ClusterRole", "reads"), subject);
     let jane = user("jane", &[]);
     assert!(answer(&authorizer, &jane, "GET /api/v1/namespaces/dev/pods/p/log").starts_with("yes"));
     assert_eq!(
@@ -346,7 +345,7 @@ fn a_session_in_a_pod_takes_the_right_to_create() {
 fn reviews_answer_can_i() {
     let (reader, authorizer) = cluster();
     let subject = json!({"kind": "User", "name": "jane"});
-    reader.put("rolebindings", &binding("dev", "b", ("ClusterRole", "view"), subject));
+    bind(&reader, "dev", "b", ("ClusterRole", "view"), subject);
     let jane = user("jane", &[]);
     let ask = |verb: &str| json!({"spec": {"resourceAttributes": {"namespace": "dev", "verb": verb, "resource": "pods"}}});
     let yes = now(authorizer.self_subject_access_review(&jane, ask("list"))).expect("valid");

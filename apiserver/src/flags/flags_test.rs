@@ -4,13 +4,7 @@ use balsa_base::flags::refused::Table;
 use clap::{CommandFactory, Parser};
 
 use super::refused::KubeApiserver;
-use crate::Args;
-
-#[derive(Parser)]
-struct Cli {
-    #[command(flatten)]
-    args: Args,
-}
+use crate::without_store::Cli;
 
 #[test]
 fn refused_flags_say_why_and_take_what_happens_anyway() {

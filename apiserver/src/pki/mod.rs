@@ -14,7 +14,7 @@ mod files;
 mod flags;
 mod kubeconfig;
 #[cfg(test)]
-mod pki_test;
+pub(crate) mod pki_test;
 mod request;
 mod store;
 

@@ -18,6 +18,10 @@ fn options(extra: &[&str]) -> PkiOptions {
     }
 }
 
+pub(crate) fn pki(directory: &Path, extra: &[&str]) -> Pki {
+    Pki::ensure(directory, &options(extra)).expect("certificates")
+}
+
 fn failure(directory: &Path) -> String {
     match Pki::ensure(directory, &options(&[])) {
         Ok(_) => "no error".to_owned(),
@@ -28,9 +32,9 @@ fn failure(directory: &Path) -> String {
 #[test]
 fn second_start_reuses_every_file() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let first = Pki::ensure(directory.path(), &options(&[])).expect("first start");
+    let first = pki(directory.path(), &[]);
     let client = first.ensure_client("admin", "kubernetes-admin", &["system:masters"]).expect("client");
-    let second = Pki::ensure(directory.path(), &options(&[])).expect("second start");
+    let second = pki(directory.path(), &[]);
     assert_eq!(first.ca_pem(), second.ca_pem());
     assert_eq!(first.serving().cert_pem, second.serving().cert_pem);
     assert_eq!(first.token_key().private_pem, second.token_key().private_pem);
@@ -41,22 +45,20 @@ fn second_start_reuses_every_file() {
 #[test]
 fn serving_certificate_is_reissued_for_a_new_name_and_a_new_ca() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let first = Pki::ensure(directory.path(), &options(&[])).expect("first start");
-    let wider = Pki::ensure(directory.path(), &options(&["api.example.test"])).expect("more names");
+    let first = pki(directory.path(), &[]);
+    let wider = pki(directory.path(), &["api.example.test"]);
     assert_ne!(first.serving().cert_pem, wider.serving().cert_pem);
     assert_eq!(first.ca_pem(), wider.ca_pem());
     fs::remove_file(directory.path().join("ca.crt")).expect("remove");
     fs::remove_file(directory.path().join("ca.key")).expect("remove");
-    let other_ca = Pki::ensure(directory.path(), &options(&["api.example.test"])).expect("new CA");
+    let other_ca = pki(directory.path(), &["api.example.test"]);
     assert_ne!(wider.serving().cert_pem, other_ca.serving().cert_pem);
 }
 
 #[test]
 fn a_shared_directory_keeps_the_files_of_others() {
     let [theirs, shared] = [(); 2].map(|()| tempfile::tempdir().expect("temporary directory"));
-    Pki::ensure(theirs.path(), &options(&[]))
-        .and_then(|pki| pki.ensure_kubelet_client())
-        .expect("another CA");
+    pki(theirs.path(), &[]).ensure_kubelet_client().expect("another CA");
     fs::write(theirs.path().join("sa.pub"), "two keys").expect("write");
     let stems = ["apiserver", "apiserver-kubelet-client", "front-proxy-client"];
     let pairs = stems.iter().flat_map(|stem| [format!("{stem}.crt"), format!("{stem}.key")]);
@@ -91,7 +93,7 @@ fn a_shared_directory_reissues_its_own_certificate_unless_a_flag_names_it() {
 #[test]
 fn the_kubelet_client_is_no_superuser_and_an_old_one_is_replaced() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let pki = Pki::ensure(directory.path(), &options(&[])).expect("start");
+    let pki = pki(directory.path(), &[]);
     let name = "kube-apiserver-kubelet-client";
     let old = pki.ensure_client("apiserver-kubelet-client", name, &["system:masters"]).expect("the old one");
     let new = pki.ensure_kubelet_client().expect("the new one");
@@ -105,7 +107,7 @@ fn the_kubelet_client_is_no_superuser_and_an_old_one_is_replaced() {
 fn no_key_that_exists_is_replaced() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let start = |extra: &[&str]| {
-        let pki = Pki::ensure(directory.path(), &options(extra)).expect("start");
+        let pki = pki(directory.path(), extra);
         pki.ensure_store("m1", &["localhost".to_owned()]).expect("store certificates");
         pki.ensure_kubelet_client().expect("a client");
     };
@@ -135,7 +137,7 @@ fn no_key_that_exists_is_replaced() {
 #[test]
 fn private_keys_are_private() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let pki = Pki::ensure(directory.path(), &options(&[])).expect("start");
+    let pki = pki(directory.path(), &[]);
     pki.ensure_store("m1", &["localhost".to_owned()]).expect("store certificates");
     let admin = pki.issue_client("kubernetes-admin", &["system:masters"]).expect("client");
     pki.write_kubeconfig(&directory.path().join("admin.conf"), "https://127.0.0.1:6443", "admin", &admin)
@@ -149,7 +151,7 @@ fn private_keys_are_private() {
 #[test]
 fn broken_files_are_named_in_one_sentence() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    Pki::ensure(directory.path(), &options(&[])).expect("start");
+    pki(directory.path(), &[]);
     let path = |name: &str| directory.path().join(name);
     let key = fs::read(path("ca.key")).expect("ca.key");
 
@@ -173,7 +175,7 @@ fn broken_files_are_named_in_one_sentence() {
 #[test]
 fn kubeconfig_is_yaml_with_embedded_data() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let pki = Pki::ensure(directory.path(), &options(&[])).expect("start");
+    let pki = pki(directory.path(), &[]);
     let client = pki.issue_client("system:node:a", &["system:nodes"]).expect("client");
     let path = directory.path().join("kubelet.conf");
     pki.write_kubeconfig(&path, "https://10.0.0.1:6443", "system:node:a", &client).expect("write");

@@ -59,25 +59,13 @@ fn offered_suites(allowed: Vec<String>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
-    use std::path::Path;
 
     use clap::{Args, FromArgMatches};
     use rustls::pki_types::{CertificateDer, ServerName};
     use tokio_rustls::{TlsAcceptor, TlsConnector};
 
     use super::*;
-    use crate::pki::{Pki, PkiOptions};
-
-    fn pki(directory: &Path, names: &[&str]) -> Pki {
-        let options = PkiOptions {
-            host_name: "node-1".to_owned(),
-            advertise_address: Ipv4Addr::LOCALHOST.into(),
-            service_address: Ipv4Addr::new(10, 96, 0, 1).into(),
-            cluster_domain: "cluster.local".to_owned(),
-            extra_sans: names.iter().map(|name| (*name).to_owned()).collect(),
-        };
-        Pki::ensure(directory, &options).unwrap()
-    }
+    use crate::pki::{Pki, pki_test::pki};
 
     /// The certificate that a new connection sees.
     async fn shown(config: &Arc<ServerConfig>) -> CertificateDer<'static> {

@@ -31,9 +31,9 @@ pub(crate) struct FakeEtcd {
     revision: watch::Sender<i64>,
 }
 
-type Reply<T> = Result<Response<T>, Status>;
+pub(super) type Reply<T> = Result<Response<T>, Status>;
 
-fn refuse<T>() -> Reply<T> {
+pub(super) fn refuse<T>() -> Reply<T> {
     Err(Status::unimplemented("not asked for here"))
 }
 

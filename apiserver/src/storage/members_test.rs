@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
+use super::fake::{Reply, refuse};
 use super::members::{Members, Pace};
 use super::{Claims, EtcdConfig, EtcdFiles, Store, StoreError};
 
@@ -30,40 +31,31 @@ struct Healthy {
 impl Kv for Healthy {
     type RangeStreamStream = tokio_stream::Pending<Result<pb::RangeStreamResponse, Status>>;
 
-    async fn range_stream(
-        &self,
-        _: Request<pb::RangeRequest>,
-    ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        Err(Status::unimplemented("not asked for here"))
+    async fn range_stream(&self, _: Request<pb::RangeRequest>) -> Reply<Self::RangeStreamStream> {
+        refuse()
     }
 
-    async fn range(&self, _: Request<pb::RangeRequest>) -> Result<Response<pb::RangeResponse>, Status> {
+    async fn range(&self, _: Request<pb::RangeRequest>) -> Reply<pb::RangeResponse> {
         let header = Some(pb::ResponseHeader { revision: 7, ..Default::default() });
         Ok(Response::new(pb::RangeResponse { header, ..Default::default() }))
     }
 
-    async fn txn(&self, _: Request<pb::TxnRequest>) -> Result<Response<pb::TxnResponse>, Status> {
+    async fn txn(&self, _: Request<pb::TxnRequest>) -> Reply<pb::TxnResponse> {
         self.writes.fetch_add(1, Ordering::SeqCst);
         let header = Some(pb::ResponseHeader { revision: 8, ..Default::default() });
         Ok(Response::new(pb::TxnResponse { header, succeeded: true, ..Default::default() }))
     }
 
-    async fn put(&self, _: Request<pb::PutRequest>) -> Result<Response<pb::PutResponse>, Status> {
-        Err(Status::unimplemented("not asked for here"))
+    async fn put(&self, _: Request<pb::PutRequest>) -> Reply<pb::PutResponse> {
+        refuse()
     }
 
-    async fn delete_range(
-        &self,
-        _: Request<pb::DeleteRangeRequest>,
-    ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
-        Err(Status::unimplemented("not asked for here"))
+    async fn delete_range(&self, _: Request<pb::DeleteRangeRequest>) -> Reply<pb::DeleteRangeResponse> {
+        refuse()
     }
 
-    async fn compact(
-        &self,
-        _: Request<pb::CompactionRequest>,
-    ) -> Result<Response<pb::CompactionResponse>, Status> {
-        Err(Status::unimplemented("not asked for here"))
+    async fn compact(&self, _: Request<pb::CompactionRequest>) -> Reply<pb::CompactionResponse> {
+        refuse()
     }
 }
 

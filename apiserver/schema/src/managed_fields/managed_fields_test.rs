@@ -119,13 +119,7 @@ fn fields_v1_has_the_stock_form() {
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "finalizers": ["a/b"]},
         "spec": {"ports": [{"port": 80}], "selector": {"app": "web"}},
     });
-    let writer = Manager {
-        name: "kubectl".into(),
-        operation: "Apply".into(),
-        api_version: "v1".into(),
-        subresource: String::new(),
-        time: "2026-11-21T10:00:00Z".into(),
-    };
+    let writer = crate::decode_test::manager("kubectl", "Apply");
     let kind = script::kind("v1 Service");
     let applied = apply(kind, None, &object, &writer, false).expect("nothing to conflict with");
     expect_test::expect![[r#"[{"apiVersion":"v1","fieldsType":"FieldsV1","fieldsV1":{"f:metadata":{"f:finalizers":{"v:\"a/b\"":{}}},"f:spec":{"f:ports":{"k:{\"port\":80,\"protocol\":\"TCP\"}":{".":{},"f:port":{}}},"f:selector":{}}},"manager":"kubectl","operation":"Apply","time":"2026-11-21T10:00:00Z"}]"#]]

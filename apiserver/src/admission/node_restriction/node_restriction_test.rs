@@ -1,15 +1,11 @@
 //! What node `n1` may write, one line each; the texts are the stock ones.
 
-use balsa_kinds::kinds::lookup_resource;
-use balsa_kinds::warnings::Warnings;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::super::admission_test::FakeReader;
+use super::super::admission_test::{FakeReader, Fixture};
 use super::*;
-use crate::admission::AdmissionConfig;
-use crate::audit::AuditContext;
 
 fn reader() -> FakeReader {
     let pod = |name: &str, node: &str| {
@@ -48,22 +44,9 @@ fn answer(
         "resourceslices" => "resource.k8s.io",
         _ => "",
     };
-    let user = User { name: "system:node:n1".into(), groups: vec![NODES_GROUP.into()], ..Default::default() };
-    let ctx = AdmissionContext {
-        options: crate::admission::Options::Own,
-        operation,
-        kind: lookup_resource(group, plural).expect("a known resource"),
-        subresource,
-        namespace: text(new, "/metadata/namespace"),
-        name: text(new, "/metadata/name"),
-        user: &user,
-        dry_run: false,
-        config: &AdmissionConfig::default(),
-        reader: &reader(),
-        warnings: &Warnings::default(),
-        audit: &AuditContext::default(),
-    };
-    refusal(admit(&ctx, new, old))
+    let place = (text(new, "/metadata/namespace"), text(new, "/metadata/name"));
+    let n1 = Fixture::in_nodes_group("system:node:n1");
+    refusal(admit(&n1.context(&reader(), operation, (group, plural, subresource), place), new, old))
 }
 
 fn refusal(outcome: Result<(), ApiError>) -> String {
@@ -149,23 +132,9 @@ fn a_mirror_pod_is_owned_by_its_node_and_reads_nothing() {
 #[test]
 fn a_node_gets_tokens_for_its_own_pods_and_their_audiences() {
     let token = |bound: Value, audiences: Value| {
-        let user =
-            User { name: "system:node:n1".into(), groups: vec![NODES_GROUP.into()], ..Default::default() };
+        let (n1, cluster) = (Fixture::in_nodes_group("system:node:n1"), reader());
         let reader = std::sync::Arc::new(crate::authz::fake::FakeReader::default());
-        let ctx = AdmissionContext {
-            options: crate::admission::Options::Own,
-            operation: Operation::Create,
-            kind: lookup_resource("", "serviceaccounts").expect("a known resource"),
-            subresource: "token",
-            namespace: "team",
-            name: "bot",
-            user: &user,
-            dry_run: false,
-            config: &AdmissionConfig::default(),
-            reader: &self::reader(),
-            warnings: &Warnings::default(),
-            audit: &AuditContext::default(),
-        };
+        let ctx = n1.context(&cluster, Operation::Create, ("", "serviceaccounts", "token"), ("team", "bot"));
         let request = json!({"spec": {"audiences": audiences, "boundObjectRef": bound}});
         refusal(crate::authz::fake::now(admit_token(&ctx, &Authorizer::new(reader), &request)))
     };

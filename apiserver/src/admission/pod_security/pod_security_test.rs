@@ -1,14 +1,10 @@
 //! Pods, templates and namespaces against the labels of a namespace: what is refused, and what the client is told.
 
-use balsa_kinds::kinds::lookup_resource;
-use balsa_kinds::warnings::Warnings;
 use serde_json::{Value, json};
 
 use super::super::AdmissionConfig;
-use super::super::admission_test::FakeReader;
+use super::super::admission_test::{FakeReader, Fixture};
 use super::*;
-use crate::audit::AuditContext;
-use crate::request::User;
 
 fn label(mode: &str) -> String {
     format!("pod-security.kubernetes.io/{mode}")
@@ -41,24 +37,12 @@ async fn configured(
     new: &Value,
     old: Option<&Value>,
 ) -> Vec<String> {
-    let (group, plural, subresource) = resource;
-    let (user, warnings) = (User::default(), Warnings::default());
-    let ctx = AdmissionContext {
-        options: crate::admission::Options::Own,
-        operation: if old.is_some() { Operation::Update } else { Operation::Create },
-        kind: lookup_resource(group, plural).expect("a known resource"),
-        subresource,
-        namespace: text(new, "/metadata/namespace"),
-        name: text(new, "/metadata/name"),
-        user: &user,
-        dry_run: false,
-        config,
-        reader: &FakeReader(cluster.to_vec()),
-        warnings: &warnings,
-        audit: &AuditContext::default(),
-    };
+    let operation = if old.is_some() { Operation::Update } else { Operation::Create };
+    let place = (text(new, "/metadata/namespace"), text(new, "/metadata/name"));
+    let (fixture, reader) = (Fixture::default(), FakeReader(cluster.to_vec()));
+    let ctx = AdmissionContext { config, ..fixture.context(&reader, operation, resource, place) };
     let refusal = validate(&ctx, new, old).await.err().map(|error| error.to_string());
-    refusal.into_iter().chain(warnings.take()).collect()
+    refusal.into_iter().chain(ctx.warnings.take()).collect()
 }
 
 #[tokio::test]

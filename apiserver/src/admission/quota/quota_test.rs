@@ -6,41 +6,30 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::admission::admission_test::FakeReader;
+use crate::admission::admission_test::{FakeReader, object};
 use crate::cache::Reflector;
 use crate::storage::fake::FakeEtcd;
 use crate::storage::{Claims, Guard, StoreError};
 
-fn quota(hard: Value, rest: Value) -> Value {
-    let mut spec = rest;
-    spec["hard"] = hard;
-    json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q", "namespace": "team"}, "spec": spec})
-}
-
-fn object(kind: &str, name: &str, rest: Value) -> Value {
-    let mut object =
-        json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "team"}});
-    object.as_object_mut().unwrap().extend(rest.as_object().cloned().unwrap());
-    object
+fn quota(hard: Value) -> Value {
+    object("ResourceQuota", "q", json!({"spec": {"hard": hard}}))
 }
 
 fn pod(name: &str, requests: Value) -> Value {
     object("Pod", name, json!({"spec": {"containers": [{"name": "a", "resources": {"requests": requests}}]}}))
 }
 
+fn write_of<'a>(resource: (&str, &str, &'a str), new: &'a Value, old: Option<&'a Value>) -> Write<'a> {
+    let (group, plural, subresource) = resource;
+    let kind = lookup_resource(group, plural).unwrap();
+    let name = new["metadata"]["name"].as_str().unwrap();
+    Write { kind, subresource, namespace: "team", name, new, old, dry_run: false }
+}
+
 /// The refusal, or what the quota says then.
 fn answer(cluster: &[Value], resource: (&str, &str, &str), new: &Value, old: Option<&Value>) -> String {
-    let (group, plural, subresource) = resource;
     let reader = FakeReader(cluster.to_vec());
-    let write = Write {
-        kind: lookup_resource(group, plural).unwrap(),
-        subresource,
-        namespace: "team",
-        name: new["metadata"]["name"].as_str().unwrap(),
-        new,
-        old,
-        dry_run: false,
-    };
+    let write = write_of(resource, new, old);
     if !may_grow(&write) {
         return "no matter".into();
     }
@@ -71,7 +60,7 @@ fn pods_are_held_to_what_they_ask_for() {
         }}),
     );
     let hard = json!({"pods": "2", "count/pods": "10", "requests.cpu": "1", "requests.nvidia.com/gpu": "1"});
-    let cluster = [quota(hard, json!({})), pod("one", json!({"cpu": "600m"})), ended, lost];
+    let cluster = [quota(hard), pod("one", json!({"cpu": "600m"})), ended, lost];
     let cases = [
         (
             pod("two", json!({"cpu": "400m"})),
@@ -162,7 +151,7 @@ fn everything_with_a_namespace_can_be_counted() {
         (json!({"pods": "1"}), ("", "configmaps"), object("ConfigMap", "new", json!({})), None, ""),
     ];
     for (hard, (group, plural), new, old, expected) in cases {
-        let cluster = [quota(hard, json!({})), deployment.clone(), claim("c", "1Gi"), claim("d", "1Gi")];
+        let cluster = [quota(hard), deployment.clone(), claim("c", "1Gi"), claim("d", "1Gi")];
         assert_eq!(answer(&cluster, (group, plural, ""), &new, old.as_ref()), expected);
     }
 }
@@ -186,7 +175,7 @@ fn pods_and_claims_share_the_devices_of_a_class() {
         (extended, pods, gpus("new", "2"), Ok(4)),
         (extended, pods, gpus("new", "3"), Err((3, 2))),
     ] {
-        let cluster = [quota(json!({name: "4"}), json!({})), class.clone(), claim("c", 1), gpus("p", "1")];
+        let cluster = [quota(json!({name: "4"})), class.clone(), claim("c", 1), gpus("p", "1")];
         let expected = match outcome {
             Ok(used) => format!("{{{name}:{used}}}"),
             Err((more, used)) => {
@@ -214,17 +203,8 @@ impl Server {
     /// As the verb does it.
     async fn create(&self, name: &str) -> Result<u64, String> {
         let new = pod(name, json!({"cpu": "1"}));
-        let kind = lookup_resource("", "pods").unwrap();
         loop {
-            let write = Write {
-                kind,
-                subresource: "",
-                namespace: "team",
-                name,
-                new: &new,
-                old: None,
-                dry_run: false,
-            };
+            let write = write_of(("", "pods", ""), &new, None);
             let charge = self.quotas.charge(&write).await.map_err(|error| error.to_string())?;
             let claims = Claims { renew: charge.renewals.clone(), ..Claims::default() };
             let key = self.store.key("pods", "team", name);
@@ -245,7 +225,7 @@ async fn requests_in_parallel_never_exceed_it() {
     let connect = FakeEtcd::start().await;
     let shutdown = CancellationToken::new();
     let _stops = shutdown.clone().drop_guard();
-    let limit = quota(json!({"pods": "7", "requests.cpu": "100"}), json!({}));
+    let limit = quota(json!({"pods": "7", "requests.cpu": "100"}));
     let store = connect();
     let key = store.key("resourcequotas", "team", "q");
     store.create(&key, encode::stored(&limit), false, &Claims::default()).await.unwrap();
