@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use balsa_lab::usage::together_mib;
 use balsa_lab::{Cluster, eventually};
+use serde_json::{Value, json};
 
 use crate::spread::Spread;
 
@@ -65,24 +66,30 @@ fn apply_to_running(cluster: &Cluster, name: &str, replicas: usize) -> Result<f6
 }
 
 fn create(cluster: &Cluster, name: &str, replicas: usize) -> Result<()> {
-    let manifest = serde_json::json!({
-        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
-        "spec": {
-            "replicas": replicas,
-            "selector": {"matchLabels": {"bench": name}},
-            "template": {
-                "metadata": {"labels": {"bench": name}},
-                "spec": {
-                    "terminationGracePeriodSeconds": 0,
-                    "containers": [{"name": "main", "image": "balsa.local/busybox:latest", "imagePullPolicy": "IfNotPresent",
-                                    "command": ["sleep", "100000"]}],
-                },
-            },
-        },
+    let pod = json!({
+        "terminationGracePeriodSeconds": 0,
+        "containers": [{"name": "main", "image": "balsa.local/busybox:latest", "imagePullPolicy": "IfNotPresent",
+                        "command": ["sleep", "100000"]}],
+    });
+    let template = json!({ "metadata": { "labels": { "bench": name } }, "spec": pod });
+    cluster.kubectl_ok(&["apply", "-f", &write_manifest(cluster, name, replicas, &template)?]).map(drop)
+}
+
+/// Writes a Deployment of the pod template to a file, and returns its path.
+pub(crate) fn write_manifest(
+    cluster: &Cluster,
+    name: &str,
+    replicas: usize,
+    template: &Value,
+) -> Result<String> {
+    let selector = json!({ "matchLabels": template["metadata"]["labels"] });
+    let manifest = json!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name },
+        "spec": { "replicas": replicas, "selector": selector, "template": template },
     });
     let path = cluster.scratch().join(format!("{name}.json"));
     std::fs::write(&path, manifest.to_string()).context("write the manifest")?;
-    cluster.kubectl_ok(&["apply", "-f", &path.to_string_lossy()]).map(drop)
+    Ok(path.display().to_string())
 }
 
 fn wait_running(cluster: &Cluster, name: &str, replicas: usize) -> Result<()> {

@@ -10,6 +10,7 @@ use balsa_apiserver::pki::CertKey;
 use balsa_base::{server_cert, tls_client};
 use bytes::{Buf, BytesMut};
 use rustls::pki_types::ServerName;
+use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -72,13 +73,13 @@ impl Connection {
         Ok(answer)
     }
 
-    /// The whole body of an answer that must be a success.
-    pub async fn get(&mut self, path: &str) -> Result<BytesMut> {
+    /// The whole JSON body of an answer that must be a success.
+    pub async fn get(&mut self, path: &str) -> Result<Value> {
         let (code, length) = self.begin("GET", path, "", "").await?;
         let mut body = BytesMut::new();
         self.body(length, |piece| body.unsplit(piece)).await?;
         ensure!(code == 200, "GET {path}: {}", String::from_utf8_lossy(&body));
-        Ok(body)
+        serde_json::from_slice(&body).with_context(|| format!("read {path}"))
     }
 
     async fn body(&mut self, length: Length, mut take: impl FnMut(BytesMut)) -> Result<()> {
@@ -122,13 +123,7 @@ impl Connection {
         self.output.extend_from_slice(body.as_bytes());
         self.stream.write_all(&self.output).await.context("send")?;
         self.stream.flush().await.context("send")?;
-        let end = loop {
-            match find(&self.input, b"\r\n\r\n") {
-                Some(end) => break end,
-                None => self.read().await?,
-            }
-        };
-        let head = self.input.split_to(end + 4);
+        let head = self.through(b"\r\n\r\n").await?;
         let head = String::from_utf8_lossy(&head).to_ascii_lowercase();
         let code = head.get(9..12).and_then(|code| code.parse().ok()).context("no status line")?;
         let length = head.lines().find_map(|line| line.strip_prefix("content-length:"));
@@ -141,12 +136,7 @@ impl Connection {
 
     /// The next chunk; None at the end of the answer.
     pub async fn chunk(&mut self) -> Result<Option<BytesMut>> {
-        let line = loop {
-            match find(&self.input, b"\r\n") {
-                Some(end) => break self.input.split_to(end + 2),
-                None => self.read().await?,
-            }
-        };
+        let line = self.through(b"\r\n").await?;
         let size = std::str::from_utf8(&line).unwrap_or_default().trim();
         let bytes = usize::from_str_radix(size, 16).context("a chunk without its size")?;
         while self.input.len() < bytes + 2 {
@@ -157,6 +147,16 @@ impl Connection {
         Ok((bytes > 0).then_some(piece))
     }
 
+    /// Takes the input up to and including `end`.
+    async fn through<const N: usize>(&mut self, end: &[u8; N]) -> Result<BytesMut> {
+        loop {
+            match self.input.windows(N).position(|window| window == end) {
+                Some(at) => return Ok(self.input.split_to(at + N)),
+                None => self.read().await?,
+            }
+        }
+    }
+
     async fn read(&mut self) -> Result<()> {
         self.input.reserve(RECORD_BYTES);
         let count = self.stream.read_buf(&mut self.input).await.context("receive")?;
@@ -165,11 +165,32 @@ impl Connection {
     }
 }
 
+/// A create or a merge patch that must succeed.
+pub struct Write {
+    method: &'static str,
+    content_type: &'static str,
+    path: String,
+    body: String,
+}
+
+impl Write {
+    pub fn create(path: impl Into<String>, object: &Value) -> Self {
+        Self { method: "POST", content_type: "application/json", path: path.into(), body: object.to_string() }
+    }
+
+    pub fn patch(path: String, patch: &Value) -> Self {
+        Self { method: "PATCH", content_type: "application/merge-patch+json", path, body: patch.to_string() }
+    }
+
+    pub async fn send(&self, connection: &mut Connection) -> Result<()> {
+        let Self { method, content_type, path, body } = self;
+        let answer = connection.ask(method, path, content_type, body).await?;
+        ensure!(answer.code < 300, "{method} {path}: {}", String::from_utf8_lossy(&answer.body));
+        Ok(())
+    }
+}
+
 enum Length {
     Bytes(usize),
     Chunks,
-}
-
-fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
-    bytes.windows(wanted.len()).position(|window| window == wanted)
 }

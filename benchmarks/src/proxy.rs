@@ -11,15 +11,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use balsa_lab::host::ip;
-use balsa_lab::{Host, Process, binary, usage};
+use balsa_lab::{Host, Process, usage};
 use futures::future::try_join_all;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use crate::connection::Connection;
-use crate::servers::{Program, Side, given_or_built};
+use crate::connection::{Connection, Write};
+use crate::servers::{Program, Side, balsa, given_or_built};
 use crate::spread::Spread;
 
 const SERVICES: &str = "/api/v1/namespaces/default/services";
@@ -63,14 +63,13 @@ pub fn run(options: &Options) -> Result<()> {
     let dir = tempfile::Builder::new().prefix("balsa-").tempdir_in("/tmp")?;
     let mut proxies = Vec::new();
     for mode in &options.modes {
-        let mut command = Command::new(binary("balsa")?);
-        command.args(["nodeagent", "--pod-network=false", "--register-node=false", "--proxy-mode", mode]);
+        let mut command = balsa("nodeagent")?;
+        command.args(["--pod-network=false", "--register-node=false", "--proxy-mode", mode]);
         command.arg("--root-dir").arg(dir.path().join("node"));
         proxies.push((format!("balsa nodeagent, {mode}"), command));
     }
     for mode in &options.stock_modes {
-        let mut command =
-            Command::new(given_or_built(&options.stock, "k8s.io/kubernetes/cmd/kube-proxy", "kube-proxy")?);
+        let mut command = Command::new(given_or_built(&options.stock, "kube-proxy")?);
         // The size of the conntrack table belongs to the whole machine.
         command.args(["--conntrack-max-per-core=0", "--oom-score-adj=0", "--proxy-mode", mode]);
         proxies.push((format!("kube-proxy, {mode}"), command));
@@ -138,7 +137,7 @@ impl Bench {
         self.runtime.block_on(async {
             let mut connection = Connection::open(&self.side.access).await?;
             let began = Instant::now();
-            write(&mut connection, "PATCH", &format!("{SLICES}/service-0"), &slice).await.map(|()| began)
+            Write::patch(format!("{SLICES}/service-0"), &slice).send(&mut connection).await.map(|()| began)
         })
     }
 
@@ -165,24 +164,17 @@ async fn fill(side: &Side, first: u32, services: u32) -> Result<()> {
         let status = json!({"addresses": [{"type": "InternalIP", "address": Host::ADDRESS}]});
         let node =
             json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-0"}, "status": status});
-        write(&mut connection, "POST", "/api/v1/nodes", &node).await?;
+        Write::create("/api/v1/nodes", &node).send(&mut connection).await?;
     }
     for number in (first..services).step_by(WRITERS as usize) {
         let service = json!({
             "apiVersion": "v1", "kind": "Service", "metadata": {"name": format!("service-{number}")},
             "spec": {"clusterIP": cluster_ip(number), "ports": [{"name": "http", "port": 80}]},
         });
-        write(&mut connection, "POST", SERVICES, &service).await?;
+        Write::create(SERVICES, &service).send(&mut connection).await?;
         let pods = Ipv4Addr::new(10, 128, 0, 1).to_bits() + number * ENDPOINTS_EACH;
-        write(&mut connection, "POST", SLICES, &slice(number, pods, ENDPOINTS_EACH)).await?;
+        Write::create(SLICES, &slice(number, pods, ENDPOINTS_EACH)).send(&mut connection).await?;
     }
-    Ok(())
-}
-
-async fn write(connection: &mut Connection, method: &str, path: &str, body: &Value) -> Result<()> {
-    let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
-    let answer = connection.ask(method, path, content_type, &body.to_string()).await?;
-    ensure!(answer.code < 300, "{method} {path}: {}", String::from_utf8_lossy(&answer.body));
     Ok(())
 }
 

@@ -17,6 +17,24 @@ pub struct Row {
     pub theirs: Vec<Sample>,
 }
 
+impl Row {
+    /// Measures Balsa and upstream alternately, so that a machine whose speed drifts favours neither.
+    pub(crate) fn in_turns<S>(
+        name: &'static str,
+        [aim, p99_aim]: [&'static str; 2],
+        rounds: usize,
+        [balsa, upstream]: [&S; 2],
+        measure: impl Fn(&S) -> Result<Sample>,
+    ) -> Result<Self> {
+        let turns = (0..rounds).map(|_| Ok((measure(balsa)?, measure(upstream)?)));
+        let (ours, theirs) = turns.collect::<Result<_>>()?;
+        Ok(Self { name, aim, p99_aim, ours, theirs })
+    }
+}
+
+/// The name, the aim and one side's measurements of each figure.
+pub(crate) type Figures = Vec<(&'static str, &'static str, Spread)>;
+
 pub struct Report {
     /// The verb of `./dev bench` that makes it.
     what: &'static str,
@@ -58,6 +76,12 @@ impl Report {
         let line = format!("| {name} | {ours} | {theirs} | {ratio:.2} | {aim} |");
         println!("{line}");
         self.figures.push(line);
+    }
+
+    pub(crate) fn figures(&mut self, ours: Figures, theirs: Figures) {
+        for ((name, aim, ours), (.., theirs)) in ours.into_iter().zip(theirs) {
+            self.figure(name, aim, ours, theirs);
+        }
     }
 
     pub fn profile(&mut self, head: String, line: String) {
@@ -113,24 +137,17 @@ fn render(row: &Row) -> String {
     let (ours, theirs) = (of(&row.ours, |s| s.per_second), of(&row.theirs, |s| s.per_second));
     let (p50, p99, cpu) = (pair(|s| s.p50_ms), pair(|s| s.p99_ms), pair(|s| s.cpu_us));
     let longest = pair(|s| s.longest_ms);
-    let mut cpu = if cpu.0 > 0.0 { format!("{:.0} : {:.0}", cpu.0, cpu.1) } else { String::new() };
+    let both = |(ours, theirs): (f64, f64), digits: usize| format!("{ours:.digits$} : {theirs:.digits$}");
+    let mut cpu = if cpu.0 > 0.0 { both(cpu, 0) } else { String::new() };
     let client = pair(|s| s.client_cpu_us).0;
     if client > 0.0 {
         let _ = write!(cpu, " (client {client:.0})");
     }
+    let Row { name, aim, p99_aim, .. } = row;
+    let (ratio, p99_ratio) = (ours.median() / theirs.median(), p99.0 / p99.1);
+    let (p50, p99, longest) = (both(p50, 2), both(p99, 2), both(longest, 0));
     format!(
-        "| {} | {ours} | {theirs} | {:.2} | {} | {:.2} : {:.2} | {:.2} : {:.2} | {:.2} | {} | {:.0} : {:.0} | {cpu} |",
-        row.name,
-        ours.median() / theirs.median(),
-        row.aim,
-        p50.0,
-        p50.1,
-        p99.0,
-        p99.1,
-        p99.0 / p99.1,
-        row.p99_aim,
-        longest.0,
-        longest.1,
+        "| {name} | {ours} | {theirs} | {ratio:.2} | {aim} | {p50} | {p99} | {p99_ratio:.2} | {p99_aim} | {longest} | {cpu} |"
     )
 }
 

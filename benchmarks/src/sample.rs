@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use anyhow::{Context, Result};
+use tokio::task::JoinHandle;
+
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Sample {
     pub operations: usize,
@@ -31,6 +34,23 @@ impl Sample {
             ..Sample::default()
         }
     }
+}
+
+/// Waits for the clients in order, and stops at the first error.
+pub(crate) async fn join(clients: Vec<JoinHandle<Result<()>>>) -> Result<()> {
+    for client in clients {
+        client.await.context("a client panicked")??;
+    }
+    Ok(())
+}
+
+/// [`join`] for clients that return the latencies of their operations.
+pub(crate) async fn latencies(clients: Vec<JoinHandle<Result<Vec<Duration>>>>) -> Result<Vec<Duration>> {
+    let mut latencies = Vec::new();
+    for client in clients {
+        latencies.append(&mut client.await.context("a client panicked")??);
+    }
+    Ok(latencies)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{Pki, PkiOptions};
 use balsa_lab::{Process, binary, eventually, process, upstream, usage};
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::connection::{Access, Connection};
@@ -33,27 +34,6 @@ impl Program {
             Program::Stock { server, etcd } => Ok(format!("{}, {}", first(server)?, first(etcd)?)),
         }
     }
-
-    fn base_port(&self) -> u16 {
-        match self {
-            Program::Balsa => 24_400,
-            Program::Stock { .. } => 25_400,
-        }
-    }
-
-    fn store(&self) -> Result<Command> {
-        match self {
-            Program::Balsa => balsa("store"),
-            Program::Stock { etcd, .. } => Ok(Command::new(etcd)),
-        }
-    }
-
-    fn server(&self) -> Result<Command> {
-        match self {
-            Program::Balsa => balsa("apiserver"),
-            Program::Stock { server, .. } => Ok(Command::new(server)),
-        }
-    }
 }
 
 pub struct Side {
@@ -69,7 +49,10 @@ impl Side {
     /// Returns once the server says that it is ready.
     pub fn start(program: Program, dir: &Path, runtime: &Runtime) -> Result<Self> {
         std::fs::create_dir_all(dir).context("make a data directory")?;
-        let port = program.base_port();
+        let (port, mut store, mut server) = match program {
+            Program::Balsa => (24_400, balsa("store")?, balsa("apiserver")?),
+            Program::Stock { server, etcd } => (25_400, Command::new(etcd), Command::new(server)),
+        };
         let options = PkiOptions {
             host_name: "localhost".into(),
             advertise_address: [127, 0, 0, 1].into(),
@@ -80,7 +63,6 @@ impl Side {
         let pki = Pki::ensure(&dir.join("pki"), &options).context("make certificates")?;
         let (endpoint, peer) =
             (format!("http://127.0.0.1:{}", port + 1), format!("http://127.0.0.1:{}", port + 2));
-        let mut store = program.store()?;
         store.arg("--data-dir").arg(dir.join("store"));
         store.args(["--name", "one", "--initial-cluster", &format!("one={peer}")]);
         store.args(["--listen-client-urls", &endpoint, "--advertise-client-urls", &endpoint]);
@@ -88,7 +70,6 @@ impl Side {
         let store = Process::start(&mut store, &dir.join("store.log"))?;
 
         let serving = pki.serving_files();
-        let mut server = program.server()?;
         server.args(["--etcd-servers", &endpoint, "--bind-address", "127.0.0.1"]);
         server.args(["--secure-port", &port.to_string(), "--service-cluster-ip-range", SERVICES]);
         server.args(["--service-account-issuer", "https://kubernetes.default.svc.cluster.local"]);
@@ -130,11 +111,11 @@ impl Side {
     }
 
     /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
-    pub fn start_component(&self, name: &str, command: &mut Command) -> Result<Process> {
+    pub fn start_component(&self, name: &str, mut command: Command) -> Result<Process> {
         let kubeconfig = self.kubeconfig(name, &[])?;
         command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
         command.arg("--kube-api-qps=-1");
-        Process::start(command, &self.dir.join(format!("{name}.log")))
+        Process::start(&mut command, &self.dir.join(format!("{name}.log")))
     }
 
     fn pids(&self) -> [u32; 2] {
@@ -159,14 +140,23 @@ pub(crate) fn balsa(subcommand: &str) -> Result<Command> {
 }
 
 /// A stock program: the given one, or one built from the module of the conformance suite.
-pub fn given_or_built(given: &Option<PathBuf>, package: &str, name: &str) -> Result<PathBuf> {
+pub fn given_or_built(given: &Option<PathBuf>, name: &str) -> Result<PathBuf> {
     if let Some(path) = given {
         return Ok(path.clone());
     }
     eprintln!("building {name} (some minutes the first time)");
     let ours = std::env::current_exe().context("find the build folder")?;
     let builds = ours.ancestors().nth(2).context("find the build folder")?;
-    upstream::build(&builds.join("conformance"), package, name).with_context(|| {
+    let package = match name {
+        "etcd" => "go.etcd.io/etcd/server/v3".to_owned(),
+        _ => format!("k8s.io/kubernetes/cmd/{name}"),
+    };
+    upstream::build(&builds.join("conformance"), &package, name).with_context(|| {
         format!("build {name}: install Go (go.dev/dl); `bench api` also takes programs by --stock and --etcd")
     })
+}
+
+/// The folder is on a disk, so that fsync has its real cost.
+pub fn data_dir() -> Result<TempDir> {
+    tempfile::Builder::new().prefix("balsa-bench-").tempdir_in("/var/tmp").context("make a data directory")
 }

@@ -20,11 +20,9 @@ impl Spread {
 
 impl FromIterator<f64> for Spread {
     fn from_iter<I: IntoIterator<Item = f64>>(figures: I) -> Self {
-        let mut spread = Self::default();
-        for figure in figures {
-            spread.add(figure);
-        }
-        spread
+        let mut figures = Vec::from_iter(figures);
+        figures.sort_by(f64::total_cmp);
+        Self(figures)
     }
 }
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
 use crate::connection::{Access, Connection};
-use crate::sample::Sample;
+use crate::sample::{self, Sample};
 
 /// What gets and patches go round.
 const OBJECTS: u64 = 1_000;
@@ -61,9 +61,7 @@ pub async fn fill(access: &Access) -> Result<()> {
                 Ok(())
             })
         });
-        for worker in workers.collect::<Vec<_>>() {
-            worker.await.context("a client panicked")??;
-        }
+        sample::join(workers.collect()).await?;
     }
     Ok(())
 }
@@ -99,10 +97,7 @@ pub async fn run(access: &Access, operation: Operation, clients: usize, round: D
             anyhow::Ok(latencies)
         })
     });
-    let mut latencies = Vec::new();
-    for worker in workers.collect::<Vec<_>>() {
-        latencies.append(&mut worker.await.context("a client panicked")??);
-    }
+    let latencies = sample::latencies(workers.collect()).await?;
     Ok(Sample::of(latencies, started.elapsed()))
 }
 

@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 use self::load::Operation;
 use super::report::{Report, Row};
 use super::sample::Sample;
-use super::servers::{Program, Side, given_or_built};
+use super::servers::{Program, Side, data_dir, given_or_built};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
@@ -60,13 +60,11 @@ const LINES: [(&str, Work, [&str; 2]); 8] = [
 pub fn run(options: &Options) -> Result<()> {
     let (rounds, round) =
         if options.quick { (2, Duration::from_secs(1)) } else { (5, Duration::from_secs(3)) };
-    // On a disk, not in memory: fsync is what is measured.
-    let dir = tempfile::Builder::new().prefix("balsa-bench-").tempdir_in("/var/tmp");
-    let dir = dir.context("make a data directory")?;
+    let dir = data_dir()?;
     let runtime = Runtime::new().context("start a runtime")?;
     let stock = Program::Stock {
-        server: given_or_built(&options.stock, "k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")?,
-        etcd: given_or_built(&options.etcd, "go.etcd.io/etcd/server/v3", "etcd")?,
+        server: given_or_built(&options.stock, "kube-apiserver")?,
+        etcd: given_or_built(&options.etcd, "etcd")?,
     };
     let head = format!(
         "Machine: {}. Upstream: {}. One member of the store each, JSON over TLS, fsync on, all on this machine,\n\
@@ -83,13 +81,9 @@ pub fn run(options: &Options) -> Result<()> {
         runtime.block_on(load::fill(&side.access))?;
     }
     let wanted = |name: &str| options.only.as_ref().is_none_or(|part| name.contains(part.as_str()));
-    for (name, work, [aim, p99_aim]) in LINES.into_iter().filter(|(name, ..)| wanted(name)) {
-        let (mut of_ours, mut of_theirs) = (Vec::new(), Vec::new());
-        for _ in 0..rounds {
-            of_ours.push(measure(&ours, work, round, &runtime)?);
-            of_theirs.push(measure(&theirs, work, round, &runtime)?);
-        }
-        report.row(Row { name, aim, p99_aim, ours: of_ours, theirs: of_theirs });
+    for (name, work, aims) in LINES.into_iter().filter(|(name, ..)| wanted(name)) {
+        let measure = |side: &Side| measure(side, work, round, &runtime);
+        report.row(Row::in_turns(name, aims, rounds, [&ours, &theirs], measure)?);
     }
     let mut memory =
         |name, aim, of: fn(u32) -> f64| report.figure(name, aim, ours.memory_mib(of), theirs.memory_mib(of));

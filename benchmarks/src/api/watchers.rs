@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::load::maps;
 use crate::connection::{Access, Connection};
-use crate::sample::Sample;
+use crate::sample::{self, Sample};
 
 /// In the value that tells when a change was made.
 const MARK: char = '@';
@@ -23,8 +23,7 @@ pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
         writer.ask("POST", &maps("watched"), "application/json", &map).await?;
         writing.push(writer);
     }
-    let listed = writing[0].ask("GET", &format!("{}?limit=1", maps("watched")), "", "").await?;
-    let listed: serde_json::Value = serde_json::from_slice(&listed.body).context("read the list")?;
+    let listed = writing[0].get(&format!("{}?limit=1", maps("watched"))).await?;
     let revision = listed["metadata"]["resourceVersion"].as_str().context("a list without its version")?;
     let started = Instant::now();
     let each = CHANGES / writers;
@@ -44,10 +43,7 @@ pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
         Ok(())
     };
     futures::future::try_join_all(writing.into_iter().enumerate().map(write)).await?;
-    let mut latencies = Vec::new();
-    for watcher in hearing {
-        latencies.append(&mut watcher.await.context("a watcher panicked")??);
-    }
+    let latencies = sample::latencies(hearing).await?;
     Ok(Sample::of(latencies, begun.elapsed()))
 }
 

@@ -4,15 +4,14 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
-use balsa_lab::binary;
 use balsa_lab::usage::{cpu_seconds, resident_mib};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::requests::{CLIENTS, Write, await_answer, send_all};
-use super::{data_dir, hollow, objects};
-use crate::connection::{Access, Connection};
-use crate::servers::{Program, Side, given_or_built};
+use super::requests::{CLIENTS, await_answer, send_all};
+use super::{hollow, objects};
+use crate::connection::{Access, Connection, Write};
+use crate::servers::{Program, Side, balsa, data_dir, given_or_built};
 use crate::spread::Spread;
 
 const NODES: usize = 5_000;
@@ -31,20 +30,15 @@ const ROWS: [(&str, &str); 5] = [
 
 pub fn table(divisor: usize, runtime: &Runtime) -> Result<String> {
     let (nodes, pods) = (NODES / divisor, PODS / divisor);
-    let built = |name| given_or_built(&None, &format!("k8s.io/kubernetes/cmd/{name}"), name);
-    let etcd = given_or_built(&None, "go.etcd.io/etcd/server/v3", "etcd")?;
-    let (stock, scheduler) =
-        (Program::Stock { server: built("kube-apiserver")?, etcd }, built("kube-scheduler")?);
+    let stock = Program::Stock {
+        server: given_or_built(&None, "kube-apiserver")?,
+        etcd: given_or_built(&None, "etcd")?,
+    };
+    let scheduler = given_or_built(&None, "kube-scheduler")?;
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        ours.push(round(
-            Program::Balsa,
-            Command::new(binary("balsa")?).arg("scheduler"),
-            nodes,
-            pods,
-            runtime,
-        )?);
-        theirs.push(round(stock.clone(), &mut Command::new(&scheduler), nodes, pods, runtime)?);
+        ours.push(round(Program::Balsa, balsa("scheduler")?, nodes, pods, runtime)?);
+        theirs.push(round(stock.clone(), Command::new(&scheduler), nodes, pods, runtime)?);
     }
     let mut table = format!(
         "{CLIENTS} clients create pods by REST, in {ROUNDS} rounds on new clusters. Neither scheduler limits its requests. Upstream: {}.\n\n\
@@ -62,7 +56,7 @@ pub fn table(divisor: usize, runtime: &Runtime) -> Result<String> {
 
 fn round(
     program: Program,
-    scheduler: &mut Command,
+    scheduler: Command,
     nodes: usize,
     pods: usize,
     runtime: &Runtime,
@@ -109,6 +103,5 @@ async fn place(access: &Access, pods: Vec<Write>) -> Result<()> {
 
 async fn count_events(access: &Access) -> Result<f64> {
     let page = Connection::open(access).await?.get(&format!("{NAMESPACE}/events?limit=1")).await?;
-    let page: Value = serde_json::from_slice(&page).context("read the events")?;
     Ok(1.0 + page["metadata"]["remainingItemCount"].as_f64().context("the list of events has no count")?)
 }

@@ -3,12 +3,12 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
+use anyhow::Result;
+use serde_json::json;
 
 use super::objects;
-use super::requests::{Write, send_all};
-use crate::connection::{Access, Connection};
+use super::requests::send_all;
+use crate::connection::{Access, Connection, Write};
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// A kubelet's default.
@@ -55,7 +55,6 @@ pub async fn start_pods(access: &Access, pods: u32) -> Result<()> {
         let list = connection
             .get("/api/v1/pods?limit=2000&fieldSelector=spec.nodeName!%3D,status.phase%3DPending")
             .await?;
-        let list: Value = serde_json::from_slice(&list).context("read the bound pods")?;
         let start = |pod| {
             started += 1;
             objects::status_patch(pod, &objects::running(started))

@@ -9,7 +9,6 @@ mod rest;
 use anyhow::{Context, Result};
 use balsa_lab::usage;
 use clap::{Parser, ValueEnum};
-use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use super::scheduler;
@@ -58,9 +57,4 @@ pub fn run(options: &Options) -> Result<()> {
         std::fs::write(PAGE, crate::report::without_aims(&page)).with_context(|| format!("write {PAGE}"))?;
     }
     Ok(())
-}
-
-/// The folder is on a disk, so that fsync has its real cost.
-fn data_dir() -> Result<TempDir> {
-    tempfile::Builder::new().prefix("balsa-bench-").tempdir_in("/var/tmp").context("make a data directory")
 }

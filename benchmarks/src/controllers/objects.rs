@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::requests::Write;
+use crate::connection::Write;
 
 const IMAGE: &str = "registry.example/shop/web:1.4.2";
 const STARTED: &str = "2026-01-01T00:00:00Z";
@@ -51,26 +51,19 @@ pub fn application(namespace: &str, number: usize) -> [Write; 3] {
     let labels = json!({ "app": name, "tier": "web" });
     let selector = json!({ "matchLabels": labels });
     let template = json!({ "metadata": { "labels": labels }, "spec": pod_spec() });
-    [
-        (
-            "apis",
-            "apps/v1",
-            "Deployment",
-            json!({ "replicas": REPLICAS, "selector": selector, "template": template }),
-        ),
-        (
-            "api",
-            "v1",
-            "Service",
-            json!({ "selector": labels, "ports": [{ "port": 80, "targetPort": "http" }] }),
-        ),
-        ("apis", "policy/v1", "PodDisruptionBudget", json!({ "selector": selector, "maxUnavailable": 1 })),
-    ]
-    .map(|(root, version, kind, spec)| {
+    let create = |root: &str, version: &str, kind: &str, spec: Value| {
         let object =
             json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name }, "spec": spec });
         Write::create(format!("/{root}/{version}/namespaces/{namespace}/{}s", kind.to_lowercase()), &object)
-    })
+    };
+    let deployment = json!({ "replicas": REPLICAS, "selector": selector, "template": template });
+    let service = json!({ "selector": labels, "ports": [{ "port": 80, "targetPort": "http" }] });
+    let budget = json!({ "selector": selector, "maxUnavailable": 1 });
+    [
+        create("apis", "apps/v1", "Deployment", deployment),
+        create("api", "v1", "Service", service),
+        create("apis", "policy/v1", "PodDisruptionBudget", budget),
+    ]
 }
 
 pub fn conditions(is_ready: bool) -> Value {

@@ -2,20 +2,18 @@
 //!
 //! The measured processes have rolled all Deployments out themselves, so their memory has aged.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::binary;
 use balsa_lab::usage::{cpu_seconds, resident_mib};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
+use super::hollow;
 use super::objects::{self, REPLICAS};
-use super::requests::{PATIENCE, Write, await_answer, send_all};
-use super::{data_dir, hollow};
-use crate::connection::{Access, Connection};
-use crate::servers::{Program, Side};
+use super::requests::{PATIENCE, await_answer, send_all};
+use crate::connection::{Access, Connection, Write};
+use crate::servers::{Program, Side, balsa, data_dir};
 
 const NODES: usize = 1_000;
 /// The pods of each namespace but `small`.
@@ -32,11 +30,10 @@ pub fn table(divisor: usize, runtime: &Runtime) -> Result<String> {
     let (dir, nodes) = (data_dir()?, NODES / divisor);
     let side = Side::start(Program::Balsa, dir.path(), runtime)?;
     runtime.block_on(hollow::register(&side.access, nodes))?;
-    let balsa = binary("balsa")?;
-    let arguments = ["controllers", "--use-service-account-credentials"];
-    let controllers =
-        side.start_component("kube-controller-manager", Command::new(&balsa).args(arguments))?;
-    let scheduler = side.start_component("kube-scheduler", Command::new(&balsa).arg("scheduler"))?;
+    let mut controllers = balsa("controllers")?;
+    controllers.arg("--use-service-account-credentials");
+    let controllers = side.start_component("kube-controller-manager", controllers)?;
+    let scheduler = side.start_component("kube-scheduler", balsa("scheduler")?)?;
     let cluster = Cluster { access: &side.access, pids: [controllers.pid(), scheduler.pid()] };
     let table = runtime.block_on(async {
         tokio::select! {
@@ -118,7 +115,6 @@ impl Cluster<'_> {
     async fn ms_per_change(&self, namespace: &str, idle: f64) -> Result<f64> {
         let mut connection = Connection::open(self.access).await?;
         let list = connection.get(&format!("/api/v1/namespaces/{namespace}/pods?limit=1")).await?;
-        let list: Value = serde_json::from_slice(&list).context("read a pod")?;
         let (started, before) = (Instant::now(), self.cpu_seconds());
         for change in 0..CHANGES {
             let status = json!({ "conditions": objects::conditions(change % 2 == 1) });

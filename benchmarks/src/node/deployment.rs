@@ -23,18 +23,10 @@ pub fn apply(cluster: &Cluster, replicas: usize, probe: &Value) -> Result<Times>
         "name": "main", "image": "balsa.local/busybox:1", "readinessProbe": probe,
         "command": ["sh", "-c", "trap exit TERM; httpd -f -h /etc & wait"],
     });
-    let labels = json!({ "bench": "node" });
-    let manifest = json!({
-        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "bench" },
-        "spec": {
-            "replicas": replicas,
-            "selector": { "matchLabels": labels },
-            "template": { "metadata": { "labels": labels }, "spec": { "containers": [container] } },
-        },
-    });
-    let path = cluster.scratch().join("bench.json");
-    std::fs::write(&path, manifest.to_string()).context("write the manifest")?;
-    let mut kubectl = cluster.kubectl(&["apply", "-f", &path.to_string_lossy()]);
+    let template =
+        json!({ "metadata": { "labels": { "bench": "node" } }, "spec": { "containers": [container] } });
+    let path = crate::cluster::write_manifest(cluster, "bench", replicas, &template)?;
+    let mut kubectl = cluster.kubectl(&["apply", "-f", &path]);
     let config = ClientConfig::from_kubeconfig(&cluster.kubeconfig(), "bench")?;
     let timed = async {
         let mut reflector = Reflector::<Pod>::new(Client::new(config)?, Scope::default());

@@ -1,6 +1,5 @@
 //! Lists of keys that have aged as a cluster's do, read by an ordinary client that decodes every row.
 
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -9,8 +8,7 @@ use tokio::runtime::Runtime;
 
 use super::group::Group;
 use super::wire::{self, Client};
-use super::{MEMBERS, Options, Plan, load, ordinary};
-use crate::report::{Report, Row};
+use super::{Bench, load, ordinary};
 use crate::sample::Sample;
 
 const NAME: &str = "aged";
@@ -70,27 +68,19 @@ const STAGES: [(&str, Change, Read); 10] = [
     ("… a page of 500 of 100,000 cold keys", Change::None, Read::ColdPage),
 ];
 
-pub fn run(options: &Options, plan: &Plan, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
-    if !options.wants(NAME) {
+pub(super) fn run(bench: &mut Bench) -> Result<()> {
+    if !bench.options.wants(NAME) {
         return Ok(());
     }
-    let start = |setup| Group::start(&setup, MEMBERS, &dir.join(NAME), runtime);
-    let groups = [start(options.ours())?, start(options.stock())?];
-    for group in &groups {
-        runtime.block_on(load::fill(&group.leader_endpoint(runtime)?, COLD, COLD_KEYS))?;
-    }
+    let (groups, runtime) = (bench.start_both(NAME, COLD, COLD_KEYS)?, bench.runtime);
     for (name, change, read) in STAGES {
         // Ours changes last, and so has no time to tidy up before it is measured.
         for group in groups.iter().rev() {
             runtime.block_on(apply(&group.leader_endpoint(runtime)?, change))?;
         }
-        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
-        for _ in 0..plan.rounds {
-            ours.push(measure(&groups[0], read, plan.round, runtime)?);
-            theirs.push(measure(&groups[1], read, plan.round, runtime)?);
-        }
-        let row = Row { name, aim: "≥ 4", p99_aim: "", ours, theirs };
-        options.report(report, row, &groups[0], || measure(&groups[0], read, plan.round, runtime))?;
+        bench.row(name, ["≥ 4", ""], groups.each_ref(), |group, round| {
+            measure(group, read, round, runtime)
+        })?;
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use prost::encoding::{WireType, decode_key, decode_varint};
 use super::line::{Event, Line};
 use super::load::{CLIENTS_PER_LINE, VALUE_BYTES};
 use super::wire::{self, Client};
-use crate::sample::Sample;
+use crate::sample::{self, Sample};
 
 const WRITERS: usize = 16;
 /// Fields of WatchResponse, Event and KeyValue.
@@ -39,19 +39,20 @@ pub async fn run(endpoint: &str, watchers: usize, streams: usize, events: usize)
         .map(|(line, sharing)| tokio::spawn(listen(line, sharing * per_stream * events, epoch)))
         .collect();
     write(endpoint, events, epoch).await?;
-    let mut latencies = Vec::new();
-    for listener in listeners {
-        latencies.append(&mut listener.await.context("a listener panicked")??);
-    }
+    let latencies = sample::latencies(listeners).await?;
     Ok(Sample::of(latencies, started.elapsed()))
+}
+
+pub(super) fn watch_request(prev_kv: bool) -> WatchRequest {
+    let create =
+        WatchCreateRequest { key: "fan/".into(), range_end: "fan0".into(), prev_kv, ..Default::default() };
+    WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }
 }
 
 /// Returns once all watchers of the connection are there.
 async fn open(endpoint: &str, streams: usize, watchers: usize) -> Result<(Line, usize)> {
     let mut line = Line::open(endpoint).await?;
-    let create =
-        WatchCreateRequest { key: "fan/".into(), range_end: "fan0".into(), ..WatchCreateRequest::default() };
-    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }.encode_to_vec();
+    let request = watch_request(false).encode_to_vec();
     for _ in 0..streams {
         let stream = line.begin(wire::WATCH);
         for _ in 0..watchers {
@@ -112,29 +113,22 @@ fn for_each(mut message: &[u8], field: u32, visit: &mut impl FnMut(&[u8]) -> Res
 
 pub(super) async fn write(endpoint: &str, events: usize, epoch: Instant) -> Result<()> {
     let next = Arc::new(AtomicUsize::new(0));
-    let writers: Vec<_> = Client::connect(endpoint, WRITERS)
-        .await?
-        .into_iter()
-        .map(|mut client| {
-            let next = next.clone();
-            tokio::spawn(async move {
-                loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    if number >= events {
-                        return anyhow::Ok(());
-                    }
-                    let mut value = vec![b'x'; VALUE_BYTES];
-                    let nanos = u64::try_from(epoch.elapsed().as_nanos()).context("the clock fits")?;
-                    value[..8].copy_from_slice(&nanos.to_be_bytes());
-                    let key = format!("fan/{number:04}").into();
-                    let put = PutRequest { key, value: value.into(), ..PutRequest::default() };
-                    client.call(wire::PUT, put.encode_to_vec().into()).await?;
+    let writers = Client::connect(endpoint, WRITERS).await?.into_iter().map(|mut client| {
+        let next = next.clone();
+        tokio::spawn(async move {
+            loop {
+                let number = next.fetch_add(1, Ordering::Relaxed);
+                if number >= events {
+                    return anyhow::Ok(());
                 }
-            })
+                let mut value = vec![b'x'; VALUE_BYTES];
+                let nanos = u64::try_from(epoch.elapsed().as_nanos()).context("the clock fits")?;
+                value[..8].copy_from_slice(&nanos.to_be_bytes());
+                let key = format!("fan/{number:04}").into();
+                let put = PutRequest { key, value: value.into(), ..PutRequest::default() };
+                client.call(wire::PUT, put.encode_to_vec().into()).await?;
+            }
         })
-        .collect();
-    for writer in writers {
-        writer.await.context("a writer panicked")??;
-    }
-    Ok(())
+    });
+    sample::join(writers.collect()).await
 }

@@ -23,6 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Under load, etcd can take over half a minute to catch up before it serves.
 const RESUME_PATIENCE: Duration = Duration::from_secs(180);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const RESTARTS: usize = 3;
 
 /// What is measured: this build, or a stock etcd wherever it lies.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,12 +107,9 @@ impl Group {
         command.args(["--name", &name, "--initial-cluster", &cluster.join(",")]);
         command.arg("--data-dir").arg(self.dir.join(&name));
         command.args(["--quota-backend-bytes", &QUOTA_BYTES.to_string()]);
-        for flag in ["--listen-client-urls", "--advertise-client-urls"] {
-            command.args([flag, &self.endpoint(member)]);
-        }
-        for flag in ["--listen-peer-urls", "--initial-advertise-peer-urls"] {
-            command.args([flag, &self.peer(member)]);
-        }
+        let (client, peer) = (self.endpoint(member), self.peer(member));
+        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         if self.setup.tls {
             command.args(["--auto-tls", "--peer-auto-tls"]);
         }
@@ -159,9 +157,14 @@ impl Group {
         }
     }
 
+    /// The seconds that each of a few restarts of the member takes.
+    pub(super) fn restarts(&mut self, member: usize, runtime: &Runtime) -> Result<Spread> {
+        (0..RESTARTS).map(|_| self.stop(member).and_then(|()| self.resume(member, runtime))).collect()
+    }
+
     /// Of all members since they started.
     pub fn cpu_seconds(&self) -> f64 {
-        self.members.iter().map(|member| usage::cpu_seconds(member.pid())).sum()
+        self.pids().map(usage::cpu_seconds).sum()
     }
 
     /// Runs one round, and adds the processor time that the members and this process took for each operation.
@@ -185,11 +188,11 @@ impl Group {
 
     /// Leaves out the pages of the program's file, which all members share and the kernel maps in large pieces.
     pub fn anonymous_mib(&self) -> Spread {
-        self.members.iter().map(|member| usage::anonymous_mib(member.pid())).collect()
+        self.pids().map(usage::anonymous_mib).collect()
     }
 
     pub fn resident_mib(&self) -> Spread {
-        self.members.iter().map(|member| usage::resident_mib(member.pid())).collect()
+        self.pids().map(usage::resident_mib).collect()
     }
 }
 

@@ -1,6 +1,5 @@
 //! Work at ten times its usual size, on one member: many leases, many keys under one prefix, many versions of one key.
 
-use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -11,13 +10,11 @@ use balsa_wire::etcd::etcdserverpb::{
     TxnRequest,
 };
 use prost::Message;
-use tokio::runtime::Runtime;
 
-use super::group::Group;
 use super::keep_alive::TTL_SECONDS;
 use super::wire::{self, Client};
-use super::{Options, load, ordinary};
-use crate::report::Report;
+use super::{Bench, load, ordinary};
+use crate::report::Figures;
 use crate::spread::Spread;
 
 const LEASES: i64 = 100_000;
@@ -25,26 +22,13 @@ const LEASE_CLIENTS: usize = 256;
 const MILLION: u64 = 1_000_000;
 const ROUNDS: usize = 5;
 
-type Figures = Vec<(&'static str, Spread)>;
-
-pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
-    let mut compare = |name: &str, measure: &dyn Fn(&str) -> Result<Figures>| {
-        if !options.wants(name) {
-            return anyhow::Ok(());
-        }
-        let of = |setup| {
-            let dir = tempfile::tempdir_in(dir)?;
-            let group = Group::start(&setup, 1, dir.path(), runtime)?;
-            measure(&group.endpoint(0))
-        };
-        for ((name, ours), (_, theirs)) in of(options.ours())?.into_iter().zip(of(options.stock())?) {
-            report.figure(name, "", ours, theirs);
-        }
-        Ok(())
-    };
-    compare("100,000 leases", &|endpoint| runtime.block_on(leases(endpoint)))?;
-    compare("a million keys under one prefix", &|endpoint| runtime.block_on(one_prefix(endpoint)))?;
-    compare("a million updates of one key", &|endpoint| runtime.block_on(one_key(endpoint)))
+pub(super) fn run(bench: &mut Bench) -> Result<()> {
+    let runtime = bench.runtime;
+    bench.compare("100,000 leases", |group| runtime.block_on(leases(&group.endpoint(0))))?;
+    bench.compare("a million keys under one prefix", |group| {
+        runtime.block_on(one_prefix(&group.endpoint(0)))
+    })?;
+    bench.compare("a million updates of one key", |group| runtime.block_on(one_key(&group.endpoint(0))))
 }
 
 #[derive(Clone, Copy)]
@@ -86,7 +70,7 @@ async fn leases(endpoint: &str) -> Result<Figures> {
             Ok(Vec::new())
         });
         ordinary::together(clients).await?;
-        figures.push((name, Spread::from_iter([began.elapsed().as_secs_f64()])));
+        figures.push((name, "", Spread::from_iter([began.elapsed().as_secs_f64()])));
     }
     Ok(figures)
 }
@@ -105,10 +89,10 @@ async fn one_prefix(endpoint: &str) -> Result<Figures> {
     let txn =
         TxnRequest { success: ops.map(|op| RequestOp { request: Some(op) }).into(), ..Default::default() };
     Ok(vec![
-        ("a million keys under one prefix: count, ms", time(client, wire::RANGE, &count).await?),
-        ("… a page of 500, ms", time(client, wire::RANGE, &page).await?),
-        ("… the same, 10,000 changes ago, ms", time(client, wire::RANGE, &old_page).await?),
-        ("… and inside a transaction that writes, ms", time(client, wire::TXN, &txn).await?),
+        ("a million keys under one prefix: count, ms", "", time(client, wire::RANGE, &count).await?),
+        ("… a page of 500, ms", "", time(client, wire::RANGE, &page).await?),
+        ("… the same, 10,000 changes ago, ms", "", time(client, wire::RANGE, &old_page).await?),
+        ("… and inside a transaction that writes, ms", "", time(client, wire::TXN, &txn).await?),
     ])
 }
 
@@ -133,11 +117,11 @@ async fn one_key(endpoint: &str) -> Result<Figures> {
     compaction.await??;
     let longest = puts.iter().max().map(|put| put.as_secs_f64() * 1e3);
     Ok(vec![
-        ("a million updates of one key: write them, s", written),
-        ("… get its first version, ms", first),
-        ("… list it with 999 neighbours, ms", aged),
-        ("… the longest put of another key while they are compacted, ms", longest.into_iter().collect()),
-        ("… the list after their compaction, ms", time(client, wire::RANGE, &list).await?),
+        ("a million updates of one key: write them, s", "", written),
+        ("… get its first version, ms", "", first),
+        ("… list it with 999 neighbours, ms", "", aged),
+        ("… the longest put of another key while they are compacted, ms", "", longest.into_iter().collect()),
+        ("… the list after their compaction, ms", "", time(client, wire::RANGE, &list).await?),
     ])
 }
 

@@ -10,64 +10,44 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::usage;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse};
-use prost::Message;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::runtime::Runtime;
 use tonic::Code;
 
-use super::group::{Group, Setup};
+use super::group::Group;
 use super::socket::channel;
 use super::wire::{self, Client};
-use super::{Options, load};
-use crate::report::Report;
+use super::{Bench, Options, load};
+use crate::report::{Figures, Report};
 use crate::spread::Spread;
 
 const VALUE_BYTES: usize = 64 << 10;
 const KEYS: u64 = (10 << 30) / VALUE_BYTES as u64;
 /// Of 1 GiB.
 const LISTED_KEYS: u64 = (1 << 30) / VALUE_BYTES as u64;
-const RESTARTS: usize = 3;
 const NAME: &str = "10 GiB";
 
 pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
-    if !options.wants(NAME) {
-        return Ok(());
-    }
-    let ours = one(&options.ours(), dir, runtime)?;
-    let theirs = one(&options.stock(), dir, runtime)?;
-    report.figure("restart to serving with 10 GiB in 163,840 keys, s", "< 2 s", ours.restart, theirs.restart);
-    report.figure("memory over idle for a list of 1 GiB, MiB", "< 64 MiB", ours.memory, theirs.memory);
-    Ok(())
+    Bench { options, dir, runtime, report }.compare(NAME, |group| one(group, runtime))
 }
 
-struct Figures {
-    restart: Spread,
-    memory: Spread,
-}
-
-fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
-    let dir = dir.join("huge");
-    let mut group = Group::start(setup, 1, &dir, runtime)?;
+fn one(group: &mut Group, runtime: &Runtime) -> Result<Figures> {
     let endpoint = group.leader_endpoint(runtime)?;
     // Bytes that cannot be compressed, since the disk is what is to be filled.
     let mut value = vec![0; VALUE_BYTES];
     StdRng::seed_from_u64(1).fill_bytes(&mut value);
     runtime.block_on(load::fill_with(&endpoint, "list/", KEYS, value.into()))?;
-    let mut restart = Spread::default();
-    for _ in 0..RESTARTS {
-        group.stop(0)?;
-        restart.add(group.resume(0, runtime)?);
-    }
-    let mut memory = Spread::default();
+    let restart = group.restarts(0, runtime)?;
     let pid = group.pid(0);
     let before = usage::resident_mib(pid);
     usage::forget_peak(pid)?;
     runtime.block_on(async { if stream(&endpoint).await? { Ok(()) } else { list(&endpoint).await } })?;
-    memory.add(usage::peak_mib(pid) - before);
-    drop(group);
-    std::fs::remove_dir_all(&dir).context("remove the state")?;
-    Ok(Figures { restart, memory })
+    let memory = Spread::from_iter([usage::peak_mib(pid) - before]);
+    Ok(vec![
+        ("restart to serving with 10 GiB in 163,840 keys, s", "< 2 s", restart),
+        ("memory over idle for a list of 1 GiB, MiB", "< 64 MiB", memory),
+    ])
 }
 
 fn listed() -> RangeRequest {
@@ -96,8 +76,7 @@ async fn stream(endpoint: &str) -> Result<bool> {
 
 async fn list(endpoint: &str) -> Result<()> {
     let mut clients = Client::connect(endpoint, 1).await?;
-    let answer = clients[0].call(wire::RANGE, listed().encode_to_vec().into()).await?;
-    let answer = RangeResponse::decode(answer).context("decode the list")?;
+    let answer: RangeResponse = clients[0].ask(wire::RANGE, &listed()).await?;
     ensure!(answer.kvs.len() as u64 == LISTED_KEYS, "the list has {} keys", answer.kvs.len());
     Ok(())
 }

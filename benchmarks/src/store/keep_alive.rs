@@ -10,7 +10,7 @@ use prost::Message;
 use super::line::{Event, Line};
 use super::load::CLIENTS_PER_LINE;
 use super::wire::{self, Client};
-use crate::sample::Sample;
+use crate::sample::{self, Sample};
 
 pub(super) const TTL_SECONDS: i64 = 600;
 
@@ -28,12 +28,8 @@ pub async fn run(endpoint: &str, streams: usize, round: Duration) -> Result<Samp
     }
     let started = Instant::now();
     let deadline = started + round;
-    let workers: Vec<_> =
-        lines.into_iter().map(|(line, requests)| tokio::spawn(work(line, requests, deadline))).collect();
-    let mut latencies = Vec::new();
-    for worker in workers {
-        latencies.append(&mut worker.await.context("a client panicked")??);
-    }
+    let workers = lines.into_iter().map(|(line, requests)| tokio::spawn(work(line, requests, deadline)));
+    let latencies = sample::latencies(workers.collect()).await?;
     Ok(Sample::of(latencies, started.elapsed()))
 }
 

@@ -17,12 +17,11 @@ use super::load::{self, Operation};
 use super::socket::channel;
 use super::wire::Client;
 use super::{MEMBERS, Options};
-use crate::report::{Report, Row};
+use crate::report::{Figures, Report, Row};
 use crate::sample::Sample;
 use crate::spread::Spread;
 
 const KEYS: u64 = 1_000_000;
-const RESTARTS: usize = 3;
 const CLIENTS: usize = 8;
 const QUIET: Duration = Duration::from_secs(4);
 /// Puts that a member misses before it catches up: more than either keeps in memory for it.
@@ -37,46 +36,26 @@ pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report
     if !options.wants(NAME) {
         return Ok(());
     }
-    let ours = one(&options.ours(), dir, runtime)?;
-    let theirs = one(&options.stock(), dir, runtime)?;
-    report.figure("memory per member at 1,000,000 keys × 256 B, MiB", "≤ 0.5", ours.memory, theirs.memory);
-    report.figure(
-        "restart to serving right after loading 1,000,000 keys, s",
-        "< 1 s",
-        ours.restart,
-        theirs.restart,
-    );
-    report.figure("… once all members are idle, s", "< 1 s", ours.idle_restart, theirs.idle_restart);
-    report.figure("… with a second version of each key, s", "< 1 s", ours.aged_restart, theirs.aged_restart);
-    for ((name, ours), (_, theirs)) in ours.seconds.into_iter().zip(theirs.seconds) {
-        report.figure(name, "", Spread::from_iter([ours]), Spread::from_iter([theirs]));
-    }
-    let rows = ours.puts.into_iter().zip(theirs.puts);
-    for ((name, ours), (_, theirs)) in rows {
+    let (our_figures, our_puts) = one(&options.ours(), dir, runtime)?;
+    let (their_figures, their_puts) = one(&options.stock(), dir, runtime)?;
+    report.figures(our_figures, their_figures);
+    for ((name, ours), (_, theirs)) in our_puts.into_iter().zip(their_puts) {
         report.row(Row { name, aim: "", p99_aim: "", ours: vec![ours], theirs: vec![theirs] });
     }
     Ok(())
 }
 
-struct Figures {
-    memory: Spread,
-    restart: Spread,
-    idle_restart: Spread,
-    aged_restart: Spread,
-    puts: Vec<(&'static str, Sample)>,
-    seconds: [(&'static str, f64); 3],
-}
-
-fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
+/// Returns the figures, and the puts of each phase.
+fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<(Figures, Vec<(&'static str, Sample)>)> {
     let dir = dir.join("large");
     let mut group = Group::start(setup, MEMBERS, &dir, runtime)?;
     runtime.block_on(load::fill_scattered(&group.leader_endpoint(runtime)?, "list/", KEYS))?;
     let memory = group.resident_mib();
     let leader = group.leader(runtime)?;
     let follower = (leader + 1) % MEMBERS;
-    let restart = restarts(&mut group, follower, runtime)?;
+    let restart = group.restarts(follower, runtime)?;
     wait_until_idle(&group)?;
-    let idle_restart = restarts(&mut group, follower, runtime)?;
+    let idle_restart = group.restarts(follower, runtime)?;
     let endpoint = group.leader_endpoint(runtime)?;
     runtime.block_on(put(&endpoint, SETTLE))?;
     let mut puts = vec![("put, 8 clients, 1,000,000 keys: quiet", runtime.block_on(put(&endpoint, QUIET))?)];
@@ -86,11 +65,6 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
     puts.push(("… while the leader defragments", defragment.puts));
     let compact = runtime.block_on(put_during(&endpoint, compact(&endpoint)))?;
     puts.push(("… while compacting the whole history", compact.puts));
-    let seconds = [
-        ("a snapshot of 1,000,000 keys beside those puts, s", snapshot.seconds),
-        ("… defragmentation, s", defragment.seconds),
-        ("… compaction, s", compact.seconds),
-    ];
     group.stop(follower)?;
     runtime.block_on(put(&endpoint, MISSED))?;
     // The puts also keep etcd going: a member that got a snapshot may not serve before the next write.
@@ -105,14 +79,19 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<Figures> {
     puts.push(("… while a member catches up", resumed.puts));
     runtime.block_on(load::fill_scattered(&endpoint, "list/", KEYS))?;
     wait_until_idle(&group)?;
-    let aged_restart = restarts(&mut group, follower, runtime)?;
+    let aged_restart = group.restarts(follower, runtime)?;
     drop(group);
     std::fs::remove_dir_all(&dir).context("remove the large state")?;
-    Ok(Figures { memory, restart, idle_restart, aged_restart, puts, seconds })
-}
-
-fn restarts(group: &mut Group, member: usize, runtime: &Runtime) -> Result<Spread> {
-    (0..RESTARTS).map(|_| group.stop(member).and_then(|()| group.resume(member, runtime))).collect()
+    let figures = vec![
+        ("memory per member at 1,000,000 keys × 256 B, MiB", "≤ 0.5", memory),
+        ("restart to serving right after loading 1,000,000 keys, s", "< 1 s", restart),
+        ("… once all members are idle, s", "< 1 s", idle_restart),
+        ("… with a second version of each key, s", "< 1 s", aged_restart),
+        ("a snapshot of 1,000,000 keys beside those puts, s", "", snapshot.seconds),
+        ("… defragmentation, s", "", defragment.seconds),
+        ("… compaction, s", "", compact.seconds),
+    ];
+    Ok((figures, puts))
 }
 
 /// After a bulk load all three members rewrite their files for a while, on the processors that a restart needs.
@@ -145,13 +124,13 @@ async fn put_during(endpoint: &str, other: impl Future<Output = Result<()>>) -> 
         anyhow::Ok(*took.get_or_init(|| started.elapsed()))
     };
     let (puts, took) = tokio::try_join!(puts, other)?;
-    Ok(Busy { puts, seconds: took.as_secs_f64() })
+    Ok(Busy { puts, seconds: Spread::from_iter([took.as_secs_f64()]) })
 }
 
 /// The puts beside one piece of maintenance, and how long that took.
 struct Busy {
     puts: Sample,
-    seconds: f64,
+    seconds: Spread,
 }
 
 async fn compact(endpoint: &str) -> Result<()> {

@@ -15,7 +15,7 @@ use prost::Message;
 
 use super::line::{Event, Line};
 use super::wire::{self, Client};
-use crate::sample::Sample;
+use crate::sample::{self, Sample};
 
 /// Of etcd's own benchmark tool, and of a small Kubernetes object.
 pub const VALUE_BYTES: usize = 256;
@@ -67,19 +67,12 @@ pub async fn latencies(
     }
     let started = Instant::now();
     let deadline = started + round;
-    let workers: Vec<_> = lines
-        .into_iter()
-        .enumerate()
-        .map(|(at, line)| {
-            let sharing = CLIENTS_PER_LINE.min(clients - at * CLIENTS_PER_LINE);
-            let callers = (0..sharing).map(|_| Caller::new(operation, &next, deadline)).collect();
-            tokio::spawn(work(line, callers))
-        })
-        .collect();
-    let mut latencies = Vec::new();
-    for worker in workers {
-        latencies.append(&mut worker.await.context("a client panicked")??);
-    }
+    let workers = lines.into_iter().enumerate().map(|(at, line)| {
+        let sharing = CLIENTS_PER_LINE.min(clients - at * CLIENTS_PER_LINE);
+        let callers = (0..sharing).map(|_| Caller::new(operation, &next, deadline)).collect();
+        tokio::spawn(work(line, callers))
+    });
+    let latencies = sample::latencies(workers.collect()).await?;
     Ok((latencies, started.elapsed()))
 }
 
@@ -249,32 +242,26 @@ async fn put_rounds(
     let txn_puts = (FILL_TXN_BYTES / value.len() as u64).clamp(1, FILL_TXN_PUTS).min(keys);
     let next = Arc::new(AtomicU64::new(0));
     let clients = Client::connect(endpoint, if keys < FILL_TXN_PUTS { 512 } else { FILL_CLIENTS }).await?;
-    let workers: Vec<_> = clients
-        .into_iter()
-        .map(|mut client| {
-            let (next, value) = (next.clone(), value.clone());
-            tokio::spawn(async move {
-                loop {
-                    let from = next.fetch_add(txn_puts, Ordering::Relaxed);
-                    if from >= count {
-                        return anyhow::Ok(());
-                    }
-                    let puts = (from..count.min(from + txn_puts)).map(|number| PutRequest {
-                        key: key(prefix, number * stride % keys),
-                        value: value.clone(),
-                        ..PutRequest::default()
-                    });
-                    let success = puts.map(|put| RequestOp { request: Some(OpRequest::RequestPut(put)) });
-                    let txn = TxnRequest { success: success.collect(), ..TxnRequest::default() };
-                    client.call(wire::TXN, txn.encode_to_vec().into()).await?;
+    let workers = clients.into_iter().map(|mut client| {
+        let (next, value) = (next.clone(), value.clone());
+        tokio::spawn(async move {
+            loop {
+                let from = next.fetch_add(txn_puts, Ordering::Relaxed);
+                if from >= count {
+                    return anyhow::Ok(());
                 }
-            })
+                let puts = (from..count.min(from + txn_puts)).map(|number| PutRequest {
+                    key: key(prefix, number * stride % keys),
+                    value: value.clone(),
+                    ..PutRequest::default()
+                });
+                let success = puts.map(|put| RequestOp { request: Some(OpRequest::RequestPut(put)) });
+                let txn = TxnRequest { success: success.collect(), ..TxnRequest::default() };
+                client.call(wire::TXN, txn.encode_to_vec().into()).await?;
+            }
         })
-        .collect();
-    for worker in workers {
-        worker.await.context("a client panicked")??;
-    }
-    Ok(())
+    });
+    sample::join(workers.collect()).await
 }
 
 pub fn key(prefix: &str, number: u64) -> Bytes {

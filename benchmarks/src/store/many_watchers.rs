@@ -1,7 +1,6 @@
 //! One stream with 100,000 watchers, as a Go client makes it: the time to create, serve and cancel them.
 
 use std::convert::identity;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -9,13 +8,12 @@ use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
 use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use balsa_wire::etcd::etcdserverpb::{PutRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest};
-use tokio::runtime::Runtime;
 
-use super::group::Group;
 use super::socket::channel;
 use super::wire::Client;
-use super::{Options, load};
-use crate::report::Report;
+use super::{Bench, load};
+use crate::report::Figures;
+use crate::spread::Spread;
 
 const NAME: &str = "100,000 watchers";
 const WATCHERS: u64 = 100_000;
@@ -29,22 +27,11 @@ const FIGURES: [&str; 4] = [
     "… 100,000 watchers of one key each catch up on 100,000 changes, s (given up at 60)",
 ];
 
-pub fn run(options: &Options, dir: &Path, runtime: &Runtime, report: &mut Report) -> Result<()> {
-    if !options.wants(NAME) {
-        return Ok(());
-    }
-    let of = |setup| {
-        let group = Group::start(&setup, 1, &dir.join("watchers"), runtime)?;
-        runtime.block_on(measure(&group.endpoint(0)))
-    };
-    let (ours, theirs) = (of(options.ours())?, of(options.stock())?);
-    for ((name, ours), theirs) in FIGURES.into_iter().zip(ours).zip(theirs) {
-        report.figure(name, "", std::iter::once(ours).collect(), std::iter::once(theirs).collect());
-    }
-    Ok(())
+pub(super) fn run(bench: &mut Bench) -> Result<()> {
+    bench.compare(NAME, |group| bench.runtime.block_on(measure(&group.endpoint(0))))
 }
 
-async fn measure(endpoint: &str) -> Result<[f64; 4]> {
+async fn measure(endpoint: &str) -> Result<Figures> {
     let channel = channel(endpoint, identity).await?;
     let (requests, outgoing) = futures::channel::mpsc::unbounded();
     let send = |request| requests.unbounded_send(WatchRequest { request_union: Some(request) });
@@ -92,5 +79,6 @@ async fn measure(endpoint: &str) -> Result<[f64; 4]> {
     // Each watcher is created, and gets one event.
     let caught_up = tokio::time::timeout(PATIENCE, receive(2 * WATCHERS)).await;
     caught_up.unwrap_or(Ok(()))?;
-    Ok([created, event_ms, cancelled, began.elapsed().as_secs_f64()])
+    let figures = FIGURES.into_iter().zip([created, event_ms, cancelled, began.elapsed().as_secs_f64()]);
+    Ok(figures.map(|(name, figure)| (name, "", Spread::from_iter([figure]))).collect())
 }

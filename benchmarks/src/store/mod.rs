@@ -34,8 +34,9 @@ use tokio::runtime::Runtime;
 
 use self::group::{Group, Program, Setup};
 use self::load::Operation;
-use super::report::{Report, Row};
+use super::report::{Figures, Report, Row};
 use super::sample::Sample;
+use super::servers::data_dir;
 
 const MEMBERS: usize = 3;
 
@@ -63,19 +64,9 @@ pub struct Options {
 }
 
 impl Options {
-    /// Reports the row, with a profile of `round` if that is asked for.
-    fn report(
-        &self,
-        report: &mut Report,
-        row: Row,
-        ours: &Group,
-        round: impl FnOnce() -> Result<Sample>,
-    ) -> Result<()> {
-        if self.profile && row.ours.iter().all(|sample| sample.cpu_us > 0.0) {
-            report.profile(profile::head(), profile::line(&row, ours, round)?);
-        }
-        report.row(row);
-        Ok(())
+    fn plan(&self) -> Plan {
+        let (rounds, millis) = if self.quick { (3, 1200) } else { (5, 2000) };
+        Plan { rounds, round: Duration::from_millis(millis) }
     }
 
     fn wants(&self, name: &str) -> bool {
@@ -91,106 +82,57 @@ impl Options {
     }
 }
 
+/// The first three use the generator of frames. The `Ordinary` ones go through tonic, which decodes every answer. An operation
+/// comes with its number of clients.
 #[derive(Debug, Clone, Copy)]
 enum Work {
-    Requests {
-        operation: Operation,
-        clients: usize,
-    },
-    FanOut {
-        watchers: usize,
-        streams: usize,
-        events: usize,
-    },
-    KeepAlive {
-        streams: usize,
-    },
-    /// The same three through tonic, which decodes every answer.
-    OrdinaryRequests {
-        operation: Operation,
-        clients: usize,
-    },
-    OrdinaryFanOut {
-        prev_kv: bool,
-    },
-    OrdinaryKeepAlive {
-        streams: usize,
-    },
-    CompressedPuts {
-        clients: usize,
-    },
-    Gateway {
-        limit: usize,
-    },
+    Requests(Operation, usize),
+    FanOut { watchers: usize, streams: usize, events: usize },
+    KeepAlive { streams: usize },
+    Ordinary(Operation, usize),
+    OrdinaryFanOut { prev_kv: bool },
+    OrdinaryKeepAlive { streams: usize },
+    CompressedPuts { clients: usize },
+    Gateway { limit: usize },
 }
 
-struct Line {
-    name: &'static str,
-    work: Work,
-    aim: &'static str,
-    p99_aim: &'static str,
-}
-
-const fn requests(name: &'static str, operation: Operation, clients: usize, aims: [&'static str; 2]) -> Line {
-    Line { name, work: Work::Requests { operation, clients }, aim: aims[0], p99_aim: aims[1] }
-}
-
-const fn tonic(name: &'static str, operation: Operation, clients: usize, aim: &'static str) -> Line {
-    Line { name, work: Work::OrdinaryRequests { operation, clients }, aim, p99_aim: "" }
-}
-
-const fn aimless(name: &'static str, work: Work) -> Line {
-    Line { name, work, aim: "", p99_aim: "" }
-}
-
-const LINES: [Line; 27] = [
-    tonic("tonic: put, 1 client", Operation::Put, 1, "≥ 1.2"),
-    tonic("tonic: put, 64 clients", Operation::Put, 64, "≥ 3"),
-    tonic("tonic: put, 512 clients", Operation::Put, 512, "≥ 3"),
-    tonic("tonic: read, then compare and set, 64 clients", Operation::Update, 64, "≥ 3"),
-    tonic("tonic: get, 64 clients", Operation::Get, 64, "≥ 2"),
-    tonic("tonic: serializable get, 64 clients", Operation::SerializableGet, 64, "≥ 2"),
-    tonic("tonic: list of 10,000 keys, 8 clients", Operation::List, 8, "≥ 4"),
-    tonic("tonic: page of 500 of 10,000 keys, 8 clients", Operation::Page, 8, "≥ 4"),
-    tonic("tonic: count of 10,000 keys, 8 clients", Operation::Count, 8, "≥ 10"),
-    Line {
-        name: "tonic: deliveries, 200 watchers",
-        work: Work::OrdinaryFanOut { prev_kv: false },
-        aim: "≥ 3",
-        p99_aim: "",
-    },
-    aimless("tonic: deliveries with prev_kv", Work::OrdinaryFanOut { prev_kv: true }),
-    Line {
-        name: "tonic: lease keep-alive, 64 streams",
-        work: Work::OrdinaryKeepAlive { streams: 64 },
-        aim: "≥ 1",
-        p99_aim: "",
-    },
-    aimless("encoded: put with gzip, 64 clients", Work::CompressedPuts { clients: 64 }),
-    aimless("encoded: one key as JSON, 8 clients", Work::Gateway { limit: 1 }),
-    aimless("encoded: page of 500 as JSON, 8 clients", Work::Gateway { limit: 500 }),
-    requests("frames: put, 1 client", Operation::Put, 1, ["≥ 1", ""]),
-    requests("frames: put, 64 clients", Operation::Put, 64, ["≥ 4", "≤ 0.5"]),
-    requests("frames: put, 512 clients", Operation::Put, 512, ["≥ 4", "≤ 0.5"]),
-    requests("frames: read, then compare and set, 64 clients", Operation::Update, 64, ["", ""]),
-    requests("frames: get, 64 clients", Operation::Get, 64, ["≥ 3", ""]),
-    requests("frames: serializable get, 64 clients", Operation::SerializableGet, 64, ["≥ 3", ""]),
-    requests("frames: list of 10,000 keys, 8 clients", Operation::List, 8, ["≥ 4", ""]),
-    requests("frames: page of 500 of 10,000 keys, 8 clients", Operation::Page, 8, ["≥ 8", ""]),
-    requests("frames: count of 10,000 keys, 8 clients", Operation::Count, 8, ["≥ 20", ""]),
-    Line {
-        name: "frames: deliveries, 200 watchers × 500 events",
-        work: Work::FanOut { watchers: 200, streams: 200, events: 500 },
-        aim: "≥ 4",
-        p99_aim: "≤ 0.3",
-    },
-    Line {
-        name: "frames: deliveries, 5,000 watchers × 40 events",
-        work: Work::FanOut { watchers: 5_000, streams: 100, events: 40 },
-        aim: "≥ 4",
-        p99_aim: "≤ 0.3",
-    },
-    aimless("frames: lease keep-alive, 64 streams", Work::KeepAlive { streams: 64 }),
+/// Each row ends with its aims for the rate and for the 99th percentile.
+const LINES: [(&str, Work, [&str; 2]); 27] = [
+    ("tonic: put, 1 client", Work::Ordinary(Operation::Put, 1), ["≥ 1.2", ""]),
+    ("tonic: put, 64 clients", Work::Ordinary(Operation::Put, 64), ["≥ 3", ""]),
+    ("tonic: put, 512 clients", Work::Ordinary(Operation::Put, 512), ["≥ 3", ""]),
+    ("tonic: read, then compare and set, 64 clients", Work::Ordinary(Operation::Update, 64), ["≥ 3", ""]),
+    ("tonic: get, 64 clients", Work::Ordinary(Operation::Get, 64), ["≥ 2", ""]),
+    ("tonic: serializable get, 64 clients", Work::Ordinary(Operation::SerializableGet, 64), ["≥ 2", ""]),
+    ("tonic: list of 10,000 keys, 8 clients", Work::Ordinary(Operation::List, 8), ["≥ 4", ""]),
+    ("tonic: page of 500 of 10,000 keys, 8 clients", Work::Ordinary(Operation::Page, 8), ["≥ 4", ""]),
+    ("tonic: count of 10,000 keys, 8 clients", Work::Ordinary(Operation::Count, 8), ["≥ 10", ""]),
+    ("tonic: deliveries, 200 watchers", Work::OrdinaryFanOut { prev_kv: false }, ["≥ 3", ""]),
+    ("tonic: deliveries with prev_kv", Work::OrdinaryFanOut { prev_kv: true }, ["", ""]),
+    ("tonic: lease keep-alive, 64 streams", Work::OrdinaryKeepAlive { streams: 64 }, ["≥ 1", ""]),
+    ("encoded: put with gzip, 64 clients", Work::CompressedPuts { clients: 64 }, ["", ""]),
+    ("encoded: one key as JSON, 8 clients", Work::Gateway { limit: 1 }, ["", ""]),
+    ("encoded: page of 500 as JSON, 8 clients", Work::Gateway { limit: 500 }, ["", ""]),
+    ("frames: put, 1 client", Work::Requests(Operation::Put, 1), ["≥ 1", ""]),
+    ("frames: put, 64 clients", Work::Requests(Operation::Put, 64), ["≥ 4", "≤ 0.5"]),
+    ("frames: put, 512 clients", Work::Requests(Operation::Put, 512), ["≥ 4", "≤ 0.5"]),
+    ("frames: read, then compare and set, 64 clients", Work::Requests(Operation::Update, 64), ["", ""]),
+    ("frames: get, 64 clients", Work::Requests(Operation::Get, 64), ["≥ 3", ""]),
+    ("frames: serializable get, 64 clients", Work::Requests(Operation::SerializableGet, 64), ["≥ 3", ""]),
+    ("frames: list of 10,000 keys, 8 clients", Work::Requests(Operation::List, 8), ["≥ 4", ""]),
+    ("frames: page of 500 of 10,000 keys, 8 clients", Work::Requests(Operation::Page, 8), ["≥ 8", ""]),
+    ("frames: count of 10,000 keys, 8 clients", Work::Requests(Operation::Count, 8), ["≥ 20", ""]),
+    (
+        "frames: deliveries, 200 watchers × 500 events",
+        Work::FanOut { watchers: 200, streams: 200, events: 500 },
+        ["≥ 4", "≤ 0.3"],
+    ),
+    (
+        "frames: deliveries, 5,000 watchers × 40 events",
+        Work::FanOut { watchers: 5_000, streams: 100, events: 40 },
+        ["≥ 4", "≤ 0.3"],
+    ),
+    ("frames: lease keep-alive, 64 streams", Work::KeepAlive { streams: 64 }, ["", ""]),
 ];
 
 struct Plan {
@@ -198,17 +140,16 @@ struct Plan {
     round: Duration,
 }
 
+/// One run of the benchmark.
+struct Bench<'a> {
+    options: &'a Options,
+    dir: &'a Path,
+    runtime: &'a Runtime,
+    report: &'a mut Report,
+}
+
 pub fn run(options: &Options) -> Result<()> {
-    let plan = if options.quick {
-        Plan { rounds: 3, round: Duration::from_millis(1200) }
-    } else {
-        Plan { rounds: 5, round: Duration::from_secs(2) }
-    };
-    // On a disk, not in memory: fsync is what is measured.
-    let dir = tempfile::Builder::new()
-        .prefix("balsa-bench-")
-        .tempdir_in("/var/tmp")
-        .context("make a data directory")?;
+    let (plan, dir) = (options.plan(), data_dir()?);
     let runtime = Runtime::new().context("start a runtime")?;
     let wire = if options.tls { "TLS everywhere" } else { "no TLS" };
     let head = format!(
@@ -222,11 +163,12 @@ pub fn run(options: &Options) -> Result<()> {
     );
     let mut report = Report::new("store", "etcd", head);
     report.begin();
-    small_state(options, &plan, dir.path(), &runtime, &mut report)?;
-    aged::run(options, &plan, dir.path(), &runtime, &mut report)?;
+    let bench = &mut Bench { options, dir: dir.path(), runtime: &runtime, report: &mut report };
+    small_state(bench)?;
+    aged::run(bench)?;
     if !options.quick {
-        many_watchers::run(options, dir.path(), &runtime, &mut report)?;
-        growth::run(options, dir.path(), &runtime, &mut report)?;
+        many_watchers::run(bench)?;
+        growth::run(bench)?;
         large::run(options, dir.path(), &runtime, &mut report)?;
         huge::run(options, dir.path(), &runtime, &mut report)?;
     }
@@ -237,37 +179,64 @@ pub fn run(options: &Options) -> Result<()> {
     }
 }
 
-fn small_state(
-    options: &Options,
-    plan: &Plan,
-    dir: &Path,
-    runtime: &Runtime,
-    report: &mut Report,
-) -> Result<()> {
-    let lines: Vec<&Line> = LINES.iter().filter(|line| options.wants(line.name)).collect();
+impl Bench<'_> {
+    /// Starts Balsa's cluster and etcd's, and puts `keys` keys below `prefix` in each.
+    fn start_both(&self, folder: &str, prefix: &'static str, keys: u64) -> Result<[Group; 2]> {
+        let start = |setup| Group::start(&setup, MEMBERS, &self.dir.join(folder), self.runtime);
+        let groups = [start(self.options.ours())?, start(self.options.stock())?];
+        for group in &groups {
+            self.runtime.block_on(load::fill(&group.leader_endpoint(self.runtime)?, prefix, keys))?;
+        }
+        Ok(groups)
+    }
+
+    /// Measures and reports a row. With `--profile`, Balsa runs one more round under perf.
+    fn row(
+        &mut self,
+        name: &'static str,
+        aims: [&'static str; 2],
+        groups: [&Group; 2],
+        measure: impl Fn(&Group, Duration) -> Result<Sample>,
+    ) -> Result<()> {
+        let Plan { rounds, round } = self.options.plan();
+        let row = Row::in_turns(name, aims, rounds, groups, |group| measure(group, round))?;
+        if self.options.profile && row.ours.iter().all(|sample| sample.cpu_us > 0.0) {
+            let line = profile::line(&row, groups[0], || measure(groups[0], round))?;
+            self.report.profile(profile::head(), line);
+        }
+        self.report.row(row);
+        Ok(())
+    }
+
+    /// Reports the figures of one new member of each store, unless `--only` excludes `name`.
+    fn compare(&mut self, name: &str, measure: impl Fn(&mut Group) -> Result<Figures>) -> Result<()> {
+        let of = |setup| {
+            let dir = tempfile::tempdir_in(self.dir)?;
+            let mut group = Group::start(&setup, 1, dir.path(), self.runtime)?;
+            measure(&mut group)
+        };
+        if self.options.wants(name) {
+            self.report.figures(of(self.options.ours())?, of(self.options.stock())?);
+        }
+        Ok(())
+    }
+}
+
+fn small_state(bench: &mut Bench) -> Result<()> {
+    let lines: Vec<_> = LINES.into_iter().filter(|(name, ..)| bench.options.wants(name)).collect();
     if lines.is_empty() {
         return Ok(());
     }
-    let balsa = Group::start(&options.ours(), MEMBERS, &dir.join("small"), runtime)?;
-    let etcd = Group::start(&options.stock(), MEMBERS, &dir.join("small"), runtime)?;
-    for group in [&balsa, &etcd] {
-        runtime.block_on(load::fill(&group.leader_endpoint(runtime)?, "list/", load::LIST_KEYS))?;
-    }
+    let [balsa, etcd] = &bench.start_both("small", "list/", load::LIST_KEYS)?;
     let memory = |report: &mut Report, name, aim| {
         report.figure(name, aim, balsa.resident_mib(), etcd.resident_mib());
         report.figure("… of it anonymous", "", balsa.anonymous_mib(), etcd.anonymous_mib());
     };
-    memory(report, "memory per member with 10,000 keys, MiB", "≤ 1");
-    for line in lines {
-        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
-        for _ in 0..plan.rounds {
-            ours.push(measure(&balsa, line.work, plan.round, runtime)?);
-            theirs.push(measure(&etcd, line.work, plan.round, runtime)?);
-        }
-        let row = Row { name: line.name, aim: line.aim, p99_aim: line.p99_aim, ours, theirs };
-        options.report(report, row, &balsa, || measure(&balsa, line.work, plan.round, runtime))?;
+    memory(bench.report, "memory per member with 10,000 keys, MiB", "≤ 1");
+    for (name, work, aims) in lines {
+        bench.row(name, aims, [balsa, etcd], |group, round| measure(group, work, round, bench.runtime))?;
     }
-    memory(report, "memory per member after the small rows, MiB", "");
+    memory(bench.report, "memory per member after the small rows, MiB", "");
     Ok(())
 }
 
@@ -275,12 +244,12 @@ fn measure(group: &Group, work: Work, round: Duration, runtime: &Runtime) -> Res
     let endpoint = group.leader_endpoint(runtime)?;
     group.metered(runtime, async {
         match work {
-            Work::Requests { operation, clients } => load::run(&endpoint, operation, clients, round).await,
+            Work::Requests(operation, clients) => load::run(&endpoint, operation, clients, round).await,
             Work::FanOut { watchers, streams, events } => {
                 fan_out::run(&endpoint, watchers, streams, events).await
             }
             Work::KeepAlive { streams } => keep_alive::run(&endpoint, streams, round).await,
-            Work::OrdinaryRequests { operation, clients } => {
+            Work::Ordinary(operation, clients) => {
                 ordinary::requests(&endpoint, operation, clients, round).await
             }
             Work::OrdinaryFanOut { prev_kv } => ordinary::fan_out(&endpoint, prev_kv).await,

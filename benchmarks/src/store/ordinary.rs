@@ -6,10 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
-use balsa_wire::etcd::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, PutResponse, RangeResponse, WatchCreateRequest, WatchRequest,
-};
+use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutResponse, RangeResponse};
 use bytes::Buf;
 use futures::StreamExt;
 use futures::future::try_join_all;
@@ -79,13 +76,7 @@ async fn ask(mut client: Client, mut caller: Caller, operation: Operation) -> Re
 pub async fn fan_out(endpoint: &str, prev_kv: bool) -> Result<Sample> {
     let (epoch, mut listeners) = (Instant::now(), Vec::new());
     for channel in wire::channels(endpoint, WATCHERS).await? {
-        let create = WatchCreateRequest {
-            key: "fan/".into(),
-            range_end: "fan0".into(),
-            prev_kv,
-            ..Default::default()
-        };
-        let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+        let create = super::fan_out::watch_request(prev_kv);
         let requests = futures::stream::iter([create]).chain(futures::stream::pending());
         let mut answers = WatchClient::new(channel).watch(requests).await?.into_inner();
         answers.message().await?;
