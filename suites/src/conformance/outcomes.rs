@@ -41,16 +41,12 @@ impl Outcomes {
 
 #[cfg(test)]
 mod tests {
+    use super::super::spec::tests::spec;
     use super::*;
 
     #[test]
     fn a_run_replaces_what_is_known_of_its_own_specs_alone() {
         let folder = tempfile::tempdir().unwrap();
-        let spec = |name: &str, problem: Option<&str>| Spec {
-            name: name.to_owned(),
-            is_serial: false,
-            problem: problem.map(str::to_owned),
-        };
         let note = |specs: &[Spec]| Outcomes::load(folder.path()).unwrap().note(specs).unwrap();
         note(&[spec("a", Some("failed")), spec("b", Some("failed")), spec("c", None)]);
         note(&[spec("b", None)]);

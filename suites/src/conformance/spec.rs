@@ -82,8 +82,12 @@ fn one_line(message: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
+
+    pub fn spec(name: &str, problem: Option<&str>) -> Spec {
+        Spec { name: name.to_owned(), is_serial: false, problem: problem.map(str::to_owned) }
+    }
 
     #[test]
     fn a_report_gives_the_chosen_specs_with_what_went_wrong() {

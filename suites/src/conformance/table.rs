@@ -37,15 +37,11 @@ pub fn table(specs: &[Spec]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::spec::tests::spec;
     use super::*;
 
     #[test]
     fn each_sig_has_a_row_and_each_problem_a_reason() {
-        let spec = |name: &str, problem: Option<&str>| Spec {
-            name: name.to_owned(),
-            is_serial: false,
-            problem: problem.map(str::to_owned),
-        };
         let text = table(&[
             spec("[sig-cli] kubectl patches", Some("failed: timed out")),
             spec("[sig-apps] Job runs", None),

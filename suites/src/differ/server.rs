@@ -1,12 +1,13 @@
 //! An API server and its store, as child processes on loopback in a temporary folder. Dropping it stops both.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+use balsa_lab::Process;
 use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -69,11 +70,6 @@ struct Fixture {
     serves: Option<String>,
 }
 
-struct Process {
-    child: Child,
-    log: PathBuf,
-}
-
 impl Server {
     /// Returns a ready server that holds the objects of `setup.yaml` in the folder `data`.
     pub async fn start(binary: Binary, data: &Path) -> Result<Self> {
@@ -92,8 +88,8 @@ impl Server {
         apiserver.args(FLAGS).args(["--cert-dir=pki", "--token-auth-file=tokens.csv"]);
         apiserver.args([format!("--secure-port={port}"), format!("--etcd-servers={store_url}")]);
         let processes = vec![
-            Process::spawn(store, folder.path(), "store.log")?,
-            Process::spawn(apiserver, folder.path(), "apiserver.log")?,
+            Process::start(store.current_dir(&folder), &folder.path().join("store.log"))?,
+            Process::start(apiserver.current_dir(&folder), &folder.path().join("apiserver.log"))?,
         ];
         let (client, data, users) = (Client::new(port, token), data.to_owned(), BTreeSet::new());
         let mut server = Self { client, binary, data, users, processes, _ports: ports, _folder: folder };
@@ -141,7 +137,11 @@ impl Server {
     async fn wait_until_ready(&mut self) -> Result<()> {
         let deadline = Instant::now() + limits::WAIT;
         while let Err(error) = self.client.expect(&Request::get("/readyz")).await {
-            self.processes.iter_mut().try_for_each(Process::ensure_running)?;
+            for process in &mut self.processes {
+                if let Some(status) = process.ended() {
+                    bail!("a server ended with {status}:\n{}", process.log_tail(20));
+                }
+            }
             if Instant::now() > deadline {
                 return Err(error.context("the server did not become ready"));
             }
@@ -193,28 +193,4 @@ fn reserve_port() -> Result<TcpSocket> {
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
     Ok(socket)
-}
-
-impl Process {
-    fn spawn(mut command: Command, folder: &Path, log: &str) -> Result<Self> {
-        let log = folder.join(log);
-        let file = File::create(&log)?;
-        command.current_dir(folder).stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-        let child = command.spawn().with_context(|| format!("start {}", command.get_program().display()))?;
-        Ok(Self { child, log })
-    }
-
-    fn ensure_running(&mut self) -> Result<()> {
-        let Some(status) = self.child.try_wait()? else { return Ok(()) };
-        let log = fs::read_to_string(&self.log).unwrap_or_default();
-        let lines: Vec<_> = log.lines().collect();
-        bail!("a server ended with {status}:\n{}", lines[lines.len().saturating_sub(20)..].join("\n"))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
