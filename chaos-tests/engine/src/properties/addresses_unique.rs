@@ -73,12 +73,10 @@ mod tests {
     fn an_address_has_one_holder_at_a_time() {
         let applied = |name: &str, version, ip: &str| ObjectSight::Applied(pod(name, name, version, ip));
         let both = judge(vec![applied("a", 1, "10.0.0.2"), applied("b", 2, "10.0.0.2")]);
-        assert!(both.violations[0].text.contains("10.0.0.2 is of Pod n/a"), "{both:?}");
+        both.assert_violated("10.0.0.2 is of Pod n/a");
         let gone = ObjectSight::Deleted(pod("a", "a", 2, "10.0.0.2"));
-        assert!(
-            judge(vec![applied("a", 1, "10.0.0.2"), gone, applied("b", 3, "10.0.0.2")]).violations.is_empty()
-        );
-        assert!(judge(vec![applied("a", 1, "10.0.0.2"), applied("a", 2, "10.0.0.2")]).violations.is_empty());
+        judge(vec![applied("a", 1, "10.0.0.2"), gone, applied("b", 3, "10.0.0.2")]).assert_holds();
+        judge(vec![applied("a", 1, "10.0.0.2"), applied("a", 2, "10.0.0.2")]).assert_holds();
     }
 
     #[test]
@@ -89,6 +87,6 @@ mod tests {
             ObjectSight::Applied(seen(&format!("Service n/{name}"), name, version, facts))
         };
         assert_eq!(judge(vec![service("a", 1, 30000), service("b", 2, 30000)]).violations.len(), 1);
-        assert!(judge(vec![service("a", 1, 30000), service("b", 2, 30001)]).violations.is_empty());
+        judge(vec![service("a", 1, 30000), service("b", 2, 30001)]).assert_holds();
     }
 }

@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn ready_pods_and_endpoints_are_the_same() {
-        assert!(judge(&["10.0.0.2"], &["10.0.0.2"]).violations.is_empty());
+        judge(&["10.0.0.2"], &["10.0.0.2"]).assert_holds();
         assert_eq!(judge(&["10.0.0.2"], &[]).violations.len(), 1);
         assert_eq!(judge(&[], &["10.0.0.2"]).violations.len(), 1);
     }

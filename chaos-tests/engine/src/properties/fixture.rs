@@ -1,8 +1,23 @@
 //! Hand-made histories for the tests of properties: one line each.
 
+use super::Check;
 use crate::history::{
-    Compare, Event, Expected, History, Kv, Operation, Outcome, Reply, Request, WatchRecord, WatchSight,
+    Compare, Event, Expected, FaultRecord, History, Kv, Operation, Outcome, Reply, Request, WatchRecord,
+    WatchSight,
 };
+
+impl Check {
+    #[track_caller]
+    pub(crate) fn assert_holds(&self) {
+        assert!(self.violations.is_empty(), "{self:#?}");
+    }
+
+    /// The first violation must contain `text`.
+    #[track_caller]
+    pub(crate) fn assert_violated(&self, text: &str) {
+        assert!(self.violations.first().is_some_and(|first| first.text.contains(text)), "{text}: {self:#?}");
+    }
+}
 
 pub fn history(operations: Vec<Operation>) -> History {
     History { operations, ..History::default() }
@@ -95,6 +110,11 @@ pub fn watching(sights: Vec<(i64, WatchSight)>) -> History {
     History { watches: sights.into_iter().enumerate().map(record).collect(), ..History::default() }
 }
 
+/// The same for a watch that was created at revision 1.
+pub fn from_start(sights: Vec<(i64, WatchSight)>) -> History {
+    watching([vec![asked(1), created(1)], sights].concat())
+}
+
 pub fn asked(start_revision: i64) -> (i64, WatchSight) {
     (0, WatchSight::Asked { start_revision, prev_kv: true })
 }
@@ -130,4 +150,9 @@ pub fn lock(name: &str, lease: i64) -> Request {
 
 pub fn held(key: &str) -> Outcome {
     ok(1, Reply::Lock { key: key.to_owned() })
+}
+
+pub fn kill_m1(from_us: u64, until_us: u64) -> FaultRecord {
+    let (verb, what, members) = ("kill".to_owned(), "kill -9 m1".to_owned(), vec!["m1".to_owned()]);
+    FaultRecord { verb, what, members, from_us, until_us, plan: None, left_out: false }
 }

@@ -185,10 +185,10 @@ mod tests {
         refuses(life(vec![op(2, (2400, 2500), get("k"), nothing(3))]), "k was not there");
         let mut told = history(life(vec![]));
         let gone = crate::history::Event { deleted: true, ..event("k", "", 3) };
-        let mut watched = watching(vec![asked(1), created(1), events(3, &[gone])]).watches;
+        let mut watched = from_start(vec![events(3, &[gone])]).watches;
         watched.iter_mut().for_each(|record| record.at_us = 2_999_000);
         told.watches = watched;
-        assert!(check(&told).violations[0].text.contains("was told the delete of k"), "{:#?}", check(&told));
+        check(&told).assert_violated("was told the delete of k");
     }
 
     #[test]

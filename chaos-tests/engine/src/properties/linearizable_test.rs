@@ -11,9 +11,7 @@ fn accepts(operations: Vec<Operation>) {
 
 /// The explanation must name `shown`.
 fn refuses(operations: Vec<Operation>, shown: &str) {
-    let check = check(&history(operations));
-    let text = check.violations.first().map(|violation| violation.text.clone()).unwrap_or_default();
-    assert!(text.contains(shown), "should show {shown:?}:\n{check:#?}");
+    check(&history(operations)).assert_violated(shown);
 }
 
 #[test]

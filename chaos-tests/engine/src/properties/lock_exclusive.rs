@@ -87,22 +87,22 @@ mod tests {
 
     #[test]
     fn two_holders_are_refused() {
-        assert!(judge(1000, vec![]).violations[0].text.contains("l is held by two"));
+        judge(1000, vec![]).assert_violated("l is held by two");
     }
 
     #[test]
     fn one_after_the_other_is_fine() {
         assert!(judge(2001, vec![]).violations.is_empty(), "the lease had ended");
         let unlock = op(1, (500, 600), Request::Unlock { key: "l/1".to_owned() }, unknown());
-        assert!(judge(550, vec![unlock]).violations.is_empty());
+        judge(550, vec![unlock]).assert_holds();
         let revoke = op(1, (500, 600), Request::LeaseRevoke { id: 1 }, unknown());
-        assert!(judge(550, vec![revoke]).violations.is_empty());
+        judge(550, vec![revoke]).assert_holds();
     }
 
     #[test]
     fn a_keep_alive_makes_the_hold_longer_if_it_came_in_time() {
         let keep_alive = |times| op(1, times, Request::LeaseKeepAlive { id: 1 }, promised(1, 2));
         assert_eq!(judge(2500, vec![keep_alive((1000, 1010))]).violations.len(), 1);
-        assert!(judge(4500, vec![keep_alive((4000, 4010))]).violations.is_empty());
+        judge(4500, vec![keep_alive((4000, 4010))]).assert_holds();
     }
 }

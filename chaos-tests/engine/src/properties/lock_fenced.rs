@@ -75,9 +75,9 @@ mod tests {
     #[test]
     fn an_old_token_after_a_new_one_is_refused() {
         let stale = check(&history(vec![write((0, 1), 9, "a", 10), write((2, 3), 5, "b", 11)]));
-        assert!(stale.violations[0].text.contains("with token 5, after token 9"), "{stale:#?}");
+        stale.assert_violated("with token 5, after token 9");
         // The write's own client does not know, but the watch does.
-        let mut seen = watching(vec![asked(1), created(1), events(11, &[event("guarded", "b", 11)])]);
+        let mut seen = from_start(vec![events(11, &[event("guarded", "b", 11)])]);
         let unsure = Operation { outcome: unknown(), ..write((2, 3), 5, "b", 0) };
         seen.operations = vec![write((0, 1), 9, "a", 10), unsure];
         assert_eq!(check(&seen).violations.len(), 1);

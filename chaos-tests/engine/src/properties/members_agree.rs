@@ -73,14 +73,8 @@ mod tests {
 
     #[test]
     fn members_that_differ_are_refused() {
-        assert!(judge(vec![state("m1", "a", 1), state("m2", "a", 1)]).violations.is_empty());
-        assert!(
-            judge(vec![state("m1", "a", 1), state("m2", "b", 1)]).violations[0].text.contains("only m2: [Kv")
-        );
-        assert!(
-            judge(vec![state("m1", "a", 1), state("m2", "a", 2)]).violations[0]
-                .text
-                .contains("HashKV at revision 9")
-        );
+        judge(vec![state("m1", "a", 1), state("m2", "a", 1)]).assert_holds();
+        judge(vec![state("m1", "a", 1), state("m2", "b", 1)]).assert_violated("only m2: [Kv");
+        judge(vec![state("m1", "a", 1), state("m2", "a", 2)]).assert_violated("HashKV at revision 9");
     }
 }

@@ -37,7 +37,7 @@ pub mod watch_resumable;
 pub mod watch_unique;
 
 #[cfg(test)]
-mod fixture;
+pub(crate) mod fixture;
 #[cfg(test)]
 pub(crate) mod object_fixture;
 

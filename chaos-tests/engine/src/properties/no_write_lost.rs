@@ -87,14 +87,10 @@ mod tests {
     #[test]
     fn a_key_that_is_gone_or_old_is_refused() {
         let written = || vec![op(1, (0, 1), put("x", "a"), done(2)), op(1, (2, 3), put("x", "b"), done(5))];
-        assert!(judge(written(), vec![kv("x", "b", 5)]).violations.is_empty());
+        judge(written(), vec![kv("x", "b", 5)]).assert_holds();
         assert!(judge(written(), vec![kv("x", "c", 7)]).violations.is_empty(), "an unknown write may follow");
-        assert!(
-            judge(written(), vec![kv("x", "a", 2)]).violations[0]
-                .text
-                .contains("holds for x: a of revision 2")
-        );
-        assert!(judge(written(), vec![]).violations[0].text.contains("holds for x: nothing"));
+        judge(written(), vec![kv("x", "a", 2)]).assert_violated("holds for x: a of revision 2");
+        judge(written(), vec![]).assert_violated("holds for x: nothing");
     }
 
     #[test]
@@ -102,7 +98,7 @@ mod tests {
         let delete = Request::Delete { key: "x".to_owned() };
         let deleted = op(1, (2, 3), delete, ok(5, crate::history::Reply::Delete { deleted: 1 }));
         let operations = vec![op(1, (0, 1), put("x", "a"), done(2)), deleted];
-        assert!(judge(operations.clone(), vec![]).violations.is_empty());
+        judge(operations.clone(), vec![]).assert_holds();
         assert_eq!(judge(operations, vec![kv("x", "a", 2)]).violations.len(), 1);
     }
 }

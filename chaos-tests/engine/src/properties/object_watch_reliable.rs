@@ -85,8 +85,8 @@ mod tests {
     fn a_version_between_two_that_were_seen_is_missed() {
         let listed = |version| ObjectSight::Listed { version, objects: Vec::new() };
         let applied = |version| ObjectSight::Applied(config_map("a", "x", version));
-        assert!(judge(vec![listed(4), applied(5), applied(6)]).violations.is_empty());
-        assert!(judge(vec![listed(4), applied(6)]).violations[0].text.contains("was never told of"));
+        judge(vec![listed(4), applied(5), applied(6)]).assert_holds();
+        judge(vec![listed(4), applied(6)]).assert_violated("was never told of");
         assert_eq!(judge(vec![listed(5), ObjectSight::Bookmark { version: 7 }]).violations.len(), 1);
         assert!(judge(vec![listed(4), applied(5)]).violations.is_empty(), "the rest may still come");
         assert!(judge(vec![listed(4), listed(7)]).violations.is_empty(), "a list tells all at once");

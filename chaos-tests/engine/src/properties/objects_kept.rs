@@ -89,29 +89,29 @@ mod tests {
     #[test]
     fn what_was_acknowledged_is_there() {
         let writes = || vec![create("a", "1", ok(5)), update("a", "2", ok(7))];
-        assert!(judge(writes(), vec![config_map("a", "2", 7)]).violations.is_empty());
-        assert!(judge(writes(), vec![]).violations[0].text.contains("nothing is there"));
-        assert!(judge(writes(), vec![config_map("a", "1", 5)]).violations[0].text.contains("5 is there"));
-        assert!(judge(writes(), vec![config_map("a", "1", 7)]).violations[0].text.contains("\"1\" is there"));
-        assert!(judge(writes(), vec![config_map("a", "9", 9)]).violations[0].text.contains("nobody wrote"));
+        judge(writes(), vec![config_map("a", "2", 7)]).assert_holds();
+        judge(writes(), vec![]).assert_violated("nothing is there");
+        judge(writes(), vec![config_map("a", "1", 5)]).assert_violated("5 is there");
+        judge(writes(), vec![config_map("a", "1", 7)]).assert_violated("\"1\" is there");
+        judge(writes(), vec![config_map("a", "9", 9)]).assert_violated("nobody wrote");
     }
 
     #[test]
     fn an_unanswered_write_may_be_there_or_not() {
         let writes = || vec![create("a", "1", ok(5)), update("a", "2", unknown())];
-        assert!(judge(writes(), vec![config_map("a", "1", 5)]).violations.is_empty());
-        assert!(judge(writes(), vec![config_map("a", "2", 9)]).violations.is_empty());
+        judge(writes(), vec![config_map("a", "1", 5)]).assert_holds();
+        judge(writes(), vec![config_map("a", "2", 9)]).assert_holds();
         let deleted = vec![create("a", "1", ok(5)), delete("a", unknown())];
-        assert!(judge(deleted, vec![]).violations.is_empty());
+        judge(deleted, vec![]).assert_holds();
     }
 
     #[test]
     fn what_was_deleted_stays_away() {
         let writes = || vec![create("a", "1", ok(5)), delete("a", ok(6))];
-        assert!(judge(writes(), vec![]).violations.is_empty());
-        assert!(judge(writes(), vec![config_map("a", "1", 6)]).violations[0].text.contains("deleted at"));
+        judge(writes(), vec![]).assert_holds();
+        judge(writes(), vec![config_map("a", "1", 6)]).assert_violated("deleted at");
         let mut again = writes();
         again.push(create("a", "2", ok(8)));
-        assert!(judge(again, vec![config_map("a", "2", 8)]).violations.is_empty());
+        judge(again, vec![config_map("a", "2", 8)]).assert_holds();
     }
 }

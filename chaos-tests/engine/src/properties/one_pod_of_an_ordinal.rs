@@ -49,11 +49,9 @@ mod tests {
 
     #[test]
     fn two_lives_of_one_name_at_once_are_refused() {
-        assert!(
-            judge(&[("w1", "db-0", "a"), ("w1", "db-0", "a"), ("w2", "db-1", "b")]).violations.is_empty()
-        );
+        judge(&[("w1", "db-0", "a"), ("w1", "db-0", "a"), ("w2", "db-1", "b")]).assert_holds();
         let twice = judge(&[("w1", "db-0", "a"), ("w2", "db-0", "b")]);
         assert_eq!(twice.violations.len(), 1, "once, however long it lasts");
-        assert!(twice.violations[0].text.contains("db-0 runs as a on w1 and as b on w2"), "{twice:?}");
+        twice.assert_violated("db-0 runs as a on w1 and as b on w2");
     }
 }

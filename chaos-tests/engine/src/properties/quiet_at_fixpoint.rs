@@ -40,8 +40,8 @@ mod tests {
 
     #[test]
     fn only_signs_of_life_are_written_at_rest() {
-        assert!(judge(&["/registry/leases/kube-system/kube-scheduler at 7"]).violations.is_empty());
+        judge(&["/registry/leases/kube-system/kube-scheduler at 7"]).assert_holds();
         let busy = judge(&["/registry/leases/x at 7", "/registry/deployments/n/web at 8"]);
-        assert!(busy.violations[0].text.contains("/registry/deployments/n/web"), "{busy:?}");
+        busy.assert_violated("/registry/deployments/n/web");
     }
 }

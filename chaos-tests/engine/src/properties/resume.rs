@@ -125,15 +125,7 @@ mod tests {
             op(1, (20, 30), put("x", "b"), unknown()),
             op(1, (900, 910), put("x", "c"), done(3)),
         ]);
-        history.faults.push(FaultRecord {
-            verb: "kill".to_owned(),
-            what: "kill -9 m1".to_owned(),
-            members: vec!["m1".to_owned()],
-            from_us,
-            until_us,
-            plan: None,
-            left_out: false,
-        });
+        history.faults.push(kill_m1(from_us, until_us));
         history
     }
 

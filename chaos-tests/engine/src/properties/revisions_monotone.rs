@@ -38,7 +38,7 @@ mod tests {
                 op(1, (2, 3), get("y"), nothing(second)),
             ]))
         };
-        assert!(run(5).violations.is_empty());
-        assert!(run(4).violations[0].text.contains("the revision went back"));
+        run(5).assert_holds();
+        run(4).assert_violated("the revision went back");
     }
 }

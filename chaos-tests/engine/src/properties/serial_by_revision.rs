@@ -179,7 +179,7 @@ mod tests {
 
     /// The witness saw these events; clients did these.
     fn judge(told: &[Event], operations: Vec<Operation>) -> Check {
-        let mut history = watching(vec![asked(1), created(1), events(9, told), progress(100)]);
+        let mut history = from_start(vec![events(9, told), progress(100)]);
         history.watches.iter_mut().for_each(|record| record.watch = WITNESS_CLIENT);
         history.operations = operations;
         check(&history)
@@ -198,7 +198,7 @@ mod tests {
             op(2, (2, 3), cas("x", Some("a"), "b"), won(3)),
             op(3, (4, 5), get("y"), nothing(3)),
         ];
-        assert!(judge(&told, operations).violations.is_empty());
+        judge(&told, operations).assert_holds();
     }
 
     #[test]

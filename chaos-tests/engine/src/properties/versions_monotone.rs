@@ -86,12 +86,8 @@ mod tests {
     fn a_watcher_never_goes_back() {
         let listed = |version| ObjectSight::Listed { version, objects: Vec::new() };
         let applied = |version| ObjectSight::Applied(config_map("a", "1", version));
-        assert!(
-            judge(vec![listed(4), applied(5), ObjectSight::Bookmark { version: 5 }, applied(6)])
-                .violations
-                .is_empty()
-        );
-        assert!(judge(vec![listed(4), applied(6), applied(5)]).violations[0].text.contains("5 after 6"));
+        judge(vec![listed(4), applied(5), ObjectSight::Bookmark { version: 5 }, applied(6)]).assert_holds();
+        judge(vec![listed(4), applied(6), applied(5)]).assert_violated("5 after 6");
         assert_eq!(judge(vec![applied(6), applied(6)]).violations.len(), 1, "one event came twice");
         assert_eq!(judge(vec![applied(6), ObjectSight::Expired, listed(5)]).violations.len(), 1);
     }
@@ -102,7 +98,7 @@ mod tests {
             let operations = vec![create("a", "1", object_fixture::ok(7)), list(object_fixture::ok(version))];
             check(&object_fixture::history(operations, vec![]))
         };
-        assert!(judge(7).violations.is_empty());
-        assert!(judge(6).violations[0].text.contains("older than what was acknowledged"));
+        judge(7).assert_holds();
+        judge(6).assert_violated("older than what was acknowledged");
     }
 }

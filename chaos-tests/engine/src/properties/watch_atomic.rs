@@ -37,14 +37,9 @@ mod tests {
 
     #[test]
     fn a_revision_in_two_responses_is_refused() {
-        let good = watching(vec![asked(1), created(1), events(2, &[event("x", "a", 2), event("y", "a", 2)])]);
-        assert!(check(&good).violations.is_empty());
-        let bad = watching(vec![
-            asked(1),
-            created(1),
-            events(2, &[event("x", "a", 2)]),
-            events(2, &[event("y", "a", 2)]),
-        ]);
-        assert!(check(&bad).violations[0].text.contains("put a of y belongs to a revision"));
+        let good = from_start(vec![events(2, &[event("x", "a", 2), event("y", "a", 2)])]);
+        check(&good).assert_holds();
+        let bad = from_start(vec![events(2, &[event("x", "a", 2)]), events(2, &[event("y", "a", 2)])]);
+        check(&bad).assert_violated("put a of y belongs to a revision");
     }
 }

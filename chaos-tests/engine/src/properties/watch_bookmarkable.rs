@@ -54,19 +54,18 @@ mod tests {
 
     #[test]
     fn an_event_behind_its_bookmark_is_refused() {
-        let good = watching(vec![asked(1), created(1), progress(5), events(6, &[event("x", "a", 6)])]);
-        assert!(check(&good).violations.is_empty());
-        let bad = watching(vec![asked(1), created(1), progress(5), events(5, &[event("x", "a", 5)])]);
-        assert!(check(&bad).violations[0].text.contains("came after progress 5"));
+        let good = from_start(vec![progress(5), events(6, &[event("x", "a", 6)])]);
+        check(&good).assert_holds();
+        let bad = from_start(vec![progress(5), events(5, &[event("x", "a", 5)])]);
+        check(&bad).assert_violated("came after progress 5");
     }
 
     #[test]
     fn a_bookmark_that_goes_back_is_refused() {
-        let after =
-            |earlier, revision| check(&watching(vec![asked(1), created(1), earlier, progress(revision)]));
+        let after = |earlier, revision| check(&from_start(vec![earlier, progress(revision)]));
         for earlier in [events(6, &[event("x", "a", 6)]), progress(6)] {
-            assert!(after(earlier.clone(), 6).violations.is_empty());
-            assert!(after(earlier, 5).violations[0].text.contains("progress 5 came after revision 6"));
+            after(earlier.clone(), 6).assert_holds();
+            after(earlier, 5).assert_violated("progress 5 came after revision 6");
         }
     }
 }

@@ -27,9 +27,9 @@ mod tests {
 
     #[test]
     fn a_key_outside_of_the_range_is_refused() {
-        let mut bad = watching(vec![asked(1), created(1), events(2, &[event("x", "a", 2)])]);
-        assert!(check(&bad).violations.is_empty());
+        let mut bad = from_start(vec![events(2, &[event("x", "a", 2)])]);
+        check(&bad).assert_holds();
         bad.watches.iter_mut().for_each(|record| "y".clone_into(&mut record.prefix));
-        assert!(check(&bad).violations[0].text.contains("was not asked for"));
+        check(&bad).assert_violated("was not asked for");
     }
 }

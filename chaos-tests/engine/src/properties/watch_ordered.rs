@@ -31,14 +31,9 @@ mod tests {
 
     #[test]
     fn an_earlier_revision_after_a_later_one_is_refused() {
-        let good = watching(vec![asked(1), created(1), events(3, &[event("x", "a", 2), event("x", "b", 3)])]);
-        assert!(check(&good).violations.is_empty());
-        let bad = watching(vec![
-            asked(1),
-            created(1),
-            events(3, &[event("x", "b", 3)]),
-            events(3, &[event("x", "a", 2)]),
-        ]);
-        assert!(check(&bad).violations[0].text.contains("revision 2: put a of x came after revision 3"));
+        let good = from_start(vec![events(3, &[event("x", "a", 2), event("x", "b", 3)])]);
+        check(&good).assert_holds();
+        let bad = from_start(vec![events(3, &[event("x", "b", 3)]), events(3, &[event("x", "a", 2)])]);
+        check(&bad).assert_violated("revision 2: put a of x came after revision 3");
     }
 }

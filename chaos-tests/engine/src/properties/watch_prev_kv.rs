@@ -66,11 +66,11 @@ mod tests {
         let first = event("x", "a", 2);
         let mut second = event("x", "b", 3);
         second.prev = Some(first.kv.clone());
-        let told = |second| watching(vec![asked(1), created(1), events(3, &[event("x", "a", 2), second])]);
-        assert!(check(&told(second.clone())).violations.is_empty());
+        let told = |second| from_start(vec![events(3, &[event("x", "a", 2), second])]);
+        check(&told(second.clone())).assert_holds();
         second.prev = None;
-        assert!(check(&told(second.clone())).violations[0].text.contains("there is no prev_kv"));
+        check(&told(second.clone())).assert_violated("there is no prev_kv");
         second.prev = Some(kv("x", "z", 1));
-        assert!(check(&told(second)).violations[0].text.contains("but prev_kv says z"));
+        check(&told(second)).assert_violated("but prev_kv says z");
     }
 }

@@ -47,26 +47,25 @@ mod tests {
 
     #[test]
     fn a_gap_is_refused_whoever_knows_of_it() {
-        let mut bad =
-            watching(vec![asked(1), created(1), events(4, &[event("x", "a", 2), event("x", "c", 4)])]);
-        assert!(check(&bad).violations.is_empty());
+        let mut bad = from_start(vec![events(4, &[event("x", "a", 2), event("x", "c", 4)])]);
+        check(&bad).assert_holds();
         bad.operations.push(op(1, (0, 1), put("x", "b"), done(3)));
-        assert!(check(&bad).violations[0].text.contains("but not revision 3: put b of x"));
+        check(&bad).assert_violated("but not revision 3: put b of x");
     }
 
     #[test]
     fn a_bookmark_beyond_an_event_that_never_came_is_refused() {
-        let mut bad = watching(vec![asked(1), created(1), progress(7)]);
+        let mut bad = from_start(vec![progress(7)]);
         bad.operations.push(op(1, (0, 1), put("x", "b"), done(3)));
         assert_eq!(check(&bad).violations.len(), 1);
     }
 
     #[test]
     fn two_watches_that_disagree_are_refused() {
-        let mut bad = watching(vec![asked(1), created(1), events(2, &[event("x", "a", 2)])]);
-        let mut other = watching(vec![asked(1), created(1), events(2, &[event("x", "b", 2)])]).watches;
+        let mut bad = from_start(vec![events(2, &[event("x", "a", 2)])]);
+        let mut other = from_start(vec![events(2, &[event("x", "b", 2)])]).watches;
         other.iter_mut().for_each(|record| record.watch = 2);
         bad.watches.extend(other);
-        assert!(check(&bad).violations[0].text.contains("is Some(\"a\") to one and Some(\"b\") to another"));
+        check(&bad).assert_violated("is Some(\"a\") to one and Some(\"b\") to another");
     }
 }

@@ -44,11 +44,11 @@ mod tests {
     #[test]
     fn a_stream_that_goes_back_in_time_is_refused() {
         let bad = watching(vec![asked(5), created(9), events(9, &[event("x", "a", 4)])]);
-        assert!(check(&bad).violations[0].text.contains("asked from 5 on"));
+        check(&bad).assert_violated("asked from 5 on");
         let now = watching(vec![asked(0), created(9), events(9, &[event("x", "a", 9)])]);
-        assert!(check(&now).violations[0].text.contains("asked from 10 on"));
+        check(&now).assert_violated("asked from 10 on");
         let good =
             watching(vec![asked(0), created(9), events(10, &[event("x", "a", 10)]), asked(11), created(12)]);
-        assert!(check(&good).violations.is_empty());
+        check(&good).assert_holds();
     }
 }

@@ -30,12 +30,7 @@ mod tests {
 
     #[test]
     fn an_event_that_is_told_twice_is_refused() {
-        let bad = watching(vec![
-            asked(1),
-            created(1),
-            events(2, &[event("x", "a", 2)]),
-            events(2, &[event("x", "a", 2)]),
-        ]);
-        assert!(check(&bad).violations[0].text.contains("was told twice"));
+        let bad = from_start(vec![events(2, &[event("x", "a", 2)]), events(2, &[event("x", "a", 2)])]);
+        check(&bad).assert_violated("was told twice");
     }
 }

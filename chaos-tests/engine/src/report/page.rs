@@ -191,36 +191,15 @@ pub fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{FaultRecord, Operation, Outcome, Reply, Request};
+    use crate::properties::fixture::{done, get, kill_m1, nothing, op, put};
     use crate::properties::object_fixture::{self, *};
     use crate::report::verdict::Demands;
 
     #[test]
     fn a_violation_is_on_the_page_and_marked_and_nothing_is_loaded_from_elsewhere() {
-        let operation = |times: (u64, u64), request, reply, revision| Operation {
-            client: 1,
-            member: "m1".to_owned(),
-            call_us: times.0,
-            return_us: times.1,
-            request,
-            outcome: Outcome::Ok { revision, reply },
-        };
-        let put = Request::Put { key: "x".to_owned(), value: "<a>".to_owned(), lease: 0 };
-        let get = Request::Get { key: "x".to_owned(), serializable: false };
-        let operations = vec![
-            operation((0, 10), put, Reply::Put, 2),
-            operation((20, 30), get, Reply::Range { kvs: Vec::new(), count: 0 }, 2),
-        ];
-        let mut history = History { operations, ..History::default() };
-        history.faults.push(FaultRecord {
-            verb: "kill".to_owned(),
-            what: "kill -9 m1".to_owned(),
-            members: vec!["m1".to_owned()],
-            from_us: 12,
-            until_us: 18,
-            plan: None,
-            left_out: false,
-        });
+        let operations =
+            vec![op(1, (0, 10), put("x", "<a>"), done(2)), op(1, (20, 30), get("x"), nothing(2))];
+        let history = History { operations, faults: vec![kill_m1(12_000, 18_000)], ..History::default() };
         let verdict = Verdict::judge(&history, &Demands::default());
         let heading = Heading { scenario: "s", about: "a", seed: 1, target: "t" };
         let page = page(&heading, &history, &verdict);
