@@ -53,6 +53,13 @@ fn summary(pod: &Pod, containers: Vec<Container>, memory: &Memory) -> String {
     render(&compute(&world, &plan(&world), &node, &PodStatus::default()))
 }
 
+const READY: &str = "PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled";
+const UNREADY: &str = "PodReadyToStartContainers Initialized PodScheduled";
+
+fn line(phase: &str, conditions: &str, containers: &str) -> String {
+    format!("{phase} 10.0.0.2 [{conditions}] {containers}")
+}
+
 fn render(status: &PodStatus) -> String {
     let conditions = status.conditions.iter().flatten().filter(|c| c.status == "True");
     let conditions: Vec<_> = conditions.map(|c| c.type_.as_str()).collect();
@@ -86,22 +93,14 @@ fn memory() -> Memory {
 
 #[test]
 fn phases_and_conditions() {
-    assert_eq!(
-        summary(&pod("Always", false), vec![], &memory()),
-        "Pending 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:waiting(ContainerCreating) ready=false restarts=0"
-    );
-    assert_eq!(
-        summary(&pod("Always", false), vec![container(State::Running, 0)], &memory()),
-        "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
-    );
-    assert_eq!(
-        summary(&pod("Never", false), vec![container(State::Exited, 0)], &memory()),
-        "Succeeded 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
-    );
-    assert_eq!(
-        summary(&pod("Never", false), vec![container(State::Exited, 2)], &memory()),
-        "Failed 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Error 2) ready=false restarts=2"
-    );
+    let shown = summary(&pod("Always", false), vec![], &memory());
+    assert_eq!(shown, line("Pending", UNREADY, "web:waiting(ContainerCreating) ready=false restarts=0"));
+    let shown = summary(&pod("Always", false), vec![container(State::Running, 0)], &memory());
+    assert_eq!(shown, line("Running", READY, "web:running ready=true restarts=2"));
+    let shown = summary(&pod("Never", false), vec![container(State::Exited, 0)], &memory());
+    assert_eq!(shown, line("Succeeded", UNREADY, "web:terminated(Completed 0) ready=false restarts=2"));
+    let shown = summary(&pod("Never", false), vec![container(State::Exited, 2)], &memory());
+    assert_eq!(shown, line("Failed", UNREADY, "web:terminated(Error 2) ready=false restarts=2"));
 }
 
 #[test]
@@ -110,44 +109,35 @@ fn an_end_is_told_when_nothing_runs_any_more() {
     let sidecar = json!([{ "name": "beside", "image": "i", "restartPolicy": "Always" }]);
     pod.spec.as_mut().unwrap().init_containers = serde_json::from_value(sidecar).unwrap();
     let beside = |state| Container { name: "beside".to_owned(), id: "c0".to_owned(), ..container(state, 0) };
-    assert_eq!(
-        summary(&pod, vec![beside(State::Running), container(State::Exited, 0)], &memory()),
-        "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
-    );
-    assert_eq!(
-        summary(&pod, vec![beside(State::Exited), container(State::Exited, 0)], &memory()),
-        "Succeeded 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:terminated(Completed 0) ready=false restarts=2"
-    );
+    let shown = summary(&pod, vec![beside(State::Running), container(State::Exited, 0)], &memory());
+    assert_eq!(shown, line("Running", UNREADY, "web:terminated(Completed 0) ready=false restarts=2"));
+    let shown = summary(&pod, vec![beside(State::Exited), container(State::Exited, 0)], &memory());
+    assert_eq!(shown, line("Succeeded", UNREADY, "web:terminated(Completed 0) ready=false restarts=2"));
     // A deadline is a failure of the whole pod; its reason comes with the phase.
     pod.spec.as_mut().unwrap().active_deadline_seconds = Some(0);
-    assert_eq!(
-        summary(&pod, vec![beside(State::Running), container(State::Running, 0)], &memory()),
-        "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
-    );
+    let shown = summary(&pod, vec![beside(State::Running), container(State::Running, 0)], &memory());
+    assert_eq!(shown, line("Running", READY, "web:running ready=true restarts=2"));
 }
 
 #[test]
 fn readiness_waits_for_its_probe() {
     let pod = pod("Always", true);
-    assert_eq!(
-        summary(&pod, vec![container(State::Running, 0)], &memory()),
-        "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:running ready=false restarts=2"
-    );
+    let shown = summary(&pod, vec![container(State::Running, 0)], &memory());
+    assert_eq!(shown, line("Running", UNREADY, "web:running ready=false restarts=2"));
     let mut memory = memory();
     memory.probes.insert("c1".to_owned(), Verdicts { readiness: Some(true), ..Verdicts::default() });
-    assert_eq!(
-        summary(&pod, vec![container(State::Running, 0)], &memory),
-        "Running 10.0.0.2 [PodReadyToStartContainers Initialized Ready ContainersReady PodScheduled] web:running ready=true restarts=2"
-    );
+    let shown = summary(&pod, vec![container(State::Running, 0)], &memory);
+    assert_eq!(shown, line("Running", READY, "web:running ready=true restarts=2"));
 }
 
 #[test]
 fn a_crash_loop_shows_the_last_end() {
     let mut memory = memory();
     memory.crash_loop.next("web", now());
+    let shown = summary(&pod("Always", false), vec![container(State::Exited, 1)], &memory);
     assert_eq!(
-        summary(&pod("Always", false), vec![container(State::Exited, 1)], &memory),
-        "Running 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] web:waiting(CrashLoopBackOff) last(1) ready=false restarts=2"
+        shown,
+        line("Running", UNREADY, "web:waiting(CrashLoopBackOff) last(1) ready=false restarts=2")
     );
 }
 
@@ -176,10 +166,8 @@ fn a_readiness_gate_is_as_the_api_server_has_it_now() {
 fn a_refused_pod_fails_and_waits_for_nothing() {
     let memory =
         Memory { refusal: Some("forbidden sysctl: \"a\" not allowlisted".to_owned()), ..Memory::new(now()) };
-    assert_eq!(
-        summary(&pod("Always", false), vec![], &memory),
-        "Failed 10.0.0.2 [PodReadyToStartContainers Initialized PodScheduled] "
-    );
+    let shown = summary(&pod("Always", false), vec![], &memory);
+    assert_eq!(shown, line("Failed", UNREADY, ""));
 }
 
 #[test]

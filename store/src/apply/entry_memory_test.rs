@@ -1,4 +1,6 @@
 //! What outlives a raft entry shares no memory with it: one small key would hold megabytes.
+//!
+//! Also defines the shorthands with which the other unit tests apply entries.
 
 use std::sync::Arc;
 
@@ -10,28 +12,41 @@ use balsa_wire::store::{Command, CommandBatch, MemberAdd, MemberAttributes, Memb
 use bytes::Bytes;
 use prost::Message;
 
-use super::{AppliedPosition, Applier, ApplyOptions};
+use super::{AppliedPosition, Applier, ApplyOptions, Reply};
 use crate::backend::MemoryBackend;
+use crate::error::Error;
 use crate::watch::StreamOptions;
+
+impl Applier {
+    /// Applies the commands as the next entry of the log.
+    pub(crate) fn apply_next(&mut self, commands: Vec<Command>) -> Vec<Result<Reply, Error>> {
+        let log_index = self.applied_index() + 1;
+        let position = AppliedPosition { log_index, log_id: "id".into(), membership: None };
+        self.apply(&[(position, CommandBatch { commands, ..Default::default() })]).expect("applies").remove(0)
+    }
+
+    pub(crate) fn apply_alone(&mut self, op: Op) -> Result<Reply, Error> {
+        self.apply_next(vec![Command { op: Some(op), ..Command::default() }]).remove(0)
+    }
+}
 
 /// One of everything that leaves something in memory.
 fn ops() -> Vec<Op> {
     let put = |key: &'static str, lease| pb::PutRequest {
         key: Bytes::from_static(key.as_bytes()),
-        value: Bytes::from_static(b"value"),
+        value: "value".into(),
         lease,
         ..pb::PutRequest::default()
     };
     let requests = [
         Request::RequestPut(put("in a transaction", 7)),
         Request::RequestDeleteRange(pb::DeleteRangeRequest {
-            key: Bytes::from_static(b"gone"),
+            key: "gone".into(),
             ..pb::DeleteRangeRequest::default()
         }),
     ];
     let success = requests.map(|request| pb::RequestOp { request: Some(request) }).into();
-    let permission =
-        Permission { perm_type: 2, key: Bytes::from_static(b"from"), range_end: Bytes::from_static(b"to") };
+    let permission = Permission { perm_type: 2, key: "from".into(), range_end: "to".into() };
     let member = MemberRecord { member_id: 5, peer_urls: vec!["http://a:1".into()], ..Default::default() };
     vec![
         Op::LeaseGrant(pb::LeaseGrantRequest { id: 7, ttl: 60 }),
@@ -72,8 +87,8 @@ fn nothing_holds_an_entry_after_it_was_applied() {
     // Nobody ever asks this one for its events.
     let mut stuck = hub.stream(StreamOptions::default());
     let everything = pb::WatchCreateRequest {
-        key: Bytes::from_static(b"a"),
-        range_end: Bytes::from_static(b"z"),
+        key: "a".into(),
+        range_end: "z".into(),
         ..pb::WatchCreateRequest::default()
     };
     let request = encoded(&pb::WatchRequest { request_union: Some(RequestUnion::CreateRequest(everything)) });
@@ -83,10 +98,8 @@ fn nothing_holds_an_entry_after_it_was_applied() {
     let command = |op| Command { op: Some(op), ..Command::default() };
     let entry =
         encoded(&CommandBatch { commands: ops().into_iter().map(command).collect(), ..Default::default() });
-    let position = AppliedPosition { log_index: 1, log_id: Bytes::from_static(b"id"), membership: None };
     let batch = CommandBatch::decode(entry.clone()).expect("decodes");
-    let replies = applier.apply(&[(position, batch)]).expect("applies");
-    for reply in replies.into_iter().flatten() {
+    for reply in applier.apply_next(batch.commands) {
         reply.expect("succeeds");
     }
     assert!(entry.is_unique(), "something holds the entry");

@@ -43,29 +43,24 @@ fn lessor() -> Lessor {
 }
 
 fn put(key: &str, lease: i64, prev_kv: bool) -> Request {
-    Request::RequestPut(PutRequest {
-        key: Bytes::copy_from_slice(key.as_bytes()),
-        lease,
-        prev_kv,
-        ..Default::default()
-    })
+    Request::RequestPut(PutRequest { key: key.to_owned().into(), lease, prev_kv, ..Default::default() })
 }
 
 fn range(key: &str, end: &str) -> Request {
     Request::RequestRange(RangeRequest {
-        key: Bytes::copy_from_slice(key.as_bytes()),
-        range_end: Bytes::copy_from_slice(end.as_bytes()),
+        key: key.to_owned().into(),
+        range_end: end.to_owned().into(),
         ..Default::default()
     })
 }
 
 fn delete(key: &str, prev_kv: bool) -> Request {
-    let key = Bytes::copy_from_slice(key.as_bytes());
+    let key = key.to_owned().into();
     Request::RequestDeleteRange(DeleteRangeRequest { key, prev_kv, ..Default::default() })
 }
 
 fn txn(compare: &str, success: Option<Request>, failure: Option<Request>) -> TxnRequest {
-    let compare = pb::Compare { key: Bytes::copy_from_slice(compare.as_bytes()), ..Default::default() };
+    let compare = pb::Compare { key: compare.to_owned().into(), ..Default::default() };
     let ops = |op: Option<Request>| op.into_iter().map(|op| RequestOp { request: Some(op) }).collect();
     TxnRequest { compare: vec![compare], success: ops(success), failure: ops(failure) }
 }

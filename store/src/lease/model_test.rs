@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_wire::etcd::etcdserverpb as pb;
-use balsa_wire::store::{Command, CommandBatch, command::Op};
+use balsa_wire::store::command::Op;
 use bytes::Bytes;
 use proptest::prelude::*;
 use tokio::time::Instant;
 
 use super::Lessor;
-use crate::apply::{AppliedPosition, Applier, ApplyOptions, Reply};
+use crate::apply::{Applier, ApplyOptions, Reply};
 use crate::backend::{Backend, MemoryBackend};
 use crate::error::Error;
 use crate::mvcc::Mvcc;
@@ -75,34 +75,24 @@ struct Store {
     applier: Applier,
     mvcc: Mvcc,
     lessor: Lessor,
-    log_index: u64,
     now: Instant,
 }
 
 impl Store {
     /// Its clock is behind the machine's, so that what is granted (by the machine's clock) is not over for it.
     fn new() -> Store {
-        let backend: Arc<dyn Backend> = Arc::new(MemoryBackend::new());
-        let (applier, mvcc, _, lessor) =
-            Applier::open(backend.clone(), ApplyOptions::default()).expect("opens");
-        let now = Instant::now() - Duration::from_secs(3600);
-        lessor.promote_at(ELECTION_TIMEOUT, now);
-        Store { backend, applier, mvcc, lessor, log_index: 0, now }
+        Store::open(Arc::new(MemoryBackend::new()), Instant::now() - Duration::from_secs(3600))
     }
 
-    fn apply(&mut self, op: Op) -> Result<Reply, Error> {
-        self.log_index += 1;
-        let position = AppliedPosition { log_index: self.log_index, log_id: Bytes::new(), membership: None };
-        let commands = vec![Command { op: Some(op), ..Command::default() }];
-        let mut replies = self
-            .applier
-            .apply(&[(position, CommandBatch { commands, ..Default::default() })])
-            .expect("applies");
-        replies.remove(0).remove(0)
+    fn open(backend: Arc<dyn Backend>, now: Instant) -> Store {
+        let (applier, mvcc, _, lessor) =
+            Applier::open(backend.clone(), ApplyOptions::default()).expect("opens");
+        lessor.promote_at(ELECTION_TIMEOUT, now);
+        Store { backend, applier, mvcc, lessor, now }
     }
 
     fn revoke(&mut self, id: i64) -> Result<Reply, Error> {
-        self.apply(Op::LeaseRevoke(pb::LeaseRevokeRequest { id }))
+        self.applier.apply_alone(Op::LeaseRevoke(pb::LeaseRevokeRequest { id }))
     }
 
     /// Another member with the same log would lead in just this way.
@@ -113,12 +103,8 @@ impl Store {
     }
 
     fn restart(self) -> Store {
-        let Store { backend, applier, log_index, now, .. } = self;
-        drop(applier);
-        let (applier, mvcc, _, lessor) =
-            Applier::open(backend.clone(), ApplyOptions::default()).expect("opens");
-        lessor.promote_at(ELECTION_TIMEOUT, now);
-        Store { backend, applier, mvcc, lessor, log_index, now }
+        drop(self.applier);
+        Store::open(self.backend, self.now)
     }
 
     fn keys(&self) -> BTreeMap<u8, i64> {
@@ -150,7 +136,7 @@ fn step() -> impl Strategy<Value = Step> {
 fn play(mut store: Store, model: &mut Model, step: &Step) -> Store {
     match *step {
         Step::Grant { id, ttl } => {
-            let answer = store.apply(Op::LeaseGrant(pb::LeaseGrantRequest { id, ttl }));
+            let answer = store.applier.apply_alone(Op::LeaseGrant(pb::LeaseGrantRequest { id, ttl }));
             if model.leases.contains_key(&id) {
                 assert_eq!(answer, Err(Error::LeaseExist));
                 return store;
@@ -181,7 +167,7 @@ fn play(mut store: Store, model: &mut Model, step: &Step) -> Store {
         Step::Put(key, lease) => {
             let key_bytes = Bytes::copy_from_slice(&[key]);
             let put = pb::PutRequest { key: key_bytes, lease, ..Default::default() };
-            let answer = store.apply(Op::Put(put));
+            let answer = store.applier.apply_alone(Op::Put(put));
             let is_there = lease == 0 || model.leases.contains_key(&lease);
             assert_eq!(answer.is_ok(), is_there, "{answer:?}");
             if is_there {
@@ -190,7 +176,8 @@ fn play(mut store: Store, model: &mut Model, step: &Step) -> Store {
         }
         Step::Checkpoint { id, remaining } => {
             let checkpoints = vec![pb::LeaseCheckpoint { id, remaining_ttl: remaining }];
-            store.apply(Op::LeaseCheckpoint(pb::LeaseCheckpointRequest { checkpoints })).expect("taken");
+            let op = Op::LeaseCheckpoint(pb::LeaseCheckpointRequest { checkpoints });
+            store.applier.apply_alone(op).expect("taken");
             if let Some(lease) = model.leases.get_mut(&id) {
                 lease.remaining = remaining;
             }

@@ -8,12 +8,12 @@ use balsa_wire::etcd::etcdserverpb::request_op::Request;
 use balsa_wire::etcd::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
 };
-use balsa_wire::store::{Command, CommandBatch, command::Op};
+use balsa_wire::store::{Command, command::Op};
 use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
-use crate::apply::{AppliedPosition, Applier, ApplyOptions};
+use crate::apply::{Applier, ApplyOptions};
 use crate::backend::{BackendSize, MemoryBackend};
 use crate::error::Error;
 
@@ -71,10 +71,8 @@ fn open(backend: &Arc<Watched>) -> (Applier, Mvcc) {
 /// Each at a time of its own.
 fn apply(applier: &mut Applier, ops: impl IntoIterator<Item = Op>) {
     let log_index = applier.applied_index() + 1;
-    let position = AppliedPosition { log_index, log_id: Bytes::from_static(b"id"), membership: None };
     let command = |(unix_ms, op)| Command { unix_ms, op: Some(op), ..Command::default() };
-    let commands = (log_index as i64 * 1_000_000..).zip(ops).map(command).collect();
-    applier.apply(&[(position, CommandBatch { commands, ..Default::default() })]).expect("applies");
+    applier.apply_next((log_index as i64 * 1_000_000..).zip(ops).map(command).collect());
 }
 
 fn put(key: Vec<u8>) -> PutRequest {

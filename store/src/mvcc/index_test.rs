@@ -53,10 +53,7 @@ proptest! {
             }
         }
     }
-}
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
     fn a_merge_is_as_good_as_its_changes_one_by_one(
         old in proptest::collection::btree_map(0u16..2_000, 0i64..9, 0..1_500),
@@ -85,10 +82,7 @@ proptest! {
         let half = KeyRange::new(&[0, 0], &1_000u16.to_be_bytes());
         prop_assert_eq!(merged.count(&half), model.keys().filter(|key| half.contains(key)).count());
     }
-}
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
     fn joined_halves_find_every_key_and_take_changes(
         keys in proptest::collection::btree_set(0u16..2_000, 0..1_500),

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_wire::etcd::etcdserverpb as pb;
-use balsa_wire::store::{Command, CommandBatch, command::Op};
+use balsa_wire::etcd::mvccpb::KeyValue;
+use balsa_wire::store::{Command, command::Op};
 use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::write::Writer;
 use super::{KeyRange, Mvcc};
-use crate::apply::{AppliedPosition, Applier, ApplyOptions};
+use crate::apply::{Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
 use crate::error::Error;
 
@@ -31,6 +32,15 @@ struct Row {
     modified: i64,
     version: i64,
     value: Vec<u8>,
+}
+
+fn row(kv: &KeyValue) -> Row {
+    Row {
+        create: kv.create_revision,
+        modified: kv.mod_revision,
+        version: kv.version,
+        value: kv.value.to_vec(),
+    }
 }
 
 type Rows = BTreeMap<Vec<u8>, Row>;
@@ -148,21 +158,7 @@ fn compare(
         let cut = if limit > 0 { want.len().min(limit as usize) } else { want.len() };
         assert_eq!(answer.count, want.len() as i64, "count at {revision}");
         assert_eq!(answer.more, cut < want.len(), "more at {revision}");
-        let found: Vec<(Vec<u8>, Row)> = answer
-            .kvs
-            .iter()
-            .map(|kv| {
-                (
-                    kv.key.to_vec(),
-                    Row {
-                        create: kv.create_revision,
-                        modified: kv.mod_revision,
-                        version: kv.version,
-                        value: kv.value.to_vec(),
-                    },
-                )
-            })
-            .collect();
+        let found: Vec<_> = answer.kvs.iter().map(|kv| (kv.key.to_vec(), row(kv))).collect();
         let want: Vec<(Vec<u8>, Row)> =
             want[..cut].iter().map(|(key, row)| ((*key).clone(), (*row).clone())).collect();
         assert_eq!(found, want, "rows at {revision}");
@@ -184,15 +180,14 @@ proptest! {
         let backend: Arc<dyn Backend> = Arc::new(MemoryBackend::new());
         let (mut applier, mut mvcc) = open(&backend);
         let mut model = Model { history: BTreeMap::from([(1, Rows::new())]), compacted: -1 };
-        for (log_index, chunk) in (1..).zip(steps.chunks(batch)) {
+        for chunk in steps.chunks(batch) {
             let mut commands = Vec::new();
             for step in chunk {
                 let op = op(step, model.now().0);
                 imitate(&mut model, step);
                 commands.push(Command { op, ..Command::default() });
             }
-            let position = AppliedPosition { log_index, log_id: Bytes::new(), membership: None };
-            applier.apply(&[(position, CommandBatch { commands, ..Default::default() })]).expect("applies");
+            applier.apply_next(commands);
             if chunk.iter().any(|step| matches!(step, Step::Reopen)) {
                 drop(applier);
                 (applier, mvcc) = open(&backend);

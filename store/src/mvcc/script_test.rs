@@ -20,10 +20,10 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use balsa_wire::store::{Command, CommandBatch, command::Op};
+use balsa_wire::store::{Command, command::Op};
 use bytes::Bytes;
 
-use crate::apply::{AppliedPosition, Applier, ApplyOptions, Reply};
+use crate::apply::{Applier, ApplyOptions, Reply};
 use crate::backend::{Backend, Column, MemoryBackend, RocksBackend};
 use crate::error::Error;
 use crate::lease::Lessor;
@@ -73,7 +73,6 @@ fn run_all(open: Open<'_>) {
 struct Machine {
     root: PathBuf,
     state: Option<(Applier, Mvcc, Lessor)>,
-    log_index: u64,
     /// Commands since `begin`.
     open: Option<Vec<Op>>,
     checkpoints: u32,
@@ -81,7 +80,7 @@ struct Machine {
 
 impl Machine {
     fn open(root: &Path, open: Open<'_>) -> Self {
-        let mut machine = Self { root: root.into(), state: None, log_index: 0, open: None, checkpoints: 0 };
+        let mut machine = Self { root: root.into(), state: None, open: None, checkpoints: 0 };
         machine.reopen(open);
         machine
     }
@@ -90,7 +89,6 @@ impl Machine {
         let previous = self.state.take().map(|(_, mvcc, _)| mvcc.version().backend.clone());
         let backend = open(&self.root.join("state"), previous);
         let (applier, mvcc, _, lessor) = Applier::open(backend, ApplyOptions::default()).expect("opens");
-        self.log_index = applier.applied_index();
         self.state = Some((applier, mvcc, lessor));
     }
 
@@ -131,7 +129,6 @@ impl Machine {
             "install" => {
                 let dir = self.checkpoint_dir();
                 self.state().0.install(&dir).expect("installs");
-                self.log_index = self.state().0.applied_index();
                 format!("rev={} compacted={}\n", self.mvcc().revision(), self.mvcc().compact_revision())
             }
             "removed" => {
@@ -182,16 +179,9 @@ impl Machine {
     }
 
     fn apply(&mut self, ops: Vec<Op>) -> String {
-        self.log_index += 1;
-        let position = AppliedPosition {
-            log_index: self.log_index,
-            log_id: Bytes::from_static(b"id"),
-            membership: None,
-        };
         let command = |op| Command { request_id: 1, op: Some(op), ..Command::default() };
-        let batch = CommandBatch { commands: ops.into_iter().map(command).collect(), ..Default::default() };
-        let replies = self.state().0.apply(&[(position, batch)]).expect("applies");
-        replies.into_iter().flatten().map(|reply| reply.map_or_else(failed, |reply| text(&reply))).collect()
+        let replies = self.state().0.apply_next(ops.into_iter().map(command).collect());
+        replies.into_iter().map(|reply| reply.map_or_else(failed, |reply| text(&reply))).collect()
     }
 }
 

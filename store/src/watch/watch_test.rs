@@ -7,11 +7,10 @@ use std::time::Duration;
 use balsa_wire::etcd::etcdserverpb as pb;
 use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use balsa_wire::etcd::mvccpb::KeyValue;
-use balsa_wire::store::{Command, CommandBatch, command::Op};
-use bytes::Bytes;
+use balsa_wire::store::command::Op;
 
 use super::{StreamOptions, WatchHub, WatchStream};
-use crate::apply::{AppliedPosition, Applier, ApplyOptions};
+use crate::apply::{Applier, ApplyOptions};
 use crate::backend::{Backend, MemoryBackend};
 use crate::limits::{
     CATCH_UP_RELEASES, HUB_HISTORY_REVISIONS, MAX_STREAM_ANSWERS, MAX_STREAM_KEY_BYTES,
@@ -26,25 +25,17 @@ struct Store {
     applier: Applier,
     mvcc: Mvcc,
     hub: WatchHub,
-    log_index: u64,
 }
 
 impl Store {
     fn new() -> Self {
         let backend: Arc<dyn Backend> = Arc::new(MemoryBackend::new());
         let (applier, mvcc, hub, _) = Applier::open(backend, ApplyOptions::default()).expect("opens");
-        Self { applier, mvcc, hub, log_index: 0 }
+        Self { applier, mvcc, hub }
     }
 
     fn apply(&mut self, op: Op) {
-        self.log_index += 1;
-        let position = AppliedPosition { log_index: self.log_index, log_id: Bytes::new(), membership: None };
-        let commands = vec![Command { op: Some(op), ..Command::default() }];
-        let replies = self
-            .applier
-            .apply(&[(position, CommandBatch { commands, ..Default::default() })])
-            .expect("applies");
-        replies.into_iter().flatten().for_each(|reply| drop(reply.expect("succeeds")));
+        self.applier.apply_alone(op).expect("succeeds");
     }
 
     fn put(&mut self, key: &str, value: &str) {
@@ -69,6 +60,18 @@ impl Store {
         self.apply(Op::Compaction(pb::CompactionRequest { revision, physical: false }));
     }
 
+    /// A stream with its first watcher.
+    fn watch(&self, request: pb::WatchCreateRequest) -> WatchStream {
+        let mut stream = self.stream();
+        create(&mut stream, request);
+        stream
+    }
+
+    /// Writes `count` versions of the key.
+    fn churn(&mut self, key: &str, count: usize) {
+        (0..count).for_each(|at| self.put(key, &at.to_string()));
+    }
+
     fn stream(&self) -> WatchStream {
         self.hub
             .stream(StreamOptions { progress_interval: Duration::from_secs(10), ..StreamOptions::default() })
@@ -87,6 +90,11 @@ fn create(stream: &mut WatchStream, request: pb::WatchCreateRequest) {
     stream.handle(pb::WatchRequest { request_union: Some(RequestUnion::CreateRequest(request)) });
 }
 
+fn cancel(stream: &mut WatchStream, watch_id: i64) {
+    let request = RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id });
+    stream.handle(pb::WatchRequest { request_union: Some(request) });
+}
+
 fn request_progress(stream: &mut WatchStream) {
     let request = RequestUnion::ProgressRequest(pb::WatchProgressRequest::default());
     stream.handle(pb::WatchRequest { request_union: Some(request) });
@@ -95,6 +103,13 @@ fn request_progress(stream: &mut WatchStream) {
 /// `id created`, `id canceled …`, `id progress @rev`, or `id rev:+key -key`, the next response in one line.
 async fn next(stream: &mut WatchStream) -> String {
     describe(&stream.next().await)
+}
+
+/// Asserts the next responses, in the notation of [`next`].
+async fn hears(stream: &mut WatchStream, expected: &[&str]) {
+    for response in expected {
+        assert_eq!(next(stream).await, *response);
+    }
 }
 
 fn describe(response: &pb::WatchResponse) -> String {
@@ -137,20 +152,17 @@ async fn silent(stream: &mut WatchStream) -> bool {
 #[tokio::test(start_paused = true)]
 async fn created_comes_first_and_each_revision_is_whole() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, everything(0));
+    let mut stream = store.watch(everything(0));
     store.put_together(&["a", "b"]);
     store.delete("a");
-    assert_eq!(next(&mut stream).await, "0 created @1");
-    assert_eq!(next(&mut stream).await, "0 2:+a 2:+b 3:-a @3");
+    hears(&mut stream, &["0 created @1", "0 2:+a 2:+b 3:-a @3"]).await;
     assert!(silent(&mut stream).await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn ids_are_given_or_chosen_and_refusals_say_why() {
     let store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, pb::WatchCreateRequest { watch_id: 1, ..everything(0) });
+    let mut stream = store.watch(pb::WatchCreateRequest { watch_id: 1, ..everything(0) });
     create(&mut stream, everything(0));
     create(&mut stream, everything(0));
     create(&mut stream, pb::WatchCreateRequest { watch_id: 2, ..everything(0) });
@@ -159,18 +171,13 @@ async fn ids_are_given_or_chosen_and_refusals_say_why() {
         pb::WatchCreateRequest { key: "b".into(), range_end: "a".into(), ..Default::default() },
     );
     create(&mut stream, everything(-1));
-    assert_eq!(next(&mut stream).await, "1 created @1");
-    assert_eq!(next(&mut stream).await, "0 created @1");
-    assert_eq!(next(&mut stream).await, "2 created @1");
+    hears(&mut stream, &["1 created @1", "0 created @1", "2 created @1"]).await;
     let refused = "-1 created canceled compact=0 mvcc:";
     assert_eq!(next(&mut stream).await, format!("{refused} duplicate watch ID provided on the WatchStream"));
     assert_eq!(next(&mut stream).await, format!("{refused} watcher range is empty"));
     assert_eq!(next(&mut stream).await, format!("{refused} required revision has been compacted"));
-    let cancel = |watch_id| pb::WatchRequest {
-        request_union: Some(RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id })),
-    };
-    stream.handle(cancel(77));
-    stream.handle(cancel(1));
+    cancel(&mut stream, 77);
+    cancel(&mut stream, 1);
     assert_eq!(next(&mut stream).await, "1 canceled compact=0 ");
     assert_eq!(stream.watcher_count(), 2);
 }
@@ -178,11 +185,9 @@ async fn ids_are_given_or_chosen_and_refusals_say_why() {
 #[tokio::test(start_paused = true)]
 async fn filters_and_previous_values() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, pb::WatchCreateRequest { filters: vec![0], ..everything(0) });
+    let mut stream = store.watch(pb::WatchCreateRequest { filters: vec![0], ..everything(0) });
     create(&mut stream, pb::WatchCreateRequest { filters: vec![1], prev_kv: true, ..everything(0) });
-    assert_eq!(next(&mut stream).await, "0 created @1");
-    assert_eq!(next(&mut stream).await, "1 created @1");
+    hears(&mut stream, &["0 created @1", "1 created @1"]).await;
     store.put("a", "old");
     assert_eq!(next(&mut stream).await, "1 2:+a @2");
     store.put("a", "new");
@@ -196,17 +201,12 @@ async fn filters_and_previous_values() {
 #[tokio::test(start_paused = true)]
 async fn progress_never_overtakes_events() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, everything(0));
+    let mut stream = store.watch(everything(0));
     store.put("a", "1");
     request_progress(&mut stream);
     store.put("a", "2");
     request_progress(&mut stream);
-    assert_eq!(next(&mut stream).await, "0 created @1");
-    assert_eq!(next(&mut stream).await, "0 2:+a @2");
-    assert_eq!(next(&mut stream).await, "-1 progress @2");
-    assert_eq!(next(&mut stream).await, "0 3:+a @3");
-    assert_eq!(next(&mut stream).await, "-1 progress @3");
+    hears(&mut stream, &["0 created @1", "0 2:+a @2", "-1 progress @2", "0 3:+a @3", "-1 progress @3"]).await;
 }
 
 /// Apply publishes a revision before it notifies the hub. Here the stream has a hub of its own, which is notified by hand.
@@ -219,8 +219,7 @@ async fn progress_waits_for_a_hub_that_is_behind_a_catch_up() {
     let mut stream =
         hub.stream(StreamOptions { progress_interval: Duration::from_secs(1), ..Default::default() });
     create(&mut stream, pb::WatchCreateRequest { progress_notify: true, ..everything(2) });
-    assert_eq!(next(&mut stream).await, "0 created @2");
-    assert_eq!(next(&mut stream).await, "0 2:+a 3:+a @3");
+    hears(&mut stream, &["0 created @2", "0 2:+a 3:+a @3"]).await;
     request_progress(&mut stream);
     assert!(silent(&mut stream).await, "neither the request nor a tick may report revision 2");
 
@@ -236,20 +235,16 @@ async fn progress_waits_for_a_hub_that_is_behind_a_catch_up() {
 async fn progress_does_not_speak_for_a_watcher_that_was_created_after_the_request() {
     let mut store = Store::new();
     store.put("a", "1");
-    let mut stream = store.stream();
-    create(&mut stream, everything(0));
+    let mut stream = store.watch(everything(0));
     request_progress(&mut stream);
     create(&mut stream, everything(2));
-    for expected in ["0 created @2", "1 created @2", "1 2:+a @2", "-1 progress @2"] {
-        assert_eq!(next(&mut stream).await, expected);
-    }
+    hears(&mut stream, &["0 created @2", "1 created @2", "1 2:+a @2", "-1 progress @2"]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_is_not_read_keeps_a_bounded_number_of_answers() {
     let store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, everything(0));
+    let mut stream = store.watch(everything(0));
     assert_eq!(next(&mut stream).await, "0 created @1");
     (0..10_000).for_each(|_| request_progress(&mut stream));
     assert_eq!(std::iter::from_fn(|| stream.ready()).count(), MAX_STREAM_PROGRESS_ANSWERS + 1);
@@ -271,8 +266,7 @@ async fn the_keys_of_a_streams_watchers_are_bounded() {
     }
     create(&mut stream, request.clone());
     assert!(next(&mut stream).await.contains("too many watchers"));
-    let cancel = RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id: 0 });
-    stream.handle(pb::WatchRequest { request_union: Some(cancel) });
+    cancel(&mut stream, 0);
     create(&mut stream, request);
     assert_eq!(stream.watcher_count(), MAX_STREAM_KEY_BYTES / KEY_BYTES);
 }
@@ -280,9 +274,7 @@ async fn the_keys_of_a_streams_watchers_are_bounded() {
 #[tokio::test(start_paused = true)]
 async fn progress_is_not_answered_while_a_watcher_is_behind_or_not_started() {
     let mut store = Store::new();
-    for at in 0..HUB_HISTORY_REVISIONS + 10 {
-        store.put("a", &at.to_string());
-    }
+    store.churn("a", HUB_HISTORY_REVISIONS + 10);
     let mut stream = store.stream();
     request_progress(&mut stream);
     create(&mut stream, everything(2));
@@ -306,11 +298,8 @@ async fn progress_is_not_answered_while_a_watcher_is_behind_or_not_started() {
 #[tokio::test(start_paused = true)]
 async fn an_idle_watcher_hears_of_progress_and_a_busy_one_does_not() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(
-        &mut stream,
-        pb::WatchCreateRequest { key: "a".into(), progress_notify: true, ..Default::default() },
-    );
+    let mut stream =
+        store.watch(pb::WatchCreateRequest { key: "a".into(), progress_notify: true, ..Default::default() });
     assert_eq!(next(&mut stream).await, "0 created @1");
     store.put("b", "1");
     assert_eq!(next(&mut stream).await, "0 progress @2");
@@ -324,12 +313,9 @@ async fn an_idle_watcher_hears_of_progress_and_a_busy_one_does_not() {
 #[tokio::test(start_paused = true)]
 async fn a_stalled_stream_catches_up_without_a_gap() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, everything(0));
+    let mut stream = store.watch(everything(0));
     let writes = (STREAM_INBOX_EVENTS + HUB_HISTORY_REVISIONS + 500) as i64;
-    for at in 0..writes {
-        store.put("a", &at.to_string());
-    }
+    store.churn("a", writes as usize);
     assert_eq!(next(&mut stream).await, "0 created @1");
     let mut expected = 2;
     while expected <= writes + 1 {
@@ -372,8 +358,7 @@ async fn many_watchers_catch_up_from_their_own_revisions() {
     }
     for turn in 0.. {
         if turn % 50 == 0 && expected.remove(&(turn / 50)).is_some() {
-            let cancel = RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id: turn / 50 });
-            stream.handle(pb::WatchRequest { request_union: Some(cancel) });
+            cancel(&mut stream, turn / 50);
         }
         if expected.values().all(|next| *next > 2 * writes) {
             break;
@@ -387,11 +372,8 @@ async fn many_watchers_catch_up_from_their_own_revisions() {
 #[tokio::test(start_paused = true)]
 async fn a_stalled_stream_is_told_when_history_is_gone() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, everything(0));
-    for at in 0..STREAM_INBOX_EVENTS + HUB_HISTORY_REVISIONS + 500 {
-        store.put("a", &at.to_string());
-    }
+    let mut stream = store.watch(everything(0));
+    store.churn("a", STREAM_INBOX_EVENTS + HUB_HISTORY_REVISIONS + 500);
     let compacted = store.hub.revision() - 10;
     store.compact(compacted);
     assert_eq!(next(&mut stream).await, "0 created @1");
@@ -415,12 +397,10 @@ async fn a_stalled_stream_is_told_when_history_is_gone() {
 async fn history_comes_with_the_revision_of_the_store() {
     let mut store = Store::new();
     store.put("a", "1");
-    for at in 0..HUB_HISTORY_REVISIONS + 10 {
-        store.put("b", &at.to_string());
-    }
+    store.churn("b", HUB_HISTORY_REVISIONS + 10);
     let now = store.hub.revision();
-    let mut stream = store.stream();
-    create(&mut stream, pb::WatchCreateRequest { key: "a".into(), start_revision: 2, ..Default::default() });
+    let mut stream =
+        store.watch(pb::WatchCreateRequest { key: "a".into(), start_revision: 2, ..Default::default() });
     assert_eq!(next(&mut stream).await, format!("0 created @{now}"));
     assert_eq!(next(&mut stream).await, format!("0 2:+a @{now}"));
     store.put("a", "2");
@@ -438,20 +418,16 @@ async fn a_delete_at_the_compact_revision_is_seen() {
     store.hub.mvcc().compaction_removed(3).await.expect("the state can be written");
     // A hub without history, as after a restart.
     store.hub.restored(store.hub.revision());
-    let mut stream = store.stream();
-    create(&mut stream, pb::WatchCreateRequest { prev_kv: true, ..everything(3) });
-    assert_eq!(next(&mut stream).await, "0 created @4");
-    assert_eq!(next(&mut stream).await, "0 3:-a 4:+b @4");
+    let mut stream = store.watch(pb::WatchCreateRequest { prev_kv: true, ..everything(3) });
+    hears(&mut stream, &["0 created @4", "0 3:-a 4:+b @4"]).await;
     create(&mut stream, everything(2));
-    assert_eq!(next(&mut stream).await, "1 created @4");
-    assert_eq!(next(&mut stream).await, "1 canceled compact=3 ");
+    hears(&mut stream, &["1 created @4", "1 canceled compact=3 "]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn previous_versions_come_from_memory_or_keep_their_order_off_the_async_thread() {
     let mut store = Store::new();
-    let mut stream = store.stream();
-    create(&mut stream, pb::WatchCreateRequest { prev_kv: true, ..everything(0) });
+    let mut stream = store.watch(pb::WatchCreateRequest { prev_kv: true, ..everything(0) });
     assert_eq!(next(&mut stream).await, "0 created @1");
     store.put("a", "1");
     store.put("a", "2");
@@ -479,17 +455,13 @@ async fn a_replaced_state_repeats_nothing() {
     create(&mut stream, everything(0));
     create(&mut stream, everything(6));
     create(&mut stream, everything(2));
-    for want in ["0 created @3", "1 created @3", "2 created @3", "2 2:+a 3:+a @3"] {
-        assert_eq!(next(&mut stream).await, want);
-    }
+    hears(&mut stream, &["0 created @3", "1 created @3", "2 created @3", "2 2:+a 3:+a @3"]).await;
     leader.put("b", "4");
     leader.put("b", "5");
     let dir = tempfile::tempdir().expect("a temporary folder");
     leader.applier.checkpoint(&dir.path().join("checkpoint")).expect("checkpoints");
     follower.applier.install(&dir.path().join("checkpoint")).expect("installs");
-    follower.log_index = leader.log_index;
-    assert_eq!(next(&mut stream).await, "0 4:+b 5:+b @5");
-    assert_eq!(next(&mut stream).await, "2 4:+b 5:+b @5");
+    hears(&mut stream, &["0 4:+b 5:+b @5", "2 4:+b 5:+b @5"]).await;
     follower.put("c", "6");
     let mut last = vec![next(&mut stream).await, next(&mut stream).await, next(&mut stream).await];
     last.sort();
