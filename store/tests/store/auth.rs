@@ -65,8 +65,7 @@ async fn local_read(cluster: &Cluster, member: usize, token: Option<&str>, key: 
 
 #[test]
 fn a_token_of_one_member_is_good_on_all() {
-    let cluster = Cluster::start(3, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(3, async |cluster| {
         set_up(cluster.auth(0)).await;
         for member in 0..3 {
             let token = login(cluster, member, "alice").await;
@@ -82,8 +81,7 @@ fn a_token_of_one_member_is_good_on_all() {
 
 #[test]
 fn a_stream_of_a_range_needs_the_permission_to_read_all_of_it() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         for key in ["a1", "a2", "b1"] {
             cluster.put(0, key, "x").await.unwrap();
         }
@@ -119,8 +117,7 @@ fn a_stream_of_a_range_needs_the_permission_to_read_all_of_it() {
 /// When revisions were made is for every user, and what they did for those who may read it.
 #[test]
 fn times_of_revisions_are_for_users() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         cluster.put(0, "b", "x").await.unwrap();
         set_up(cluster.auth(0)).await;
         let alice = login(cluster, 0, "alice").await;
@@ -136,8 +133,7 @@ fn times_of_revisions_are_for_users() {
 /// A member that has not heard of a grant yet asks before it refuses.
 #[test]
 fn a_permission_counts_everywhere_once_it_is_given() {
-    let cluster = Cluster::start(3, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(3, async |cluster| {
         set_up(cluster.auth(0)).await;
         let (root, alice) = (login(cluster, 0, "root").await, login(cluster, 1, "alice").await);
         for n in 0..20 {
@@ -154,8 +150,7 @@ fn a_permission_counts_everywhere_once_it_is_given() {
 fn users_and_roles_survive_a_restart() {
     let mut cluster = Cluster::start(1, |_| {});
     cluster.block_on(async |cluster| set_up(cluster.auth(0)).await);
-    cluster.kill(0);
-    cluster.restart(0);
+    cluster.kill_and_restart(0);
     cluster.block_on(async |cluster| {
         assert_eq!(local_read(cluster, 0, None, "a").await, Err(EMPTY_USER.into()));
         let token = login(cluster, 0, "alice").await;
@@ -195,8 +190,7 @@ fn bug_14571_and_14648_users_and_roles_come_with_a_snapshot() {
         assert_eq!(local_read(cluster, behind, Some(&token), "b").await, Err(DENIED.into()));
     });
     // What came by snapshot is on disk.
-    cluster.kill(behind);
-    cluster.restart(behind);
+    cluster.kill_and_restart(behind);
     cluster.block_on(async |cluster| {
         assert_eq!(local_read(cluster, behind, None, "a").await, Err(EMPTY_USER.into()));
     });
@@ -205,8 +199,7 @@ fn bug_14571_and_14648_users_and_roles_come_with_a_snapshot() {
 /// etcd #15814: the cluster itself needs no permission to end a lease.
 #[test]
 fn bug_15814_a_lease_ends_while_access_control_is_on() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         set_up(cluster.auth(0)).await;
         let token = login(cluster, 0, "alice").await;
         let grant = pb::LeaseGrantRequest { ttl: 2, id: 7 };
@@ -291,8 +284,7 @@ fn openssl(args: &[&str]) {
 /// No body here ever ends, so only a refusal before the end of the message can answer.
 #[test]
 fn a_large_message_is_read_only_from_a_user() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         set_up(cluster.auth(0)).await;
         let channel = Endpoint::from_shared(cluster.endpoint(0)).unwrap().connect().await.unwrap();
         let methods =

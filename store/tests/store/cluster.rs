@@ -27,8 +27,7 @@ fn a_lone_member_serves_at_once_and_keeps_its_data() {
         let revision = cluster.put(0, "a", "1").await.unwrap();
         assert_eq!(revision, 2, "a fresh store is at revision 1");
     });
-    cluster.kill(0);
-    cluster.restart(0);
+    cluster.kill_and_restart(0);
     cluster.block_on(async |cluster| {
         assert_eq!(cluster.get(0, "a", false).await.unwrap().as_deref(), Some("1"));
         assert_eq!(cluster.put(0, "b", "2").await.unwrap(), 3);
@@ -37,8 +36,7 @@ fn a_lone_member_serves_at_once_and_keeps_its_data() {
 
 #[test]
 fn every_member_takes_writes_and_reads() {
-    let cluster = Cluster::start(3, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(3, async |cluster| {
         for member in 0..3 {
             let key = format!("from-{member}");
             cluster.put(member, &key, "x").await.unwrap();
@@ -173,8 +171,7 @@ fn a_member_behind_the_purged_log_gets_a_snapshot() {
         cluster.put(behind, "again", "x").await.unwrap();
     });
     // What came by snapshot must also survive a restart.
-    cluster.kill(behind);
-    cluster.restart(behind);
+    cluster.kill_and_restart(behind);
     cluster.block_on(async |cluster| {
         assert_eq!(cluster.get(behind, "k000", false).await.unwrap().as_deref(), Some("x"));
     });
@@ -185,8 +182,7 @@ fn leases_are_renewed_through_followers_and_end_by_themselves() {
     let cluster = Cluster::start(3, |_| {});
     let follower = (cluster.leader() + 1) % 3;
     cluster.block_on(async |cluster| {
-        let grant = cluster.leases(follower).lease_grant(LeaseGrantRequest { ttl: 2, id: 0 }).await.unwrap();
-        let lease = grant.into_inner();
+        let lease = cluster.grant(follower, LeaseGrantRequest { ttl: 2, id: 0 }).await;
         assert!(lease.id > 0 && lease.ttl == 2);
         let put =
             PutRequest { key: "leased".into(), value: "x".into(), lease: lease.id, ..Default::default() };
@@ -205,11 +201,10 @@ fn leases_are_renewed_through_followers_and_end_by_themselves() {
 
 #[test]
 fn renewals_of_one_stream_are_answered_in_their_order() {
-    let cluster = Cluster::start(3, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(3, async |cluster| {
         let ttl = |id: i64| if id % 10 == 0 { 600 + id } else { 0 };
         for id in (10..=100).step_by(10) {
-            cluster.leases(0).lease_grant(LeaseGrantRequest { ttl: ttl(id), id }).await.unwrap();
+            cluster.grant(0, LeaseGrantRequest { ttl: ttl(id), id }).await;
         }
         for member in 0..3 {
             let renewals = futures::stream::iter((1..=100).map(|id| LeaseKeepAliveRequest { id }));
@@ -276,14 +271,14 @@ fn without_a_majority_there_is_no_leader_and_nothing_is_acknowledged() {
 fn a_data_directory_belongs_to_one_member_of_one_cluster() {
     let mut cluster = Cluster::start(1, |_| {});
     let config = cluster.config(0);
-    let taken = harness::run_to_error(config.clone());
+    let taken = harness::start_error(config.clone()).to_string();
     assert!(taken.contains("cannot be listened on"), "{taken}");
 
     let mut twin = config.clone();
     for url in twin.listen_client_urls.iter_mut().chain(&mut twin.listen_peer_urls) {
         *url = harness::local_url();
     }
-    let in_use = harness::run_to_error(twin.clone());
+    let in_use = harness::start_error(twin.clone()).to_string();
     assert!(in_use.contains("is in use by another process"), "{in_use}");
 
     cluster.kill(0);
@@ -292,7 +287,7 @@ fn a_data_directory_belongs_to_one_member_of_one_cluster() {
     // The threads of a killed member may hold its files for a moment longer.
     let patience = std::time::Instant::now() + std::time::Duration::from_secs(5);
     let foreign = loop {
-        let error = harness::run_to_error(twin.clone());
+        let error = harness::start_error(twin.clone()).to_string();
         if !error.contains("is in use by another process") || std::time::Instant::now() > patience {
             break error;
         }

@@ -12,7 +12,7 @@ use crate::harness::Cluster;
 
 #[test]
 fn compressed_requests_are_served_within_the_limit() {
-    Cluster::start(1, |_| {}).block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let mut kv = cluster.kv(0).send_compressed(Gzip);
         let put = |bytes| PutRequest { key: "k".into(), value: vec![0; bytes].into(), ..Default::default() };
         kv.put(put(1000)).await.unwrap();

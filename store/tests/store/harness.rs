@@ -1,7 +1,6 @@
 //! Members on loopback ports. Each has a runtime of its own, so that it can be killed: all of its tasks are dropped
 //! where they stand.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -21,7 +20,6 @@ use balsa_wire::etcd::etcdserverpb::{
     self as pb, MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -33,6 +31,7 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 
 pub mod authority;
 mod link;
+pub mod loopback;
 pub mod servers;
 
 /// The program is built by the root package, into the folder above this test's.
@@ -62,22 +61,8 @@ struct Member {
 
 type Outcome = std::sync::mpsc::Receiver<Result<(), String>>;
 
-/// Reserves a loopback port until the calling thread, and so its test, ends.
-///
-/// The port stays bound by a socket that never listens. Linux then gives it to no other process and to no outgoing connection,
-/// also while its member is down. A server that sets SO_REUSEADDR, as ours and etcd do, can still listen on it.
-pub fn free_port() -> u16 {
-    thread_local!(static RESERVED: RefCell<Vec<TcpSocket>> = RefCell::default());
-    let socket = TcpSocket::new_v4().expect("a socket");
-    socket.set_reuseaddr(true).expect("SO_REUSEADDR exists");
-    socket.bind(([127, 0, 0, 1], 0).into()).expect("loopback has a free port");
-    let port = socket.local_addr().expect("a bound socket has an address").port();
-    RESERVED.with_borrow_mut(|reserved| reserved.push(socket));
-    port
-}
-
 pub fn local_url() -> Url {
-    Url::tcp("127.0.0.1", free_port())
+    Url::tcp("127.0.0.1", loopback::free_port())
 }
 
 pub fn connect(endpoint: &str) -> Channel {
@@ -102,12 +87,10 @@ pub async fn eventually(what: &str, bound: Duration, condition: impl AsyncFn() -
     }
 }
 
-/// What a member says that cannot start.
-pub fn run_to_error(config: Config) -> String {
-    let runtime = Runtime::new().unwrap();
+/// The error of a member that cannot start.
+pub fn start_error(config: Config) -> balsa_store::StartError {
     let (ready, _) = oneshot::channel();
-    let error = runtime.block_on(balsa_store::run(config, ready, CancellationToken::new())).unwrap_err();
-    error.to_string()
+    Runtime::new().unwrap().block_on(balsa_store::run(config, ready, CancellationToken::new())).unwrap_err()
 }
 
 /// Returns once this process has no file open below `dir`: the threads of a killed member close them in their own time.
@@ -146,6 +129,11 @@ pub fn change_a_value(state: &std::path::Path) {
 impl Cluster {
     pub fn start(count: usize, adjust: impl Fn(&mut Config)) -> Cluster {
         Self::build(count, false, adjust, |_| {})
+    }
+
+    /// Runs `test` on a new cluster with the default settings.
+    pub fn run(count: usize, test: impl AsyncFnOnce(&Cluster)) {
+        Self::start(count, |_| {}).block_on(test);
     }
 
     /// `prepare` may write into the data directory of each member before any of them starts.
@@ -227,6 +215,11 @@ impl Cluster {
         wait_until_released(&self.members[member].config.data_dir);
     }
 
+    pub fn kill_and_restart(&mut self, member: usize) {
+        self.kill(member);
+        self.restart(member);
+    }
+
     pub fn restart(&mut self, member: usize) {
         self.members[member].start();
         self.members[member].wait_ready();
@@ -234,9 +227,8 @@ impl Cluster {
 
     /// The same, with other flags than before. What it says if it does not start.
     pub fn restart_with(&mut self, member: usize, adjust: impl Fn(&mut Config)) -> Result<(), String> {
-        adjust(&mut self.members[member].config);
-        self.members[member].start();
-        self.members[member].ready()
+        self.start_with(member, adjust);
+        self.ready(member)
     }
 
     /// The same without waiting for it.
@@ -387,6 +379,10 @@ impl Cluster {
         let response = self.kv(member).range(request).await?.into_inner();
         let value = |kv: &balsa_wire::etcd::mvccpb::KeyValue| String::from_utf8(kv.value.to_vec()).unwrap();
         Ok(response.kvs.first().map(value))
+    }
+
+    pub async fn grant(&self, member: usize, request: pb::LeaseGrantRequest) -> pb::LeaseGrantResponse {
+        self.leases(member).lease_grant(request).await.unwrap().into_inner()
     }
 
     pub fn kv(&self, member: usize) -> KvClient<Channel> {

@@ -21,7 +21,7 @@ use balsa_wire::store::{CommandBatch, SnapshotHeader, SnapshotPart};
 use tonic::Request;
 use tonic::transport::Endpoint;
 
-use crate::harness::{Cluster, PATIENCE, eventually, run_to_error};
+use crate::harness::{Cluster, PATIENCE, eventually, start_error};
 
 const SENTENCE: &str = "all members were upgraded to a newer Balsa";
 
@@ -122,7 +122,7 @@ fn a_directory_of_a_newer_program_is_refused() {
     cluster.kill(0);
     let config = cluster.config(0);
     raise(&config.data_dir.join("member/state"));
-    let error = run_to_error(config);
+    let error = start_error(config).to_string();
     assert!(error.contains(SENTENCE), "{error}");
 }
 

@@ -35,11 +35,33 @@ fn reopen(dir: &Path) -> Result<Opened, OpenError> {
     open(Arc::new(HostDisk), dir, IDENTITY, LogMetrics::default())
 }
 
+fn new_log() -> (TempDir, Opened) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let opened = reopen(dir.path()).expect("opens");
+    (dir, opened)
+}
+
+/// Closing the log waits for its threads.
+fn again(opened: Opened, dir: &Path) -> Opened {
+    drop(opened);
+    reopen(dir).expect("opens")
+}
+
+fn purge(wal: &mut Wal, upto: u64) -> std::io::Result<()> {
+    let mut records = Records::default();
+    records.purge(&log_id(upto));
+    wal.write(records)
+}
+
+fn write_entry(wal: &mut Wal, index: u64, bytes: usize) -> std::io::Result<()> {
+    let mut records = Records::default();
+    records.entry(&entry(index, bytes));
+    wal.write(records)
+}
+
 fn append(wal: &mut Wal, indexes: std::ops::Range<u64>, bytes: usize) {
     for index in indexes {
-        let mut records = Records::default();
-        records.entry(&entry(index, bytes));
-        wal.write(records).expect("writes");
+        write_entry(wal, index, bytes).expect("writes");
     }
 }
 
@@ -63,8 +85,7 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
 
 /// A log of ten entries of 1,000 bytes, its file, and where the last frame begins.
 fn ten_entries() -> (TempDir, PathBuf, usize) {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let mut opened = reopen(dir.path()).expect("opens");
+    let (dir, mut opened) = new_log();
     append(&mut opened.wal, 0..9, 1000);
     let bytes = |dir: &Path| {
         let all = fs::read(&segments(dir)[0]).expect("reads");
@@ -94,8 +115,7 @@ fn after(damage: impl Fn(&mut Vec<u8>, usize), want: Expect) {
 
 #[test]
 fn what_was_written_is_there_after_a_restart() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let mut opened = reopen(dir.path()).expect("opens");
+    let (dir, mut opened) = new_log();
     let vote = Vote { leader_id: LeaderId { term: 3, node_id: 2 }, committed: true };
     let mut records = Records::default();
     records.vote(&vote);
@@ -103,8 +123,7 @@ fn what_was_written_is_there_after_a_restart() {
     records.entry(&entry(1, 20));
     records.committed(&log_id(0));
     opened.wal.write(records).expect("writes");
-    drop(opened);
-    let opened = reopen(dir.path()).expect("opens");
+    let opened = again(opened, dir.path());
     assert_eq!(contents(&opened), [entry(0, 10), entry(1, 20)]);
     assert_eq!(opened.meta, Meta { vote: Some(vote), purged: None, committed: Some(log_id(0)) });
 }
@@ -136,22 +155,17 @@ fn a_log_goes_on_behind_a_cut() {
     fs::write(&path, bytes).expect("writes");
     let mut opened = reopen(dir.path()).expect("opens");
     append(&mut opened.wal, 9..12, 300);
-    drop(opened);
-    assert_eq!(indexes(&reopen(dir.path()).expect("opens")), (0..12).collect::<Vec<_>>());
+    assert_eq!(indexes(&again(opened, dir.path())), (0..12).collect::<Vec<_>>());
 }
 
 #[test]
 fn segments_follow_one_another_and_go_when_purged() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let mut opened = reopen(dir.path()).expect("opens");
+    let (dir, mut opened) = new_log();
     append(&mut opened.wal, 0..50, 1 << 20);
     assert_eq!(segments(dir.path()).len(), 4);
-    drop(opened);
-    let mut opened = reopen(dir.path()).expect("opens");
+    let mut opened = again(opened, dir.path());
     assert_eq!(indexes(&opened), (0..50).collect::<Vec<_>>());
-    let mut records = Records::default();
-    records.purge(&log_id(40));
-    opened.wal.write(records).expect("writes");
+    purge(&mut opened.wal, 40).expect("writes");
     drop(opened);
     assert_eq!(segments(dir.path()).len(), 2);
     let opened = reopen(dir.path()).expect("opens");
@@ -161,8 +175,7 @@ fn segments_follow_one_another_and_go_when_purged() {
 #[test]
 fn a_missing_file_is_an_error() {
     for missing in 0..4 {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let mut opened = reopen(dir.path()).expect("opens");
+        let (dir, mut opened) = new_log();
         append(&mut opened.wal, 0..50, 1 << 20);
         drop(opened);
         fs::remove_file(&segments(dir.path())[missing]).expect("removes");
@@ -176,22 +189,16 @@ fn a_missing_file_is_an_error() {
 
 #[test]
 fn a_frame_larger_than_a_segment_gets_one_of_its_own() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let mut opened = reopen(dir.path()).expect("opens");
+    let (dir, mut opened) = new_log();
     append(&mut opened.wal, 0..1, 10);
     append(&mut opened.wal, 1..2, 20 << 20);
     append(&mut opened.wal, 2..3, 10);
-    drop(opened);
-    assert_eq!(
-        contents(&reopen(dir.path()).expect("opens")),
-        [entry(0, 10), entry(1, 20 << 20), entry(2, 10)]
-    );
+    assert_eq!(contents(&again(opened, dir.path())), [entry(0, 10), entry(1, 20 << 20), entry(2, 10)]);
 }
 
 #[test]
 fn another_member_or_process_does_not_get_it() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let opened = reopen(dir.path()).expect("opens");
+    let (dir, opened) = new_log();
     assert!(matches!(reopen(dir.path()), Err(OpenError::InUse { .. })));
     drop(opened);
     let foreign = open(Arc::new(HostDisk), dir.path(), (7, 2), LogMetrics::default());
@@ -206,9 +213,7 @@ fn what_is_found_after_a_kill_is_there_after_a_power_cut() {
     let write_until_killed = |disk: &PageCache| -> Result<(), Box<dyn std::error::Error>> {
         let mut opened = reopen(disk)?;
         for index in 0..12 {
-            let mut records = Records::default();
-            records.entry(&entry(index, 300));
-            opened.wal.write(records)?;
+            write_entry(&mut opened.wal, index, 300)?;
         }
         Ok(())
     };
@@ -252,8 +257,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
     fn holds_what_the_model_holds(ops in ops()) {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let mut opened = reopen(dir.path()).expect("opens");
+        let (dir, mut opened) = new_log();
         let (mut model, mut next, mut purged): (Vec<Entry>, u64, Option<u64>) = (Vec::new(), 0, None);
         for op in ops {
             let mut records = Records::default();
@@ -278,8 +282,7 @@ proptest! {
                     model.retain(|entry| entry.log_id.index > upto);
                 }
                 Op::Reopen => {
-                    drop(opened);
-                    opened = reopen(dir.path()).expect("opens");
+                    opened = again(opened, dir.path());
                     prop_assert_eq!(opened.meta.purged.map(|log_id| log_id.index), purged);
                     prop_assert_eq!(contents(&opened), model.clone());
                     continue;

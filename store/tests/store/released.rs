@@ -62,8 +62,7 @@ fn a_member_of_2e134a4_with_users_and_leases() {
             let leases: Vec<i64> = leases.unwrap().into_inner().leases.iter().map(|lease| lease.id).collect();
             assert!(leases.len() == 2 && leases.contains(&leased), "{leases:x?} and {leased:x}");
         });
-        cluster.kill(0);
-        cluster.restart(0);
+        cluster.kill_and_restart(0);
     }
 }
 

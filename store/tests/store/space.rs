@@ -23,6 +23,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
     let cluster = Cluster::start(3, |config| config.maintenance.quota_backend_bytes = QUOTA_BYTES);
     let leader = cluster.leader();
     cluster.block_on(async |cluster| {
+        let small_put = async |member| cluster.kv(member).put(put("small", 1)).await;
         let mut refused = None;
         for number in 0..40 {
             if let Err(status) = cluster.kv(1).put(put(&format!("k{number:02}"), 1_000_000)).await {
@@ -50,10 +51,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
 
         // Whoever is asked: small or large, alone, in a transaction or nested in one.
         for member in 0..3 {
-            assert_eq!(
-                cluster.kv(member).put(put("small", 1)).await.unwrap_err().code(),
-                Code::ResourceExhausted
-            );
+            assert_eq!(small_put(member).await.unwrap_err().code(), Code::ResourceExhausted);
         }
         let nested = |inner: TxnRequest| RequestOp { request: Some(Request::RequestTxn(inner)) };
         let inner = TxnRequest {
@@ -77,11 +75,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
             })
             .await;
         }
-        assert_eq!(
-            cluster.kv(0).put(put("small", 1)).await.unwrap_err().code(),
-            Code::ResourceExhausted,
-            "until it is disarmed"
-        );
+        assert_eq!(small_put(0).await.unwrap_err().code(), Code::ResourceExhausted, "until it is disarmed");
         // Other members may have found themselves full as well.
         let alarms = cluster.maintenance(2).alarm(AlarmRequest { action: GET, ..Default::default() }).await;
         for raised in alarms.unwrap().into_inner().alarms {
@@ -90,7 +84,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
             cluster.maintenance(0).alarm(disarm).await.unwrap();
         }
         for member in 0..3 {
-            cluster.kv(member).put(put("small", 1)).await.unwrap();
+            small_put(member).await.unwrap();
         }
     });
 }
@@ -98,8 +92,7 @@ fn bug_14254_a_full_store_is_emptied_by_delete_compact_defragment_and_disarm() {
 /// What members answer of their histories is the same, whatever each has removed or rewritten.
 #[test]
 fn members_have_the_same_hash_at_every_revision() {
-    let cluster = Cluster::start(3, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(3, async |cluster| {
         for number in 0..30 {
             cluster.put(number % 3, &format!("k{}", number % 7), "v").await.unwrap();
         }
@@ -173,7 +166,7 @@ fn a_member_with_other_data_raises_the_corrupt_alarm_or_does_not_start() {
     crate::harness::change_a_value(&cluster.config(damaged).data_dir.join("member/state"));
     let mut checked = cluster.config(damaged);
     checked.maintenance.initial_corrupt_check = true;
-    let error = crate::harness::run_to_error(checked);
+    let error = crate::harness::start_error(checked).to_string();
     assert!(error.contains("found data inconsistency with peers"), "{error}");
 
     cluster.restart(damaged);

@@ -7,16 +7,13 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::harness::Cluster;
-use balsa_store::Config;
+use crate::harness::{Cluster, start_error};
 use balsa_store::backend::{Backend, Column, RocksBackend, WriteBatch};
 use balsa_store::consensus::types::{LeaderId, Vote};
 use balsa_store::consensus::wal::record::Records;
 use balsa_store::consensus::wal::{self, HostDisk};
 use balsa_store::metrics::LogMetrics;
 use sha2::{Digest, Sha256};
-use tokio::sync::oneshot;
-use tokio_util::sync::CancellationToken;
 
 /// A member that was killed after a hundred writes. With `purged`, the beginning of its log is gone already.
 fn stopped_member(purged: bool) -> Cluster {
@@ -40,24 +37,12 @@ fn value(number: usize) -> String {
     [0, 1, 2].map(digest).concat()
 }
 
-/// What the member says when it does not start, causes included.
-fn start_error(config: Config) -> String {
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let (ready, _) = oneshot::channel();
-    let error = runtime.block_on(balsa_store::run(config, ready, CancellationToken::new())).unwrap_err();
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(&format!(": {error}"));
-        cause = error.source();
-    }
-    text
-}
-
 fn refuses(cluster: &Cluster, damage: impl FnOnce(&Path), sentence: &str) {
     let config = cluster.config(0);
     damage(&config.data_dir.join("member"));
     let error = start_error(config);
+    let causes = std::iter::successors(Some(&error as &dyn Error), |&error| error.source());
+    let error = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
     assert!(error.contains(sentence), "{error}");
 }
 

@@ -18,8 +18,7 @@ fn all_members_serve_while_the_leaders_peer_port_is_closed() {
 
     // A follower that starts meanwhile has never reached the leader.
     let follower = (leader + 1) % 3;
-    cluster.kill(follower);
-    cluster.restart(follower);
+    cluster.kill_and_restart(follower);
     cluster.block_on(all_serve);
     assert_eq!(cluster.leader(), leader);
 

@@ -133,8 +133,7 @@ fn one_that_never_starts_costs_no_majority() {
         assert_eq!(text(third), "etcdserver: re-configuration failed due to not enough started members");
         id
     });
-    cluster.kill(0);
-    cluster.restart(0);
+    cluster.kill_and_restart(0);
     cluster.block_on(async |cluster| {
         cluster.put(0, "b", "1").await.unwrap();
         remove(cluster, 0, id).await.unwrap();
@@ -144,11 +143,9 @@ fn one_that_never_starts_costs_no_majority() {
 
 #[test]
 fn a_lone_voter_goes_on_whatever_its_learner_does() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         // The end of a lease needs a leader, and comes after a longer silence than any that a leader bears.
-        let lease = LeaseGrantRequest { ttl: 1, id: 7 };
-        cluster.leases(0).lease_grant(lease).await.unwrap();
+        cluster.grant(0, LeaseGrantRequest { ttl: 1, id: 7 }).await;
         cluster.add_member(0, &local_url(), true).await.unwrap();
         eventually("the end of the lease", Duration::from_secs(10), async || {
             let request = LeaseTimeToLiveRequest { id: 7, keys: false };

@@ -116,8 +116,7 @@ const METRICS: &[&str] = &[
 
 #[test]
 fn metrics_have_the_names_of_stock_etcd() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         cluster.put(0, "a", "1").await.unwrap();
         cluster.put(0, "b", "1").await.unwrap();
         cluster.get(0, "a", false).await.unwrap();

@@ -28,8 +28,7 @@ fn sockets_carry_peers_and_clients() {
         assert_eq!(cluster.get(1, "a", false).await.unwrap().as_deref(), Some("1"));
     });
     // It leaves its sockets behind, and finds them again.
-    cluster.kill(1);
-    cluster.restart(1);
+    cluster.kill_and_restart(1);
     for program in ["etcdctl", crate::harness::balsactl()] {
         let endpoint = format!("unix://{}", dir.path().join("m1.client").display());
         let output = std::process::Command::new(program)

@@ -107,8 +107,7 @@ fn a_member_joins_over_tls_if_its_certificate_is_known() {
         assert_eq!(cluster.get(joined, "a", false).await.unwrap().as_deref(), Some("1"));
         cluster.put(joined, "b", "1").await.unwrap();
     });
-    cluster.kill(joined);
-    cluster.restart(joined);
+    cluster.kill_and_restart(joined);
     cluster.block_on(async |cluster| cluster.put(joined, "c", "1").await.map(drop).unwrap());
 }
 

@@ -5,7 +5,7 @@ mod commands;
 
 use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 pub use commands::{FORMATS, GROUPS, Group, READS};
 
@@ -99,22 +99,25 @@ impl<'a> Tool<'a> {
         if dropped { self.run_once(command, lease) } else { said }
     }
 
+    /// Runs beside the test.
+    pub fn spawn(&self, command: &str) -> Child {
+        self.start(command.split(' '), Stdio::null())
+    }
+
+    fn start<'w>(&self, args: impl Iterator<Item = &'w str>, stdin: Stdio) -> Child {
+        let mut command = Command::new(self.program);
+        command.args(args).env("ETCDCTL_API", "3").env("ETCDCTL_ENDPOINTS", self.endpoint);
+        command.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap_or_else(|error| {
+            panic!("{} does not start ({error}); the package etcd-client has etcdctl", self.program)
+        })
+    }
+
     fn run_once(&self, command: &str, lease: &mut String) -> String {
         let (args, stdin) = command.split_once(" << ").unwrap_or((command, ""));
         let args = args.replace("{}", lease);
         let stdin = stdin.replace("\\n", "\n");
         let args = args.split(' ').map(|word| if word == "\"\"" { "" } else { word });
-        let mut child = Command::new(self.program)
-            .args(args)
-            .env("ETCDCTL_API", "3")
-            .env("ETCDCTL_ENDPOINTS", self.endpoint)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap_or_else(|error| {
-                panic!("{} does not start ({error}); the package etcd-client has etcdctl", self.program)
-            });
+        let mut child = self.start(args, Stdio::piped());
         let mut input = child.stdin.take().expect("stdin is a pipe");
         // A tool that does not read its stdin may be gone already.
         let _ = input.write_all(stdin.as_bytes());
@@ -162,13 +165,9 @@ fn normal(text: &str) -> String {
 
 /// One space or dash for many.
 fn narrow(line: &str) -> String {
-    let mut out = String::new();
-    for c in line.chars() {
-        if !(matches!(c, ' ' | '-') && out.ends_with(c)) {
-            out.push(c);
-        }
-    }
-    out
+    let mut chars: Vec<char> = line.chars().collect();
+    chars.dedup_by(|next, last| next == last && matches!(next, ' ' | '-'));
+    String::from_iter(chars)
 }
 
 fn normal_line(text: &str) -> String {

@@ -1,7 +1,7 @@
 //! What balsactl has beyond one command and one answer: the commands of our own, and those that last.
 
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdout, Command};
 use std::time::{Duration, Instant};
 
 use super::ctl::Tool;
@@ -17,6 +17,10 @@ fn ok(tool: &Tool<'_>, command: &str) -> String {
     said
 }
 
+fn all_ok(tool: &Tool<'_>, commands: &[&str]) {
+    commands.iter().for_each(|command| drop(ok(tool, command)));
+}
+
 fn lines_with<'a>(text: &'a str, part: &str) -> Vec<&'a str> {
     text.lines().filter(|line| line.contains(part)).collect()
 }
@@ -25,9 +29,7 @@ fn lines_with<'a>(text: &'a str, part: &str) -> Vec<&'a str> {
 async fn history_is_every_version_newest_first_with_its_time() {
     let server = Ours::start().await;
     let tool = Tool { program: crate::harness::balsactl(), endpoint: &server.endpoint };
-    for command in ["put a 1", "put b x", "put a 2", "del a", "put a 3"] {
-        ok(&tool, command);
-    }
+    all_ok(&tool, &["put a 1", "put b x", "put a 2", "del a", "put a 3"]);
     let year = jiff::Timestamp::now().strftime("%Y-").to_string();
     let said = ok(&tool, "history a");
     let heads = lines_with(&said, "revision ");
@@ -55,9 +57,7 @@ async fn history_is_every_version_newest_first_with_its_time() {
 async fn history_of_a_stock_server_says_that_times_are_not_known() {
     let server = Stock::start().await;
     let tool = Tool::ours(&server);
-    for command in ["put a 1", "put a 2", "del a"] {
-        ok(&tool, command);
-    }
+    all_ok(&tool, &["put a 1", "put a 2", "del a"]);
     let said = ok(&tool, "history a --keys-only");
     assert_eq!(lines_with(&said, "time not known").len(), 3, "{said}");
     assert!(said.contains("a stock etcd"), "{said}");
@@ -89,9 +89,7 @@ async fn diff_is_a_patch_of_what_changed() {
 async fn top_and_verify_look_at_all_members() {
     let server = Stock::start().await;
     let tool = Tool::ours(&server);
-    for command in ["put /registry/pods/a 1", "put /registry/pods/b 1", "put /registry/nodes/n 1"] {
-        ok(&tool, command);
-    }
+    all_ok(&tool, &["put /registry/pods/a 1", "put /registry/pods/b 1", "put /registry/nodes/n 1"]);
     let said = ok(&tool, "top --once --interval 50ms");
     for part in ["revision 4", "leader", "members 1 of 1 answer", "/registry/pods/ | 2"] {
         let squeezed = said.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -179,9 +177,7 @@ async fn every_bench_reports() {
 async fn a_mirror_is_copied_and_kept() {
     let (source, copy) = (Stock::start().await, Stock::start().await);
     let (from, to) = (Tool::ours(&source), Tool::ours(&copy));
-    for command in ["put p/a 1", "put p/b 2", "put outside 3"] {
-        ok(&from, command);
-    }
+    all_ok(&from, &["put p/a 1", "put p/b 2", "put outside 3"]);
     let mut mirror = from.spawn(&format!("make-mirror {} --prefix p/ --dest-prefix q/", copy.endpoint));
     until(|| to.run("get q/ --prefix --keys-only", &mut String::new()) == "q/a\n\nq/b\n\n\nexit Some(0)");
     ok(&from, "del p/a");
@@ -264,20 +260,5 @@ fn until(mut there: impl FnMut() -> bool) {
     while !there() {
         assert!(started.elapsed() < PATIENCE, "it does not come");
         std::thread::yield_now();
-    }
-}
-
-impl Tool<'_> {
-    /// Runs beside the test.
-    fn spawn(&self, command: &str) -> Child {
-        Command::new(self.program)
-            .args(command.split(' '))
-            .env("ETCDCTL_API", "3")
-            .env("ETCDCTL_ENDPOINTS", self.endpoint)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("the tool starts")
     }
 }

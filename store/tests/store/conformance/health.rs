@@ -27,10 +27,7 @@ pub async fn play(channel: &Channel, words: &[&str]) -> String {
         "health" => {
             said(client.check(request).await, |answer| format!("{}\n", answer.status().as_str_name()))
         }
-        "healthwatch" => match first(&mut client, request).await {
-            Ok(line) => line,
-            Err(status) => failed(&status),
-        },
+        "healthwatch" => first(&mut client, request).await.unwrap_or_else(|status| failed(&status)),
         "call" => {
             let path = words[1].parse().expect("a path");
             let mut grpc = tonic::client::Grpc::new(channel.clone());

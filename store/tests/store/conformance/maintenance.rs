@@ -51,10 +51,7 @@ pub async fn play(channel: &Channel, words: &[&str], show: Show) -> String {
             let answer = client.downgrade(pb::DowngradeRequest { action, version }).await;
             said(answer, |answer| format!("version={}\n", answer.version))
         }
-        "snapshot" => match snapshot(&mut client).await {
-            Ok(line) => line,
-            Err(status) => failed(&status),
-        },
+        "snapshot" => snapshot(&mut client).await.unwrap_or_else(|status| failed(&status)),
         other => panic!("{other} is no word of maintenance"),
     }
 }

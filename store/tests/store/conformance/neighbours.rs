@@ -15,8 +15,8 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::run::PATIENCE;
-use crate::harness::free_port;
 use crate::harness::local_url;
+use crate::harness::loopback::Urls;
 use crate::harness::servers::{Ours, Stock, spawn_stock};
 
 /// What our store says when it does not start.
@@ -114,19 +114,11 @@ async fn our_member_does_not_wait_among_those_of_an_etcd() {
 async fn an_etcd_does_not_wait_among_our_members() {
     let ours = Ours::start().await;
     let dir = tempfile::tempdir().expect("a temporary folder");
-    let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", free_port()));
-    add_member(&ours.endpoint, peer.clone()).await;
-    let words = [
-        ("--name", "b".to_owned()),
-        ("--data-dir", dir.path().join("data").display().to_string()),
-        ("--listen-client-urls", client.clone()),
-        ("--advertise-client-urls", client),
-        ("--listen-peer-urls", peer.clone()),
-        ("--initial-advertise-peer-urls", peer.clone()),
-        ("--initial-cluster", format!("default={},b={peer}", ours.peer_url)),
-        ("--initial-cluster-state", "existing".to_owned()),
-    ];
-    let words: Vec<String> = words.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).collect();
+    let urls = Urls::reserve();
+    add_member(&ours.endpoint, urls.peer.clone()).await;
+    let initial = format!("default={},b={}", ours.peer_url, urls.peer);
+    let mut words = urls.flags("b", &dir.path().join("data"), &initial);
+    words.push("--initial-cluster-state=existing".to_owned());
     let mut child = spawn_stock(&words, Stdio::piped());
     let mut log = child.stderr.take().expect("is piped");
     // Ends with the process.

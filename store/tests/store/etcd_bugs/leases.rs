@@ -24,11 +24,9 @@ async fn time_to_live(cluster: &Cluster, member: usize, id: i64) -> Option<i64> 
 /// 20615: a lease could be kept alive after it was revoked.
 #[test]
 fn bug_20615_a_revoked_lease_stays_revoked() {
-    let cluster = Cluster::start(3, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(3, async |cluster| {
         for member in 0..3 {
-            let grant = LeaseGrantRequest { ttl: 60, id: 0 };
-            let id = cluster.leases(member).lease_grant(grant).await.unwrap().into_inner().id;
+            let id = cluster.grant(member, LeaseGrantRequest { ttl: 60, id: 0 }).await.id;
             cluster.leases(member).lease_revoke(LeaseRevokeRequest { id }).await.unwrap();
             for asked in 0..3 {
                 assert_eq!(keep_alive(cluster, asked, id).await, Some(0), "no time to live is left");
@@ -44,10 +42,8 @@ fn bug_17704_a_new_leader_gives_a_lease_its_whole_time() {
     let mut cluster = Cluster::start(3, |_| {});
     let leader = cluster.leader();
     let survivor = (leader + 1) % 3;
-    let id = cluster.block_on(async |cluster| {
-        let grant = LeaseGrantRequest { ttl: 60, id: 0 };
-        cluster.leases(leader).lease_grant(grant).await.unwrap().into_inner().id
-    });
+    let id = cluster
+        .block_on(async |cluster| cluster.grant(leader, LeaseGrantRequest { ttl: 60, id: 0 }).await.id);
     cluster.kill(leader);
     cluster.block_on(async |cluster| {
         eventually("the new leader knows the lease", BOUND, async || {
@@ -66,13 +62,11 @@ fn bug_13932_and_14239_a_granted_lease_is_there() {
     cluster.block_on(async |cluster| {
         for round in 0..30 {
             let (granting, asked) = (round % 3, (round + 1) % 3);
-            let grant = LeaseGrantRequest { ttl: 60, id: 0 };
-            let id = cluster.leases(granting).lease_grant(grant).await.unwrap().into_inner().id;
+            let id = cluster.grant(granting, LeaseGrantRequest { ttl: 60, id: 0 }).await.id;
             assert!(id > 0, "the server picks positive ids");
             assert_eq!(keep_alive(cluster, asked, id).await, Some(60), "round {round}");
         }
-        let grant = LeaseGrantRequest { ttl: 60, id: -7 };
-        assert_eq!(cluster.leases(leader).lease_grant(grant).await.unwrap().into_inner().id, -7);
+        assert_eq!(cluster.grant(leader, LeaseGrantRequest { ttl: 60, id: -7 }).await.id, -7);
         assert_eq!(keep_alive(cluster, (leader + 1) % 3, -7).await, Some(60));
         cluster.leases(leader).lease_revoke(LeaseRevokeRequest { id: -7 }).await.unwrap();
     });

@@ -15,8 +15,7 @@ async fn ids(cluster: &Cluster, asked: usize) -> Vec<u64> {
 /// 15096: a learner that was never started could be promoted, which cost the majority.
 #[test]
 fn bug_15096_who_never_started_is_not_promoted() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let learner = cluster.add_member(0, &local_url(), true).await.unwrap();
         let promote = MemberPromoteRequest { id: learner.id };
         let refused = cluster.members(0).member_promote(promote).await.unwrap_err();

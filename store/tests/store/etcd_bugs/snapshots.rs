@@ -130,8 +130,7 @@ fn bug_18667_apply_does_not_look_at_local_progress() {
         assert_eq!(refused.message(), "etcdserver: mvcc: required revision has been compacted");
         cluster.put(leader, "end", "x").await.unwrap()
     });
-    cluster.kill(behind);
-    cluster.restart(behind);
+    cluster.kill_and_restart(behind);
     cluster.block_on(async |cluster| {
         for member in 0..3 {
             cluster.wait_for_value(member, "end", "x", BOUND).await;

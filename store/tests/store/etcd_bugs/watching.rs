@@ -12,8 +12,7 @@ const BOUND: Duration = Duration::from_secs(20);
 /// 15220: a progress notification at R came before an event at or below R.
 #[test]
 fn bug_15220_progress_never_overtakes_events() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let mut watcher = Watcher::since(cluster, 0, 1).await;
         let writes = async {
             for i in 0..300 {
@@ -47,8 +46,7 @@ fn bug_15220_progress_never_overtakes_events() {
 /// 17507: progress stopped for a stream on which nothing happens.
 #[test]
 fn bug_17507_an_idle_stream_is_answered() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let mut watcher = Watcher::since(cluster, 0, 0).await;
         for _ in 0..3 {
             watcher.ask_progress();
@@ -61,8 +59,7 @@ fn bug_17507_an_idle_stream_is_answered() {
 /// 17529: a slow watcher lost events when a compaction overtook it. It gets all of them, or is told.
 #[test]
 fn bug_17529_a_slow_watcher_is_told_of_what_it_missed() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let mut watcher = Watcher::since(cluster, 0, 1).await;
         // Nobody reads; more than the connection and every queue between can hold.
         let big = "x".repeat(200_000);
@@ -80,8 +77,7 @@ fn bug_17529_a_slow_watcher_is_told_of_what_it_missed() {
 /// 18089 and 19179: the event of a delete was lost when the compaction was at the delete itself.
 #[test]
 fn bug_18089_and_19179_a_delete_at_the_compact_revision_is_still_heard_of() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         cluster.put(0, "a", "1").await.unwrap();
         let delete = DeleteRangeRequest { key: "a".into(), ..Default::default() };
         let deleted = cluster.kv(0).delete_range(delete).await.unwrap().into_inner().header.unwrap().revision;
@@ -96,8 +92,7 @@ fn bug_18089_and_19179_a_delete_at_the_compact_revision_is_still_heard_of() {
 /// 20707: a negative start revision. 14562: the watch with id 0 could not be told apart from none.
 #[test]
 fn bug_20707_and_14562_odd_ids_and_revisions() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let mut watcher = Watcher::open(cluster, 0).await;
         let refused = watcher.create(-1).await;
         assert!(
@@ -116,8 +111,7 @@ fn bug_20707_and_14562_odd_ids_and_revisions() {
 /// 15274 and 17247: events came twice while a watcher went from catching up to following.
 #[test]
 fn bug_15274_and_17247_no_event_comes_twice() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         for i in 0..200 {
             cluster.put(0, &format!("k{i}"), "x").await.unwrap();
         }
@@ -140,8 +134,7 @@ fn bug_15274_and_17247_no_event_comes_twice() {
 /// 15402: big reads on the same connection starved a watch.
 #[test]
 fn bug_15402_big_reads_do_not_starve_a_watch() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let big = "x".repeat(1_000_000);
         for i in 0..20 {
             cluster.put(0, &format!("big{i}"), &big).await.unwrap();
@@ -168,8 +161,7 @@ fn bug_15402_big_reads_do_not_starve_a_watch() {
 /// 18785: watchers that were cancelled, or whose client was gone, were kept for ever.
 #[test]
 fn bug_18785_a_watcher_that_is_over_is_gone() {
-    let cluster = Cluster::start(1, |_| {});
-    cluster.block_on(async |cluster| {
+    Cluster::run(1, async |cluster| {
         let count = async |name: &str| {
             let name = format!("etcd_debugging_mvcc_{name} ");
             let metrics = cluster.page(0, "/metrics").await;

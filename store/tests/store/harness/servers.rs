@@ -10,7 +10,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::{PATIENCE, connect, eventually, free_port};
+use crate::harness::loopback::Urls;
+use crate::harness::{PATIENCE, connect, eventually};
 
 /// Our store, in this process.
 pub struct Ours {
@@ -30,9 +31,8 @@ struct Cli {
 impl Ours {
     pub async fn start() -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder");
-        let flags = flags(&dir);
-        let (endpoint, peer_url) = (flags.endpoint.clone(), flags.peer_url.clone());
-        let cli = Cli::parse_from(std::iter::once("balsa".to_owned()).chain(flags.words));
+        let (Urls { client: endpoint, peer: peer_url }, words) = flags(&dir);
+        let cli = Cli::parse_from(std::iter::once("balsa".to_owned()).chain(words));
         let config = cli.args.into_config().expect("the flags are valid");
         let (ready, serving) = oneshot::channel();
         let shutdown = CancellationToken::new();
@@ -77,7 +77,7 @@ impl Stock {
     /// Does not wait for the server. `prepare` gets its data directory and peer URL before it starts.
     pub fn prepared(more: &[&str], prepare: impl FnOnce(&std::path::Path, &str)) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder");
-        let Flags { endpoint, peer_url, mut words } = flags(&dir);
+        let (Urls { client: endpoint, peer: peer_url }, mut words) = flags(&dir);
         words.extend(more.iter().map(ToString::to_string));
         prepare(&dir.path().join("data"), &peer_url);
         let child = spawn_stock(&words, Stdio::null());
@@ -122,28 +122,9 @@ pub fn spawn_stock(words: &[String], log: Stdio) -> Child {
     })
 }
 
-struct Flags {
-    endpoint: String,
-    peer_url: String,
-    words: Vec<String>,
-}
-
 /// The same for both: that is half of the test.
-fn flags(dir: &TempDir) -> Flags {
-    let (client, peer) =
-        (format!("http://127.0.0.1:{}", free_port()), format!("http://127.0.0.1:{}", free_port()));
-    let words = [
-        ("--name", "default".to_owned()),
-        ("--data-dir", dir.path().join("data").display().to_string()),
-        ("--listen-client-urls", client.clone()),
-        ("--advertise-client-urls", client.clone()),
-        ("--listen-peer-urls", peer.clone()),
-        ("--initial-advertise-peer-urls", peer.clone()),
-        ("--initial-cluster", format!("default={peer}")),
-    ];
-    Flags {
-        endpoint: client,
-        peer_url: peer,
-        words: words.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]).collect(),
-    }
+fn flags(dir: &TempDir) -> (Urls, Vec<String>) {
+    let urls = Urls::reserve();
+    let words = urls.flags("default", &dir.path().join("data"), &format!("default={}", urls.peer));
+    (urls, words)
 }

@@ -10,26 +10,13 @@ use super::*;
 /// Fifteen of them fill a segment.
 const LARGE: usize = 1 << 20;
 
-fn purge(wal: &mut Wal, upto: u64) -> std::io::Result<()> {
-    let mut records = Records::default();
-    records.purge(&log_id(upto));
-    wal.write(records)
-}
-
 fn inodes(dir: &Path) -> BTreeSet<u64> {
     segments(dir).iter().map(|path| fs::metadata(path).expect("is there").ino()).collect()
 }
 
-/// Closing the log waits for its threads.
-fn again(opened: Opened, dir: &Path) -> Opened {
-    drop(opened);
-    reopen(dir).expect("opens")
-}
-
 #[test]
 fn a_purged_file_serves_again_after_a_restart_and_holds_only_new_entries() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let mut opened = reopen(dir.path()).expect("opens");
+    let (dir, mut opened) = new_log();
     append(&mut opened.wal, 0..16, LARGE);
     // An open file keeps its number from being given to a new one.
     let first = fs::File::open(&segments(dir.path())[0]).expect("opens");
@@ -91,9 +78,7 @@ fn no_kill_or_power_cut_loses_an_entry_while_files_are_reused() {
         assert!(next >= *written, "entry {next} was acknowledged and is lost");
         assert!(contents(&opened).iter().all(|read| *read == entry(read.log_id.index, 300)));
         for index in next..ENTRIES {
-            let mut records = Records::default();
-            records.entry(&entry(index, 300));
-            opened.wal.write(records)?;
+            write_entry(&mut opened.wal, index, 300)?;
             *written = index + 1;
             if index % 10 == 9 {
                 purge(&mut opened.wal, index - 2)?;

@@ -31,22 +31,17 @@ pub fn restore(config: &Config, file: &Path, flags: &[&str]) {
         .iter()
         .flat_map(|(name, urls)| urls.iter().map(move |url| format!("{name}={url}")))
         .collect();
-    let args = [
-        "snapshot",
-        "restore",
-        file.to_str().unwrap(),
-        "--data-dir",
-        config.data_dir.to_str().unwrap(),
-        "--name",
-        &config.name,
-        "--initial-cluster",
-        &cluster.join(","),
-        "--initial-cluster-token",
-        &config.initial_cluster_token,
-        "--initial-advertise-peer-urls",
-        &join(&config.initial_advertise_peer_urls),
-    ];
-    balsactl(&[&args[..], flags].concat());
+    let mut command = restoring(crate::harness::balsactl(), file, &config.data_dir, &cluster.join(","));
+    command.args(["--name", &config.name, "--initial-cluster-token", &config.initial_cluster_token]);
+    command.args(["--initial-advertise-peer-urls", &join(&config.initial_advertise_peer_urls)]);
+    succeeded(command.args(flags));
+}
+
+fn restoring(program: &str, file: &Path, data_dir: &Path, initial_cluster: &str) -> Command {
+    let mut command = Command::new(program);
+    command.env("ETCDCTL_API", "3").args(["snapshot", "restore"]).arg(file).arg("--data-dir").arg(data_dir);
+    command.args(["--initial-cluster", initial_cluster]);
+    command
 }
 
 fn succeeded(command: &mut Command) -> String {
@@ -65,17 +60,7 @@ fn run(command: &mut Command) -> Output {
 /// A stock server from a snapshot file, by its own tool. It may not serve yet.
 pub fn restored_stock(file: &Path) -> Stock {
     Stock::prepared(&[], |data_dir, peer| {
-        let cluster = format!("default={peer}");
-        etcdctl(&[
-            "snapshot",
-            "restore",
-            file.to_str().unwrap(),
-            "--data-dir",
-            data_dir.to_str().unwrap(),
-            "--initial-cluster",
-            &cluster,
-            "--initial-advertise-peer-urls",
-            peer,
-        ]);
+        let mut command = restoring("etcdctl", file, data_dir, &format!("default={peer}"));
+        succeeded(command.args(["--initial-advertise-peer-urls", peer]));
     })
 }
