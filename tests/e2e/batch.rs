@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 
-use super::kubectl::{RUNNING, apply, get, rolled_out, until_gone};
+use super::kubectl::{RUNNING, apply, get, kubectl, rolled_out, until_gone};
 
 const JOBS: &str = "
 apiVersion: batch/v1
@@ -49,13 +49,13 @@ spec:
 
 pub fn jobs_run_to_their_end(cluster: &mut Cluster) -> Result<()> {
     let file = apply(cluster, "jobs.yaml", JOBS)?;
-    cluster.kubectl_ok(&["create", "job", "by-hand", "--from=cronjob/yearly"])?;
+    kubectl(cluster, "create job by-hand --from=cronjob/yearly")?;
     for done in ["numbered", "by-hand"] {
         cluster.kubectl_ok(&["wait", "--for=condition=Complete", &format!("job/{done}"), "--timeout=60s"])?;
     }
-    cluster.kubectl_ok(&["wait", "--for=condition=Failed", "job/hopeless", "--timeout=60s"])?;
-    let says = cluster.kubectl_ok(&["logs", "-l", "batch.kubernetes.io/job-completion-index=1"])?;
-    ensure!(says.trim() == "number 1 on numbered-1", "the log of number 1: {says}");
+    kubectl(cluster, "wait --for=condition=Failed job/hopeless --timeout=60s")?;
+    let log = kubectl(cluster, "logs -l batch.kubernetes.io/job-completion-index=1")?;
+    ensure!(log.trim() == "number 1 on numbered-1", "the log of number 1: {log}");
     let counts = get(cluster, "job numbered", "{.status.succeeded} {.status.completedIndexes}")?;
     ensure!(counts == "2 0,1", "counts: {counts}");
     cluster.kubectl_ok(&["delete", "-f", &file])?;
@@ -89,15 +89,9 @@ spec:
 pub fn stateful_sets_keep_names(cluster: &mut Cluster) -> Result<()> {
     let file = apply(cluster, "peers.yaml", SET)?;
     rolled_out(cluster, "statefulset/peers")?;
-    let found = cluster.kubectl_ok(&[
-        "exec",
-        "peers-0",
-        "--",
-        "nslookup",
-        "peers-1.peers.default.svc.cluster.local",
-    ])?;
+    let found = kubectl(cluster, "exec peers-0 -- nslookup peers-1.peers.default.svc.cluster.local")?;
     ensure!(found.contains("peers-1.peers"), "peers-0 asks for peers-1: {found}");
-    cluster.kubectl_ok(&["set", "image", "statefulset/peers", "main=balsa.local/busybox:1"])?;
+    kubectl(cluster, "set image statefulset/peers main=balsa.local/busybox:1")?;
     rolled_out(cluster, "statefulset/peers")?;
     let template = "{range .items[*]}{.metadata.name}={.spec.containers[0].image} {end}";
     let images = get(cluster, "pods -l app=peers", template)?;

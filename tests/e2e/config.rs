@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use balsa_client::{Client, ClientConfig};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, eventually};
 use balsa_nodeagent::rotation::Rotation;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
-pub const PATIENCE: Duration = Duration::from_secs(180);
+use super::clients::block_on;
+use super::kubectl::{PATIENCE, shows_start};
+use super::output::stdout_of;
+
 const EVICTION: &str =
     "evictionHard: {nodefs.available: 60Mi, imagefs.available: 1%}\nevictionPressureTransitionPeriod: 1s";
 
@@ -45,12 +47,8 @@ pub fn kubeadms_file_starts_and_acts() -> Result<()> {
         "one line must tell if the mode is missing"
     );
     ensure!(manifests.is_dir(), "staticPodPath is not watched");
-    let health = cluster
-        .host()
-        .command("busybox")
-        .args(["wget", "-Yoff", "-qO-", "http://127.0.0.1:10248/healthz"])
-        .output()?;
-    ensure!(expect_success("wget", &health)? == "ok");
+    let ask = ["wget", "-Yoff", "-qO-", "http://127.0.0.1:10248/healthz"];
+    ensure!(stdout_of(cluster.host().command("busybox").args(ask))? == "ok");
     certificate_rotates(&cluster)?;
     only_the_pod_that_fills_the_disk_is_evicted(&cluster)
 }
@@ -66,10 +64,7 @@ pub fn move_node_to(cluster: &Cluster, disk: &Path) -> Result<()> {
 }
 
 fn only_the_pod_that_fills_the_disk_is_evicted(cluster: &Cluster) -> Result<()> {
-    let shows = |object, path: &str, wanted: &str| {
-        let asked = ["get", object, "-o", &format!("jsonpath={path}")];
-        cluster.kubectl_until(wanted, PATIENCE, &asked, |output| output.starts_with(wanted)).map(drop)
-    };
+    let shows = |object, path, start| shows_start(cluster, object, path, start).map(drop);
     let manifest = cluster.scratch().join("pod.yaml");
     for (name, mebibytes) in [("modest", 1), ("wasteful", 50)] {
         let pod = format!(
@@ -116,7 +111,5 @@ fn certificate_rotates(cluster: &Cluster) -> Result<()> {
             .await?;
         Ok(())
     };
-    cluster
-        .host()
-        .run_inside(|| tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(rotate))?
+    cluster.host().run_inside(|| block_on(rotate))?
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
 use super::hello::{EXAMPLE, apply_hello, first_pod};
-use super::kubectl::{RUNNING, get, rolled_out};
+use super::kubectl::{RUNNING, get, kubectl, rolled_out};
 use super::streams::port_forward;
 
 pub fn kill_nine_under_load(cluster: &mut Cluster) -> Result<()> {
@@ -47,7 +47,7 @@ pub fn kill_nine_under_load(cluster: &mut Cluster) -> Result<()> {
         "exec after the kill"
     );
     port_forward(cluster, &format!("pod/{pod}"), &format!("pod {pod}"))?;
-    cluster.kubectl_ok(&["delete", "configmaps", "-l", "load=yes"])?;
+    kubectl(cluster, "delete configmaps -l load=yes")?;
     cluster.kubectl_ok(&["delete", "-f", EXAMPLE]).map(drop)
 }
 
@@ -101,7 +101,7 @@ fn containers(cluster: &Cluster) -> Result<String> {
 }
 
 fn list_version(cluster: &Cluster) -> Result<u64> {
-    let list = cluster.kubectl_ok(&["get", "--raw", "/api/v1/namespaces?limit=1"])?;
+    let list = kubectl(cluster, "get --raw /api/v1/namespaces?limit=1")?;
     let list: serde_json::Value = serde_json::from_str(&list).context("parse the list")?;
     let version = list["metadata"]["resourceVersion"].as_str().context("the list has a resourceVersion")?;
     version.parse().context("it is a number")

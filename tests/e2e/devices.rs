@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 use serde_json::json;
 
-use super::kubectl::{RUNNING, create_pod};
+use super::kubectl::{RUNNING, create_pod, kubectl};
 
 const CONFIG: &str = "
 apiVersion: kubelet.config.k8s.io/v1beta1
@@ -33,7 +33,7 @@ pub fn exclusive_cpus_leave_the_shared_pool() -> Result<()> {
     let own = shell("pinned", CPUS, &|shown| !shown.is_empty())?;
     ensure!(own.trim().parse().is_ok_and(|cpu: u16| cpu != 0), "the pinned pod has the CPUs {own}");
     shell("shared", CPUS, &|shown| !shown.is_empty() && shown != all)?;
-    cluster.kubectl_ok(&["delete", "pod", "pinned"])?;
+    kubectl(&cluster, "delete pod pinned")?;
     shell("shared", CPUS, &|shown| shown == all).map(drop)
 }
 

@@ -3,11 +3,11 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, binary};
 
 use super::hello::{EXAMPLE, apply_hello};
 use super::kubectl::get;
+use super::output::stdout_of;
 
 const DNS_ADDRESS: &str = " 10.96.0.10/32 ";
 
@@ -18,9 +18,7 @@ pub fn down_leaves_nothing_in_the_kernel(cluster: &mut Cluster) -> Result<()> {
     ensure!(loopback(cluster)?.contains(DNS_ADDRESS), "the cluster DNS address is on another device");
 
     let mut down = cluster.host().command(binary("balsa")?);
-    let output =
-        down.args(["down", "--data-dir"]).arg(cluster.data_dir()).output().context("run balsa down")?;
-    expect_success("balsa down", &output)?;
+    stdout_of(down.args(["down", "--data-dir"]).arg(cluster.data_dir()))?;
     let left = loopback(cluster)?;
     ensure!(!left.contains(DNS_ADDRESS), "the cluster DNS address is left:\n{left}");
     let left = control_groups(&pods)?;
@@ -31,8 +29,7 @@ pub fn down_leaves_nothing_in_the_kernel(cluster: &mut Cluster) -> Result<()> {
 }
 
 fn loopback(cluster: &Cluster) -> Result<String> {
-    let shown = cluster.host().command("ip").args(["-o", "-4", "address", "show", "dev", "lo"]).output();
-    expect_success("ip address", &shown.context("run ip")?)
+    stdout_of(cluster.host().command("ip").args(["-o", "-4", "address", "show", "dev", "lo"]))
 }
 
 /// Those of the pods, in every controller.

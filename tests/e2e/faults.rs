@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, eventually};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::kubectl::RUNNING;
+use super::kubectl::{RUNNING, kubectl, until_ready};
+use super::output::stdout_of;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/faults.yaml");
 const KINDS: [&str; 7] = ["address", "cgroup", "chain", "folder", "mount", "namespace", "shim"];
@@ -48,7 +48,7 @@ pub fn faults_leak_nothing(cluster: &mut Cluster) -> Result<()> {
 
     let hung = containerd(cluster)?;
     kill(hung, Signal::SIGSTOP)?;
-    let deleted = cluster.kubectl_ok(&["delete", "pod", "struck", "--force", "--grace-period=0"]);
+    let deleted = kubectl(cluster, "delete pod struck --force --grace-period=0");
     let killed = cluster.process().kill_nine();
     kill(hung, Signal::SIGCONT).ok();
     deleted.and(killed)?;
@@ -69,7 +69,7 @@ fn field(cluster: &Cluster, path: &str) -> Result<String> {
 }
 
 fn in_pod(cluster: &Cluster, script: &str) -> Result<String> {
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/struck", "--timeout=60s"])?;
+    until_ready(cluster, "pod/struck")?;
     cluster.kubectl_until("the pod answers", RUNNING, &["exec", "struck", "--", "sh", "-c", script], |_| true)
 }
 
@@ -82,9 +82,7 @@ fn containerd(cluster: &Cluster) -> Result<Pid> {
 fn census(cluster: &Cluster, uid: Option<&str>) -> Result<BTreeSet<(&'static str, String)>> {
     let node = cluster.data_dir().join("node");
     let ours = node.display().to_string();
-    let printed = |program, words: &[&str]| {
-        expect_success(program, &cluster.host().command(program).args(words).output()?)
-    };
+    let printed = |program, words: &[&str]| stdout_of(cluster.host().command(program).args(words));
     let mut found = BTreeSet::new();
     for (kind, text, sign) in [
         ("mount", std::fs::read_to_string("/proc/self/mounts")?, ours.as_str()),

@@ -18,6 +18,9 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;
 
+use super::clients::block_on;
+use super::kubectl::kubectl;
+
 /// More than any port takes from one address.
 const SILENT_CONNECTIONS: usize = 1500;
 /// How much each process may grow.
@@ -63,17 +66,16 @@ pub fn floods_stop_nobody(cluster: &mut Cluster) -> Result<()> {
             "memory went from {before:.0} to {peak:.0} MiB"
         );
     }
-    cluster.kubectl_ok(&["delete", "namespace", "flood", "--wait=false"]).map(drop)
+    kubectl(cluster, "delete namespace flood --wait=false").map(drop)
 }
 
 /// The tenant may edit one namespace.
 fn tenant_token(cluster: &Cluster) -> Result<String> {
-    let kubectl = |line: &str| cluster.kubectl_ok(&line.split(' ').collect::<Vec<_>>());
-    kubectl("create namespace flood")?;
-    kubectl("-n flood create configmap written")?;
-    kubectl("-n flood create serviceaccount tenant")?;
-    kubectl("-n flood create rolebinding tenant --clusterrole=edit --serviceaccount=flood:tenant")?;
-    Ok(kubectl("-n flood create token tenant")?.trim().to_owned())
+    kubectl(cluster, "create namespace flood")?;
+    kubectl(cluster, "-n flood create configmap written")?;
+    kubectl(cluster, "-n flood create serviceaccount tenant")?;
+    kubectl(cluster, "-n flood create rolebinding tenant --clusterrole=edit --serviceaccount=flood:tenant")?;
+    Ok(kubectl(cluster, "-n flood create token tenant")?.trim().to_owned())
 }
 
 fn flood(cluster: &Cluster, address: SocketAddr, tenant: &str) -> Result<()> {
@@ -91,9 +93,8 @@ fn flood(cluster: &Cluster, address: SocketAddr, tenant: &str) -> Result<()> {
     block_on(async {
         let _stalled = (calls::walk(address, None).await?, calls::walk(address, Some(tenant)).await?);
         // A new client of the API server, whose request crosses the node's port.
-        let asked = tokio::task::block_in_place(|| {
-            cluster.kubectl_ok(&["get", "--raw", "/api/v1/nodes/node-1/proxy/pods"])
-        });
+        let asked =
+            tokio::task::block_in_place(|| kubectl(cluster, "get --raw /api/v1/nodes/node-1/proxy/pods"));
         asked.map(drop)
     })
 }
@@ -116,9 +117,4 @@ async fn write_until(cluster: &Cluster, done: &CancellationToken) -> Result<Dura
         slowest = slowest.max(took);
     }
     Ok(slowest)
-}
-
-/// The runtime's thread inherits the caller's network namespace.
-fn block_on<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
-    tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?.block_on(work)
 }

@@ -9,6 +9,8 @@ use anyhow::{Context, Result, bail, ensure};
 use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, binary};
 
+use super::kubectl::kubectl;
+
 const PAGE: &str = include_str!("../../docs/getting-started.md");
 
 pub fn commands_run() -> Result<()> {
@@ -18,7 +20,7 @@ pub fn commands_run() -> Result<()> {
         .with_context(|| format!("balsa's last lines:\n{}", cluster.process().log_tail(40)))?;
     let responses = printed.matches("hello from balsa, pod hello-").count();
     ensure!(responses == 2, "expected one response each from the Service and the Ingress:\n{printed}");
-    let left = cluster.kubectl_ok(&["get", "deployments,pods,ingresses", "-o", "name"])?;
+    let left = kubectl(&cluster, "get deployments,pods,ingresses -o name")?;
     ensure!(left.trim().is_empty(), "the page does not clean up:\n{left}");
     Ok(())
 }

@@ -4,7 +4,8 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
-use super::kubectl::{RUNNING, get, rolled_out, sh};
+use super::kubectl::{RUNNING, get, kubectl, rolled_out, sh};
+use super::output::says;
 
 pub const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/hello.yaml");
 
@@ -13,11 +14,8 @@ pub fn runs_and_answers(cluster: &mut Cluster) -> Result<()> {
     for line in ["configmap/hello created", "deployment.apps/hello created", "service/hello created"] {
         ensure!(applied.contains(line), "kubectl apply printed:\n{applied}");
     }
-    let status = cluster.kubectl_ok(&["rollout", "status", "deployment/hello", "--timeout=60s"])?;
-    ensure!(
-        status.contains("deployment \"hello\" successfully rolled out"),
-        "rollout status printed:\n{status}"
-    );
+    let status = kubectl(cluster, "rollout status deployment/hello --timeout=60s")?;
+    says(&status, "deployment \"hello\" successfully rolled out")?;
     pods_have_their_own_addresses(cluster)?;
     services_answer(cluster)?;
     dns_answers(cluster)
@@ -60,7 +58,7 @@ fn dns_answers(cluster: &Cluster) -> Result<()> {
     // This busybox's wget crashes at its start on some systems; its nc does not.
     let ask = format!("printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 {name} 80");
     let body = sh(cluster, &pod, &ask)?;
-    ensure!(body.contains("hello from balsa, pod hello-"), "{name} answered the pod with:\n{body}");
+    says(&body, "hello from balsa, pod hello-")?;
     let missing =
         cluster.kubectl_fails(&["exec", &pod, "--", "nslookup", "nothing.default.svc.cluster.local"])?;
     ensure!(missing.contains("exit code 1"), "a name that does not exist: {missing}");

@@ -2,12 +2,12 @@
 
 use anyhow::{Result, ensure};
 use balsa_apiserver::pki::{Authority, Usage};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, Host, Process, binary, eventually};
 
 use super::clients::spread_over;
 use super::hello::EXAMPLE;
-use super::kubectl::{RUNNING, shows};
+use super::kubectl::{RUNNING, kubectl, shows};
+use super::output::stdout_of;
 
 const INGRESS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/ingress.yaml");
 const GATEWAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/gateway.yaml");
@@ -28,7 +28,7 @@ pub fn ingresses_and_gateways_route(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["patch", "ingress/hello", "-p", r#"{"spec":{"ingressClassName":"other"}}"#])?;
     shows(cluster, "ingress/hello", ADDRESSES, "")?;
     eventually("the ports close", RUNNING, || ports_are_closed(cluster))?;
-    cluster.kubectl_ok(&["delete", "ingress/hello"]).map(drop)
+    kubectl(cluster, "delete ingress/hello").map(drop)
 }
 
 /// It cannot have port 80, so it is named in an event and stays out of the status.
@@ -55,18 +55,13 @@ fn passwords_are_followed(cluster: &Cluster) -> Result<()> {
         })
     };
     let [kind, secret] = ["type", "secret"].map(|name| format!("nginx.ingress.kubernetes.io/auth-{name}"));
-    cluster.kubectl_ok(&[
-        "annotate",
-        "ingress/hello",
-        &format!("{kind}=basic"),
-        &format!("{secret}=users"),
-    ])?;
+    kubectl(cluster, &format!("annotate ingress/hello {kind}=basic {secret}=users"))?;
     answers("ann:x", "503")?;
     let users = "--from-literal=auth=ann:$apr1$ab$eIePjsejfBGR8ITtu2z0U1";
     cluster.kubectl_ok(&["create", "secret", "generic", "users", users])?;
     answers("ann:x", "200")?;
     answers("ann:y", "401")?;
-    cluster.kubectl_ok(&["delete", "secret/users"])?;
+    kubectl(cluster, "delete secret/users")?;
     answers("ann:x", "503")?;
     cluster.kubectl_ok(&["annotate", "ingress/hello", &format!("{kind}-"), &format!("{secret}-")])?;
     answers("ann:y", "200")
@@ -88,7 +83,7 @@ fn certificates_are_followed(cluster: &Cluster) -> Result<()> {
         let ask = ["--cacert", &ca, "-w", "HTTP/%{http_version}", "https://hello.example/"];
         let answer = eventually("the certificate is served", RUNNING, || curl(cluster, &ask))?;
         ensure!(answer.starts_with("hello from") && answer.ends_with("HTTP/2"), "over TLS: {answer}");
-        cluster.kubectl_ok(&["delete", "secret/hello"])?;
+        kubectl(cluster, "delete secret/hello")?;
     }
     Ok(())
 }
@@ -133,5 +128,5 @@ fn curl(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
         "--connect-to",
         &format!("::{}:", Host::ADDRESS),
     ]);
-    expect_success("curl", &command.args(arguments).output()?)
+    stdout_of(command.args(arguments))
 }

@@ -9,15 +9,13 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, Config};
 
+use super::clients::block_on;
+
 pub fn works(cluster: &mut Cluster) -> Result<()> {
     let kubeconfig = Kubeconfig::read_from(cluster.kubeconfig()).context("read the kubeconfig")?;
     // The certificate provider is the process's choice; a second choice is refused, and that is fine.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    cluster.host().run_inside(|| {
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_all().build().context("start a runtime")?;
-        runtime.block_on(exercise(kubeconfig))
-    })?
+    cluster.host().run_inside(|| block_on(exercise(kubeconfig)))?
 }
 
 async fn exercise(kubeconfig: Kubeconfig) -> Result<()> {

@@ -7,6 +7,13 @@ use balsa_lab::{Cluster, eventually};
 
 /// For what involves starting containers.
 pub const RUNNING: Duration = Duration::from_secs(60);
+/// For evictions, and for clusters that have just started.
+pub const PATIENCE: Duration = Duration::from_secs(180);
+
+/// The standard output of a kubectl that must succeed. `line` is split at spaces.
+pub fn kubectl(cluster: &Cluster, line: &str) -> Result<String> {
+    cluster.kubectl_ok(&line.split(' ').collect::<Vec<_>>())
+}
 
 /// Applies `manifest`, with the scratch directory in place of `@SCRATCH@`. Returns the path of the file.
 pub fn apply(cluster: &Cluster, name: &str, manifest: &str) -> Result<String> {
@@ -46,10 +53,20 @@ pub fn shows(cluster: &Cluster, objects: &str, path: &str, expected: &str) -> Re
     get_until(cluster, &format!("{objects} shows {expected:?}"), objects, path, |shown| shown == expected)
 }
 
+/// Waits, for up to [`PATIENCE`], until the output of [`get`] begins with `start`.
+pub fn shows_start(cluster: &Cluster, objects: &str, path: &str, start: &str) -> Result<String> {
+    let format = format!("jsonpath={path}");
+    cluster.kubectl_until(start, PATIENCE, &get_arguments(objects, &format), |shown| shown.starts_with(start))
+}
+
 /// Waits for an event of `pod` whose message contains `text`.
 pub fn has_event(cluster: &Cluster, pod: &str, text: &str) -> Result<()> {
     let events = format!("events --field-selector involvedObject.name={pod}");
     get_until(cluster, text, &events, "{.items[*].message}", |messages| messages.contains(text))
+}
+
+pub fn until_ready(cluster: &Cluster, objects: &str) -> Result<()> {
+    kubectl(cluster, &format!("wait --for=condition=Ready {objects} --timeout=60s")).map(drop)
 }
 
 pub fn until_gone(cluster: &Cluster, objects: &str) -> Result<()> {

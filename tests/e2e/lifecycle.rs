@@ -6,7 +6,8 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
 use super::hello::{EXAMPLE, apply_hello, first_pod};
-use super::kubectl::{RUNNING, get, shows, until_gone};
+use super::kubectl::{get, kubectl, shows, until_gone};
+use super::output::says;
 
 pub fn killed_container_restarts(cluster: &mut Cluster) -> Result<()> {
     apply_hello(cluster)?;
@@ -32,59 +33,32 @@ pub fn deleted_pod_is_replaced(cluster: &mut Cluster) -> Result<()> {
     let deleted = cluster.kubectl_ok(&["delete", "pod", &pod])?;
     ensure!(deleted.contains(&format!("pod \"{pod}\" deleted")), "kubectl delete printed: {deleted}");
     shows(cluster, "deployment hello", "{.status.readyReplicas}", "3")?;
-    let names = cluster.kubectl_ok(&["get", "pods", "-l", "app=hello", "-o", "name"])?;
+    let names = kubectl(cluster, "get pods -l app=hello -o name")?;
     ensure!(names.lines().count() == 3 && !names.contains(&pod), "pods after the replacement:\n{names}");
     Ok(())
 }
 
 pub fn deleted_deployment_takes_all(cluster: &mut Cluster) -> Result<()> {
     apply_hello(cluster)?;
-    cluster.kubectl_ok(&["delete", "deployment", "hello", "--cascade=foreground", "--timeout=60s"])?;
-    let left = cluster.kubectl_ok(&["get", "replicasets,pods", "-l", "app=hello", "-o", "name"])?;
+    kubectl(cluster, "delete deployment hello --cascade=foreground --timeout=60s")?;
+    let left = kubectl(cluster, "get replicasets,pods -l app=hello -o name")?;
     ensure!(left.is_empty(), "foreground deletion returned before its dependents were gone:\n{left}");
     apply_hello(cluster)?;
-    cluster.kubectl_ok(&["delete", "deployment", "hello"])?;
+    kubectl(cluster, "delete deployment hello")?;
     until_gone(cluster, "replicasets,pods,endpointslices -l app=hello")?;
     cluster.kubectl_ok(&["delete", "-f", EXAMPLE, "--ignore-not-found"]).map(drop)
 }
 
 pub fn deleted_namespace_goes(cluster: &mut Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["create", "namespace", "short"])?;
-    cluster
-        .kubectl_until(
-            "the default service account comes",
-            RUNNING,
-            &["get", "serviceaccounts", "-n", "short", "-o", "name"],
-            |output| output.contains("serviceaccount/default"),
-        )
-        .context("a fresh namespace")?;
-    cluster.kubectl_ok(&[
-        "create",
-        "deployment",
-        "busy",
-        "-n",
-        "short",
-        "--image=balsa.local/busybox:1",
-        "--",
-        "sleep",
-        "1000",
-    ])?;
-    cluster.kubectl_ok(&["create", "configmap", "data", "-n", "short", "--from-literal=a=b"])?;
-    cluster.kubectl_ok(&[
-        "wait",
-        "-n",
-        "short",
-        "--for=condition=Available",
-        "deployment/busy",
-        "--timeout=60s",
-    ])?;
-    cluster.kubectl_ok(&["delete", "namespace", "short", "--timeout=90s"])?;
+    kubectl(cluster, "create namespace short")?;
+    shows(cluster, "serviceaccount default -n short", "{.metadata.name}", "default")?;
+    kubectl(cluster, "create deployment busy -n short --image=balsa.local/busybox:1 -- sleep 1000")?;
+    kubectl(cluster, "create configmap data -n short --from-literal=a=b")?;
+    kubectl(cluster, "wait -n short --for=condition=Available deployment/busy --timeout=60s")?;
+    kubectl(cluster, "delete namespace short --timeout=90s")?;
     let refused = cluster.kubectl_fails(&["get", "namespace", "short"])?;
-    ensure!(
-        refused.contains("namespaces \"short\" not found"),
-        "the namespace after its deletion: {refused}"
-    );
-    let left = cluster.kubectl_ok(&["get", "all,configmaps", "-n", "short", "-o", "name"])?;
+    says(&refused, "namespaces \"short\" not found")?;
+    let left = kubectl(cluster, "get all,configmaps -n short -o name")?;
     ensure!(left.is_empty(), "left in the namespace:\n{left}");
     cluster
         .kubectl_until(

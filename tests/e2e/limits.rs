@@ -8,8 +8,8 @@ use balsa_nodeagent::cgroup::Hierarchy;
 use balsa_nodeagent::node::capacity::Capacity;
 use serde_json::json;
 
-use super::config::{PATIENCE, SmallDisk, move_node_to};
-use super::kubectl::sh;
+use super::config::{SmallDisk, move_node_to};
+use super::kubectl::{PATIENCE, kubectl, sh, shows_start};
 use super::resources::{MEMORY_LIMIT, resize};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/limits.yaml");
@@ -40,8 +40,9 @@ pub fn hold_and_a_full_disk_passes() -> Result<()> {
 }
 
 fn limits_hold(cluster: &Cluster, root: &str) -> Result<()> {
-    shows(cluster, "pod/whole", "{.status.phase}", "Running")?;
-    let pod = format!("{root}/kubepods/burstable/pod{}", shows(cluster, "pod/whole", "{.metadata.uid}", "")?);
+    shows_start(cluster, "pod/whole", "{.status.phase}", "Running")?;
+    let pod =
+        format!("{root}/kubepods/burstable/pod{}", shows_start(cluster, "pod/whole", "{.metadata.uid}", "")?);
     let (weight, [least, half], memory) = match Hierarchy::detect() {
         Hierarchy::V1 => ("cpu.shares", [2, 512], "memory.limit_in_bytes"),
         Hierarchy::V2 | Hierarchy::Absent => ("cpu.weight", [1, 20], "memory.max"),
@@ -61,31 +62,25 @@ fn limits_hold(cluster: &Cluster, root: &str) -> Result<()> {
             "/spec/resources/limits",
             json!({ "cpu": cpu, "memory": format!("{mebibytes}Mi") }),
         )?;
-        shows(cluster, "pod/whole", "{.status.resources.limits.memory}", &format!("{mebibytes}Mi"))?;
+        shows_start(cluster, "pod/whole", "{.status.resources.limits.memory}", &format!("{mebibytes}Mi"))?;
         kernel_has(&pod, memory, mebibytes << 20)?;
         let inherited = sh(cluster, "whole", MEMORY_LIMIT)?;
         ensure!(inherited.trim().parse() == Ok(mebibytes << 20), "the container has {inherited}");
     }
-    shows(cluster, "pod/bounded", END, "Evicted  Usage of EmptyDir volume \"v\" exceeds the limit \"1Mi\"")
-        .map(drop)
+    let evicted = "Evicted  Usage of EmptyDir volume \"v\" exceeds the limit \"1Mi\"";
+    shows_start(cluster, "pod/bounded", END, evicted).map(drop)
 }
 
 fn a_full_disk_passes(cluster: &mut Cluster) -> Result<()> {
-    eventually("the filler runs", PATIENCE, || {
-        cluster.kubectl_ok(&["exec", "filler", "--", "touch", "/v/go"])
-    })?;
-    shows(cluster, "pod/filler", END, "Evicted True The node was low on resource: ephemeral-storage")?;
-    shows(cluster, "node/node-1", "{.status.conditions[?(@.type=='DiskPressure')].status}", "False")?;
-    shows(cluster, "pod/whole", "{.status.phase} {.status.containerStatuses[0].restartCount}", "Running 0")?;
-    let claim = shows(cluster, "pv", "{.items[0].spec.local.path}", "/")?;
+    eventually("the filler runs", PATIENCE, || kubectl(cluster, "exec filler -- touch /v/go"))?;
+    shows_start(cluster, "pod/filler", END, "Evicted True The node was low on resource: ephemeral-storage")?;
+    shows_start(cluster, "node/node-1", "{.status.conditions[?(@.type=='DiskPressure')].status}", "False")?;
+    let state = "{.status.phase} {.status.containerStatuses[0].restartCount}";
+    shows_start(cluster, "pod/whole", state, "Running 0")?;
+    let claim = shows_start(cluster, "pv", "{.items[0].spec.local.path}", "/")?;
     ensure!(std::fs::read_to_string(format!("{claim}/file"))? == "kept\n", "the claim has lost its data");
     ensure!(cluster.process().log().lines().count() < 200, "a loop runs hot");
     Ok(())
-}
-
-fn shows(cluster: &Cluster, object: &str, path: &str, start: &str) -> Result<String> {
-    let asked = ["get", object, "-o", &format!("jsonpath={path}")];
-    cluster.kubectl_until(start, PATIENCE, &asked, |output| output.starts_with(start))
 }
 
 fn group(controller: &str, path: &str) -> PathBuf {

@@ -18,8 +18,11 @@ mod kube_rs;
 mod kubectl;
 mod lifecycle;
 mod limits;
+#[path = "../../store/tests/store/harness/loopback.rs"]
+mod loopback;
 mod node_process;
 mod openssl_certs;
+mod output;
 mod package;
 mod pod_bounds;
 mod pods;

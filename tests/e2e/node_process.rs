@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::hello::{EXAMPLE, apply_hello, first_pod};
-use super::kubectl::RUNNING;
+use super::kubectl::{RUNNING, kubectl};
 
 pub fn the_agent_fails_alone(cluster: &mut Cluster) -> Result<()> {
     apply_hello(cluster)?;
@@ -18,10 +18,10 @@ pub fn the_agent_fails_alone(cluster: &mut Cluster) -> Result<()> {
 
     let [_, agent] = cluster.pids()?;
     signal(agent, Signal::SIGSTOP)?;
-    let written = cluster.kubectl_ok(&["create", "configmap", "beside-a-hung-agent"]);
+    let written = kubectl(cluster, "create configmap beside-a-hung-agent");
     signal(agent, Signal::SIGKILL)?;
     written?;
-    cluster.kubectl_ok(&["delete", "configmap", "beside-a-hung-agent"])?;
+    kubectl(cluster, "delete configmap beside-a-hung-agent")?;
     cluster.kubectl_until("a new agent reaches the same container", RUNNING, &start_time, |now| {
         now == started
     })?;

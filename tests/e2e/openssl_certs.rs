@@ -1,12 +1,12 @@
 //! A store, an API server and `balsactl` with certificates from openssl's plainest commands: `CA:TRUE`, and X.509 version 1.
 
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Host, Process, binary, eventually};
+
+use super::output::stdout_of;
 
 const START: Duration = Duration::from_secs(60);
 /// A CA, and a client certificate of version 1, which newer releases of openssl no longer make.
@@ -33,7 +33,7 @@ pub fn work_on_every_port() -> Result<()> {
         command.args(line.split_whitespace()).current_dir(folder);
         command
     };
-    output(command("openssl".as_ref(), SELF_SIGNED))?;
+    stdout_of(&mut command("openssl".as_ref(), SELF_SIGNED))?;
     let certificate = std::fs::read(folder.join("certs/apiserver.crt"))?;
 
     let balsa = binary("balsa")?;
@@ -42,19 +42,14 @@ pub fn work_on_every_port() -> Result<()> {
     let apiserver = Process::start(&mut command(&balsa, APISERVER), &folder.join("apiserver.log"))?;
     for server in ["--cacert certs/apiserver.crt https://127.0.0.1", "--insecure https://localhost"] {
         let line = format!("{AS_ADMIN} {server}:6443/api/v1/namespaces/default");
-        eventually("the administrator is served", START, || output(command("curl".as_ref(), &line)))
+        eventually("the administrator is served", START, || stdout_of(&mut command("curl".as_ref(), &line)))
             .with_context(|| apiserver.log_tail(20))?;
     }
     ensure!(
         std::fs::read(folder.join("certs/apiserver.crt"))? == certificate,
         "--cert-dir lost a certificate"
     );
-    let keys = output(command(&binary("balsactl")?, GET_KEY))?;
+    let keys = stdout_of(&mut command(&binary("balsactl")?, GET_KEY))?;
     ensure!(keys.trim() == "/registry/namespaces/default", "{keys}");
     Ok(())
-}
-
-fn output(mut command: Command) -> Result<String> {
-    let what = format!("{command:?}");
-    expect_success(&what, &command.output().with_context(|| format!("run {what}"))?)
 }

@@ -6,22 +6,20 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use balsa_lab::binary;
-use balsa_lab::process::expect_success;
+
+use super::output::stdout_of;
 
 pub fn packages_install_and_run() -> Result<()> {
     let folder = tempfile::tempdir_in("/tmp")?;
     let mut build = script("build");
     build.args(["--fast", "--programs"]).arg(binary("balsa")?.parent().context("the programs' folder")?);
-    expect_success("packaging/build", &build.arg("--output").arg(folder.path()).output()?)?;
+    stdout_of(build.arg("--output").arg(folder.path()))?;
 
     let socket = folder.path().join("notify");
     let systemd = UnixDatagram::bind(&socket)?;
     systemd.set_nonblocking(true)?;
     for (package, starts) in [("tarball", 1), ("deb", 2), ("script", 2)] {
-        expect_success(
-            package,
-            &script("check").arg(package).arg(folder.path()).env("NOTIFY_SOCKET", &socket).output()?,
-        )?;
+        stdout_of(script("check").arg(package).arg(folder.path()).env("NOTIFY_SOCKET", &socket))?;
         let (mut buffer, mut messages) = ([0; 256], Vec::new());
         while let Ok(length) = systemd.recv(&mut buffer) {
             messages.push(String::from_utf8_lossy(&buffer[..length]).into_owned());

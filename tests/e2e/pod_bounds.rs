@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 
-use super::config::PATIENCE;
+use super::kubectl::{PATIENCE, kubectl, shows_start};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/pod-bounds.yaml");
 const LARGEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/largest-numbers.yaml");
@@ -23,8 +23,7 @@ pub fn pods_harm_only_themselves(cluster: &mut Cluster) -> Result<()> {
         ),
         ("hosts", "{.status.reason} {.status.message}", "Evicted Pod ephemeral local storage usage"),
     ] {
-        let asked = ["get", "pod", pod, "-o", &format!("jsonpath={fields}")];
-        cluster.kubectl_until(expected, PATIENCE, &asked, |shown| shown.starts_with(expected))?;
+        shows_start(cluster, &format!("pod {pod}"), fields, expected)?;
     }
     cluster.kubectl_ok(&["delete", "-f", MANIFEST]).map(drop)
 }
@@ -41,7 +40,7 @@ pub fn the_largest_numbers_overflow_nothing(cluster: &mut Cluster) -> Result<()>
         let asked = ["-n", "largest", "get", objects, "-o", &format!("jsonpath={field}")];
         cluster.kubectl_until(expected, PATIENCE, &asked, |shown| shown.contains(expected))?;
     }
-    cluster.kubectl_ok(&["delete", "namespace", "largest", "--wait=false"])?;
+    kubectl(cluster, "delete namespace largest --wait=false")?;
     let asked = ["get", "namespace", "largest", "--ignore-not-found"];
     cluster.kubectl_until("the end of the namespace", PATIENCE, &asked, |shown| shown.trim().is_empty())?;
     let log = cluster.process().log();

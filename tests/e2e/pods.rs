@@ -6,7 +6,8 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::kubectl::{RUNNING, apply, get, get_until, has_event, shows};
+use super::kubectl::{RUNNING, apply, get, get_until, has_event, kubectl, shows, until_ready};
+use super::output::says;
 
 const MANIFEST: &str = include_str!("manifests/pods.yaml");
 
@@ -20,7 +21,7 @@ pub fn containers_get_what_their_pods_say(cluster: &mut Cluster) -> Result<()> {
     identity(cluster)?;
     waiting_is_explained(cluster)?;
     cluster.kubectl_ok(&["delete", "-f", &path, "--now", "--timeout=60s"])?;
-    cluster.kubectl_ok(&["delete", "configmap", "later"]).map(drop)
+    kubectl(cluster, "delete configmap later").map(drop)
 }
 
 pub fn rules_restart_all_containers(cluster: &mut Cluster) -> Result<()> {
@@ -31,10 +32,8 @@ pub fn rules_restart_all_containers(cluster: &mut Cluster) -> Result<()> {
         manifest.replace("RestartAllContainers", "Again").replace("volumeName: work", "volumeName: other"),
     )?;
     let refusal = cluster.kubectl_fails(&["create", "-f", &path])?;
-    ensure!(
-        refusal.contains("action: Unsupported value") && refusal.contains("volumeName: Not found"),
-        "{refusal}"
-    );
+    says(&refusal, "action: Unsupported value")?;
+    says(&refusal, "volumeName: Not found")?;
     std::fs::write(&path, manifest)?;
     cluster.kubectl_ok(&["create", "-f", &path])?;
     said(cluster, "rounds")?;
@@ -84,12 +83,12 @@ fn volumes(cluster: &Cluster) -> Result<()> {
 }
 
 fn volumes_follow_their_sources(cluster: &Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/live", "--timeout=60s"])?;
+    until_ready(cluster, "pod/live")?;
     let color = ["exec", "live", "--", "cat", "/settings/color"];
     ensure!(cluster.kubectl_ok(&color)? == "red", "before the change");
     cluster.kubectl_ok(&["patch", "configmap", "settings", "-p", "{\"data\":{\"color\":\"blue\"}}"])?;
     cluster.kubectl_until("the file follows its ConfigMap", RUNNING, &color, |color| color == "blue")?;
-    cluster.kubectl_ok(&["label", "pod", "live", "tier=front", "--overwrite"])?;
+    kubectl(cluster, "label pod live tier=front --overwrite")?;
     let labels = ["exec", "live", "--", "cat", "/labels/labels"];
     cluster.kubectl_until("the file follows the label", RUNNING, &labels, |text| text == "tier=\"front\"")?;
     Ok(())
@@ -153,15 +152,7 @@ fn waiting_is_explained(cluster: &Cluster) -> Result<()> {
         "own-users",
         "can't set `spec.hostUsers: false`, runtime does not support user namespaces",
     )?;
-    cluster.kubectl_ok(&["create", "configmap", "later", "--from-literal=a=b"])?;
+    kubectl(cluster, "create configmap later --from-literal=a=b")?;
     std::fs::create_dir(cluster.scratch().join("absent")).context("make the folder")?;
-    cluster
-        .kubectl_ok(&[
-            "wait",
-            "--for=condition=Ready",
-            "pod/waits-for-a-map",
-            "pod/waits-for-a-folder",
-            "--timeout=60s",
-        ])
-        .map(drop)
+    until_ready(cluster, "pod/waits-for-a-map pod/waits-for-a-folder")
 }

@@ -1,16 +1,16 @@
 //! NetworkPolicy holds from a pod's first command on, follows labels, and leaves no rule behind.
 
 use anyhow::{Result, ensure};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, eventually};
 
-use super::kubectl::RUNNING;
+use super::kubectl::{RUNNING, kubectl, until_ready};
+use super::output::stdout_of;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/policy.yaml");
 
 pub fn policies_are_enforced(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/guarded", "pod/visitor", "--timeout=60s"])?;
+    until_ready(cluster, "pod/guarded pod/visitor")?;
     let first = cluster.kubectl_until("the first try ends", RUNNING, &["logs", "visitor"], |log| {
         log.contains("open") || log.contains("shut")
     })?;
@@ -18,13 +18,13 @@ pub fn policies_are_enforced(cluster: &mut Cluster) -> Result<()> {
 
     until(cluster, "visitor", "guarded 80", "open")?;
     until(cluster, "guarded", "guarded.default.svc 80", "open")?;
-    cluster.kubectl_ok(&["label", "pod", "visitor", "role-"])?;
+    kubectl(cluster, "label pod visitor role-")?;
     until(cluster, "visitor", "guarded 80", "shut")?;
     nft(cluster, "delete table inet balsa-policy; delete table ip balsa-network")?;
     eventually("masquerading returns", RUNNING, || nft(cluster, "list chain ip balsa-network postrouting"))?;
     until(cluster, "visitor", "guarded 80", "shut")?;
 
-    cluster.kubectl_ok(&["delete", "networkpolicy", "--all"])?;
+    kubectl(cluster, "delete networkpolicy --all")?;
     until(cluster, "visitor", "$KUBERNETES_SERVICE_HOST 443", "open")?;
     eventually("the table goes", RUNNING, || {
         ensure!(!nft(cluster, "list tables")?.contains("balsa-policy"));
@@ -41,5 +41,5 @@ fn until(cluster: &Cluster, pod: &str, to: &str, wanted: &str) -> Result<String>
 }
 
 fn nft(cluster: &Cluster, line: &str) -> Result<String> {
-    expect_success(line, &cluster.host().command("nft").arg(line).output()?)
+    stdout_of(cluster.host().command("nft").arg(line))
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::kubectl::{RUNNING, apply, has_event, shows};
+use super::kubectl::{RUNNING, apply, has_event, kubectl, shows, until_ready};
 
 const MANIFEST: &str = include_str!("manifests/probes.yaml");
 
@@ -16,7 +16,7 @@ pub fn probes_and_hooks_decide(cluster: &mut Cluster) -> Result<()> {
     has_event(cluster, "never-starts", "Container main failed startup probe, will be restarted")?;
     has_event(cluster, "bad-hook", "PostStartHook failed")?;
     has_event(cluster, "redirected", "Get \"/cgi-bin/gone\": stopped after 10 redirects")?;
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/absent-hook", "--timeout=60s"])?;
+    until_ready(cluster, "pod/absent-hook")?;
     hooks_and_grace(cluster)?;
     cluster.kubectl_ok(&["delete", "-f", &path, "--now", "--ignore-not-found", "--timeout=60s"]).map(drop)
 }
@@ -40,7 +40,7 @@ fn readiness_waits_for_its_probe(cluster: &Cluster) -> Result<()> {
     run(cluster, "http", &["touch", "/www/ready"])?;
     run(cluster, "tcp", &["touch", "/tmp/ready"])?;
     states(cluster, "all ready", "exec true 0;http true 0;tcp true 0;")?;
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/probed", "--timeout=30s"])?;
+    kubectl(cluster, "wait --for=condition=Ready pod/probed --timeout=30s")?;
     run(cluster, "http", &["rm", "/www/ready"])?;
     states(cluster, "one not ready any more", "exec true 0;http false 0;tcp true 0;")
 }
@@ -54,12 +54,12 @@ fn liveness_restarts(cluster: &Cluster) -> Result<()> {
 }
 
 fn hooks_and_grace(cluster: &Cluster) -> Result<()> {
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/hooked", "--timeout=60s"])?;
+    until_ready(cluster, "pod/hooked")?;
     let uptime = || -> Result<f64> {
         first_number(&std::fs::read_to_string("/proc/uptime").context("read the uptime")?)
     };
     let (started, before) = (Instant::now(), uptime()?);
-    cluster.kubectl_ok(&["delete", "pod", "hooked", "--timeout=60s"])?;
+    kubectl(cluster, "delete pod hooked --timeout=60s")?;
     let took = started.elapsed();
     let log = |name: &str| {
         std::fs::read_to_string(cluster.scratch().join("hooks").join(name)).context("read a hook's log")

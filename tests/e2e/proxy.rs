@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use balsa_lab::{Cluster, Host, eventually};
 use serde_json::json;
 
-use super::kubectl::RUNNING;
+use super::kubectl::{RUNNING, kubectl};
 
 const NODE_PORT: u16 = 30_095;
 
@@ -46,12 +46,7 @@ pub fn services_follow_the_zone_and_outlive_a_flush(cluster: &mut Cluster) -> Re
         })
     };
     let label = |change: &str| {
-        cluster.kubectl_ok(&[
-            "label",
-            "node/node-1",
-            "--overwrite",
-            &format!("topology.kubernetes.io/zone{change}"),
-        ])
+        kubectl(cluster, &format!("label node/node-1 --overwrite topology.kubernetes.io/zone{change}"))
     };
     for (zone, _) in &zones {
         label(&format!("={zone}"))?;

@@ -4,7 +4,8 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 use serde_json::{Value, json};
 
-use super::kubectl::{RUNNING, create_pod, get, sh, shows};
+use super::kubectl::{RUNNING, create_pod, get, kubectl, sh, shows};
+use super::output::says;
 
 const PHASE: &str = "{.status.phase}{.status.reason}";
 pub const MEMORY_LIMIT: &str =
@@ -23,7 +24,7 @@ pub fn pods_that_do_not_fit_are_refused(cluster: &mut Cluster) -> Result<()> {
     start(cluster, "third", port, "Running")?;
     cluster
         .kubectl_until("an ended pod's volumes go", RUNNING, &["get", "pod", "first"], |_| !token.exists())?;
-    cluster.kubectl_ok(&["delete", "pod", "first", "second", "greedy", "third"]).map(drop)
+    kubectl(cluster, "delete pod first second greedy third").map(drop)
 }
 
 pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
@@ -50,8 +51,8 @@ pub fn containers_are_resized_in_place(cluster: &mut Cluster) -> Result<()> {
     let huge = sized("400m", "99Ti")["resources"].take();
     let refusal = resize(cluster, "elastic", "/spec/containers/0/resources", huge).err();
     let refusal = format!("{:#}", refusal.context("a resize beyond the node was accepted")?);
-    ensure!(refusal.contains("enough allocatable resources"), "{refusal}");
-    cluster.kubectl_ok(&["delete", "pod", "elastic"]).map(drop)
+    says(&refusal, "enough allocatable resources")?;
+    kubectl(cluster, "delete pod elastic").map(drop)
 }
 
 /// Debian's kubectl has no --subresource.

@@ -6,6 +6,9 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 use serde_json::Value;
 
+use super::kubectl::kubectl;
+use super::output::{says, stdout_of};
+
 /// Client certificate arguments of curl.
 enum Identity {
     None,
@@ -32,7 +35,7 @@ pub fn refused_clients(cluster: &mut Cluster) -> Result<()> {
         "no role: {code} {body}"
     );
     let refused = cluster.kubectl_fails(&["get", "configmap", "intruder"])?;
-    ensure!(refused.contains("configmaps \"intruder\" not found"), "{refused}");
+    says(&refused, "configmaps \"intruder\" not found")?;
     for open in ["/livez", "/readyz", "/version"] {
         let output = curl(cluster, &Identity::None, open, &["-f"])?.output().context("run curl")?;
         ensure!(output.status.success(), "{open} is open to everyone");
@@ -200,7 +203,7 @@ fn curl(cluster: &Cluster, identity: &Identity, path: &str, arguments: &[&str]) 
             command.arg("--cert").arg(dir.join("foreign.crt")).arg("--key").arg(dir.join("foreign.key"));
         }
         Identity::Nobody => {
-            let token = cluster.kubectl_ok(&["create", "token", "default"])?;
+            let token = kubectl(cluster, "create token default")?;
             command.args(["-H", &format!("authorization: Bearer {}", token.trim())]);
         }
     }
@@ -224,28 +227,7 @@ fn ask(cluster: &Cluster, identity: &Identity, path: &str, arguments: &[&str]) -
 
 /// A self-made CA's admin, from openssl, which every Debian has.
 fn foreign_identity(cluster: &Cluster) -> Result<()> {
-    let dir = cluster.scratch();
-    let status = Command::new("openssl")
-        .args([
-            "req",
-            "-x509",
-            "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:P-256",
-            "-nodes",
-            "-days",
-            "1",
-            "-subj",
-            "/O=system:masters/CN=kubernetes-admin",
-            "-keyout",
-        ])
-        .arg(dir.join("foreign.key"))
-        .arg("-out")
-        .arg(dir.join("foreign.crt"))
-        .stderr(std::process::Stdio::null())
-        .status()
-        .context("run openssl")?;
-    ensure!(status.success(), "openssl req: {status}");
-    Ok(())
+    let line = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 \
+        -subj /O=system:masters/CN=kubernetes-admin -keyout foreign.key -out foreign.crt";
+    stdout_of(Command::new("openssl").args(line.split(' ')).current_dir(cluster.scratch())).map(drop)
 }

@@ -10,14 +10,14 @@ use balsa_lab::host::{ip, run_in_namespace};
 use balsa_lab::{Cluster, Host, eventually};
 
 use super::clients::{http_get, http_get_from_outside, spread_over};
-use super::kubectl::{RUNNING, get, rolled_out, sh};
+use super::kubectl::{RUNNING, get, rolled_out, sh, until_ready};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/services.yaml");
 
 pub fn services_of_every_kind(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
     rolled_out(cluster, "deployment/named")?;
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/asks", "--timeout=60s"])?;
+    until_ready(cluster, "pod/asks")?;
     affinity_holds_and_ends(cluster)?;
     let local = format!("http://{}:30090/", Host::ADDRESS);
     spread_over(2, || http_get_from_outside(cluster, &local)).context("externalTrafficPolicy Local")?;

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
-use super::kubectl::{RUNNING, get, get_until, shows, until_gone};
+use super::kubectl::{RUNNING, get, get_until, kubectl, shows, until_gone};
 
 const MIRRORS: &str = "pods -l kind=static";
 const STATE: &str =
@@ -24,7 +24,7 @@ pub fn manifests_become_pods(cluster: &mut Cluster) -> Result<()> {
 
     // The mirror only shows the pod.
     let (mirror, before) = (uid()?, container()?);
-    cluster.kubectl_ok(&["delete", "pod", "still-node-1", "--wait=false"])?;
+    kubectl(cluster, "delete pod still-node-1 --wait=false")?;
     get_until(
         cluster,
         "a new mirror",

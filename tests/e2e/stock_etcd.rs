@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, Process, binary, eventually};
 
+use super::output::stdout_of;
 use super::unfit::refuses;
 
 pub fn apiserver_on_stock_etcd() -> Result<()> {
@@ -49,8 +49,5 @@ fn another_machine_makes_no_ca_of_its_own(cluster: &mut Cluster) -> Result<()> {
 fn etcdctl(cluster: &Cluster, line: &str) -> Result<String> {
     let mut command = cluster.host().command("etcdctl");
     command.env("ETCDCTL_API", "3").arg("--endpoints=http://127.0.0.1:12379").args(line.split(' '));
-    expect_success(
-        &format!("etcdctl {line}"),
-        &command.output().context("run etcdctl (package etcd-client)")?,
-    )
+    stdout_of(&mut command).context("etcdctl (package etcd-client)")
 }

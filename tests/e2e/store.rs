@@ -7,6 +7,11 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, Process, binary, eventually};
 
+use super::clients::output_with_input;
+use super::kubectl::kubectl;
+use super::loopback::Urls;
+use super::output::{says, stdout_of};
+
 const SERVING: &str = "ready to serve client requests";
 
 /// Members of a store on loopback ports of this machine.
@@ -17,39 +22,23 @@ struct Members {
 }
 
 impl Members {
-    fn start(count: u16, base_port: u16) -> Result<Self> {
+    fn start(count: u16) -> Result<Self> {
         let dir = tempfile::tempdir().context("make a data directory")?;
-        let client = |number: u16| format!("http://127.0.0.1:{}", base_port + 2 * number);
-        let peer = |number: u16| format!("http://127.0.0.1:{}", base_port + 2 * number + 1);
-        let initial =
-            (0..count).map(|number| format!("m{number}={}", peer(number))).collect::<Vec<_>>().join(",");
+        let urls: Vec<_> = (0..count).map(|_| Urls::reserve()).collect();
+        let initial: Vec<_> = (0..).zip(&urls).map(|(at, urls)| format!("m{at}={}", urls.peer)).collect();
         let mut processes = Vec::new();
-        for number in 0..count {
+        for (number, urls) in urls.iter().enumerate() {
             let name = format!("m{number}");
             let mut command = Command::new(binary("balsa")?);
-            command.args(["store", "--name", &name, "--initial-cluster", &initial]);
-            command.args([
-                "--listen-client-urls",
-                &client(number),
-                "--advertise-client-urls",
-                &client(number),
-            ]);
-            command.args([
-                "--listen-peer-urls",
-                &peer(number),
-                "--initial-advertise-peer-urls",
-                &peer(number),
-            ]);
-            command.arg("--data-dir").arg(dir.path().join(&name));
+            command.arg("store").args(urls.flags(&name, &dir.path().join(&name), &initial.join(",")));
             processes.push(Process::start(&mut command, &dir.path().join(format!("{name}.log")))?);
         }
         for process in &mut processes {
             process.wait_for_log(SERVING, Duration::from_secs(20))?;
         }
         // Without a scheme: etcdctl 3.4 would put `http://…` into the `:authority` of `endpoint status` (docs/divergence.md).
-        let endpoint = |number: u16| format!("127.0.0.1:{}", base_port + 2 * number);
-        let endpoints = (0..count).map(endpoint).collect::<Vec<_>>().join(",");
-        Ok(Self { processes, endpoints, dir })
+        let endpoints: Vec<_> = urls.iter().map(|urls| urls.client.replace("http://", "")).collect();
+        Ok(Self { processes, endpoints: endpoints.join(","), dir })
     }
 
     fn etcdctl(&self, arguments: &[&str]) -> Result<String> {
@@ -58,11 +47,7 @@ impl Members {
 }
 
 fn etcdctl(endpoints: &str, arguments: &[&str]) -> Result<String> {
-    let output = etcdctl_command(endpoints, arguments).output();
-    expect_success(
-        &format!("etcdctl {}", arguments.join(" ")),
-        &output.context("run etcdctl (package etcd-client)")?,
-    )
+    stdout_of(&mut etcdctl_command(endpoints, arguments)).context("etcdctl (package etcd-client)")
 }
 
 fn etcdctl_command(endpoints: &str, arguments: &[&str]) -> Command {
@@ -72,7 +57,7 @@ fn etcdctl_command(endpoints: &str, arguments: &[&str]) -> Command {
 }
 
 pub fn etcdctl_against(members: u16) -> Result<()> {
-    let store = Members::start(members, 23100 + 100 * members)?;
+    let store = Members::start(members)?;
     let row = |arguments: &[&str], expected: &str| -> Result<()> {
         let printed = store.etcdctl(arguments)?;
         ensure!(
@@ -111,20 +96,9 @@ pub fn etcdctl_against(members: u16) -> Result<()> {
 }
 
 fn txn(store: &Members) -> Result<()> {
-    use std::io::Write as _;
-    let mut child = etcdctl_command(&store.endpoints, &["txn"])
-        .stdin(std::process::Stdio::piped())
-        .stdout(std::process::Stdio::piped())
-        .spawn()
-        .context("start etcdctl txn")?;
     let script = "mod(\"a\") > \"0\"\n\nput chosen then\nget a\n\nput chosen else\n\n";
-    child
-        .stdin
-        .take()
-        .context("take its input")?
-        .write_all(script.as_bytes())
-        .context("type the transaction")?;
-    let printed = expect_success("etcdctl txn", &child.wait_with_output().context("read its output")?)?;
+    let output = output_with_input(etcdctl_command(&store.endpoints, &["txn"]), script)?;
+    let printed = expect_success("etcdctl txn", &output)?;
     ensure!(printed == "SUCCESS\n\nOK\n\na\n2\n", "etcdctl txn printed {printed:?}");
     Ok(())
 }
@@ -137,10 +111,8 @@ fn lease(store: &Members) -> Result<()> {
     let alive = store.etcdctl(&["lease", "keep-alive", "--once", &id])?;
     ensure!(alive == format!("lease {id} keepalived with TTL(60)\n"), "lease keep-alive printed {alive:?}");
     let left = store.etcdctl(&["lease", "timetolive", &id, "--keys"])?;
-    ensure!(
-        left.contains("granted with TTL(60s), remaining(") && left.contains("attached keys([leased])"),
-        "{left}"
-    );
+    says(&left, "granted with TTL(60s), remaining(")?;
+    says(&left, "attached keys([leased])")?;
     store.etcdctl(&["lease", "revoke", &id])?;
     ensure!(store.etcdctl(&["get", "leased"])?.is_empty(), "a revoked lease takes its keys");
     Ok(())
@@ -157,7 +129,7 @@ fn watch(store: &Members) -> Result<()> {
 }
 
 pub fn killing_one_of_three() -> Result<()> {
-    let mut store = Members::start(3, 23700)?;
+    let mut store = Members::start(3)?;
     for number in 0..30 {
         store.etcdctl(&["put", &format!("before/{number}"), "x"])?;
     }
@@ -179,21 +151,20 @@ fn leader(store: &Members) -> Result<usize> {
 
 /// The store inside `balsa up`, read by the stock etcdctl with a client certificate.
 pub fn etcdctl_reads_the_registry(cluster: &mut Cluster) -> Result<()> {
-    let output =
-        registry_command(cluster, &["get", "/registry/namespaces/", "--prefix", "--keys-only"]).output();
-    let keys = expect_success("etcdctl get", &output.context("run etcdctl")?)?;
-    ensure!(
-        keys.contains("/registry/namespaces/default") && keys.contains("/registry/namespaces/kube-system"),
-        "{keys}"
-    );
+    let keys = stdout_of(&mut registry_command(
+        cluster,
+        &["get", "/registry/namespaces/", "--prefix", "--keys-only"],
+    ))?;
+    says(&keys, "/registry/namespaces/default")?;
+    says(&keys, "/registry/namespaces/kube-system")?;
     let log = cluster.scratch().join("registry-watch.out");
     let mut watching = Process::start(
         &mut registry_command(cluster, &["watch", "/registry/configmaps/default/", "--prefix", "--rev=1"]),
         &log,
     )?;
-    cluster.kubectl_ok(&["create", "configmap", "watched", "--from-literal=a=b"])?;
+    kubectl(cluster, "create configmap watched --from-literal=a=b")?;
     watching.wait_for_log("/registry/configmaps/default/watched", Duration::from_secs(10))?;
-    cluster.kubectl_ok(&["delete", "configmap", "watched"])?;
+    kubectl(cluster, "delete configmap watched")?;
     watching.wait_for_log("DELETE\n/registry/configmaps/default/watched", Duration::from_secs(10))
 }
 

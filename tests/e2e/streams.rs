@@ -5,17 +5,18 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_lab::{Cluster, Process};
 
 use super::clients::http_get;
-use super::kubectl::{RUNNING, get, shows};
+use super::kubectl::{RUNNING, get, kubectl, shows, until_ready};
+use super::output::says;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/streams.yaml");
 
 pub fn streams_reach_containers(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/web", "pod/echo", "--timeout=60s"])?;
+    until_ready(cluster, "pod/web pod/echo")?;
     port_forward(cluster, "pod/web", "forwarded\n")?;
     attach(cluster)?;
     copy(cluster)?;
@@ -92,34 +93,20 @@ fn exit_codes_and_refusals(cluster: &Cluster) -> Result<()> {
     ensure!(status.code() == Some(7), "kubectl exec ended with {status}, the command with 7");
     shows(cluster, "pod crashes", "{.status.containerStatuses[0].state.waiting.reason}", "CrashLoopBackOff")?;
     let refused = cluster.kubectl_fails(&["exec", "crashes", "--", "true"])?;
-    ensure!(
-        refused.contains("unable to upgrade connection: container not found (\"main\")"),
-        "exec into a container that does not run: {refused}"
-    );
+    says(&refused, "unable to upgrade connection: container not found (\"main\")")?;
     let refused = cluster.kubectl_fails(&["exec", "web", "--", "no-such-command"])?;
-    if !refused.contains("no-such-command") {
-        bail!("exec of a command that is not there: {refused}");
-    }
-    Ok(())
+    says(&refused, "no-such-command")
 }
 
 /// A debugging container sees the processes of its target, keeps its status, and ends without being restarted.
 fn debug(cluster: &Cluster) -> Result<()> {
-    let image = "--image=balsa.local/busybox:1";
-    cluster.kubectl_ok(&[
-        "debug",
-        "web",
-        image,
-        "--target=web",
-        "-c",
-        "looker",
-        "--",
-        "cat",
-        "/proc/1/cmdline",
-    ])?;
+    kubectl(
+        cluster,
+        "debug web --image=balsa.local/busybox:1 --target=web -c looker -- cat /proc/1/cmdline",
+    )?;
     let template = "{.status.ephemeralContainerStatuses[0].name} {.status.ephemeralContainerStatuses[0].state.terminated.reason} {.status.ephemeralContainerStatuses[0].restartCount}";
     shows(cluster, "pod web", template, "looker Completed 0")?;
-    let seen = cluster.kubectl_ok(&["logs", "web", "-c", "looker"])?;
+    let seen = kubectl(cluster, "logs web -c looker")?;
     ensure!(seen.starts_with("httpd\0-f"), "process 1 of the target is {seen:?}");
     let meanwhile = get(cluster, "pod web", "{.status.phase} {.status.containerStatuses[0].ready}")?;
     ensure!(meanwhile == "Running true", "the pod meanwhile: {meanwhile}");

@@ -6,28 +6,25 @@ use anyhow::{Context, Result, ensure};
 use balsa_lab::{Cluster, eventually};
 use serde_json::Value;
 
-use super::kubectl::RUNNING;
+use super::kubectl::{RUNNING, kubectl, until_gone};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/usage.yaml");
 
 pub fn monitoring_sees_pods(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["apply", "-f", MANIFEST])?;
-    cluster.kubectl_ok(&["wait", "--for=condition=Ready", "pod/measured", "--timeout=90s"])?;
+    kubectl(cluster, "wait --for=condition=Ready pod/measured --timeout=90s")?;
     eventually("the summary has the pod", RUNNING, || summary(cluster))?;
     pages(cluster)?;
-    let id = cluster
-        .kubectl_ok(&["get", "pod/measured", "-o", "jsonpath={..containerID}"])?
-        .replace("containerd://", "");
+    let id = kubectl(cluster, "get pod/measured -o jsonpath={..containerID}")?.replace("containerd://", "");
     let link = PathBuf::from(format!("/var/log/containers/measured_default_main-{id}.log"));
     ensure!(std::fs::read_to_string(&link)?.ends_with(" hello\n"), "{link:?} is not the log");
     cluster.kubectl_ok(&["delete", "-f", MANIFEST, "--timeout=60s"])?;
     ensure!(!link.is_symlink(), "{link:?} is left");
-    cluster.kubectl_until("the volume goes", RUNNING, &["get", "pv", "-o", "name"], str::is_empty).map(drop)
+    until_gone(cluster, "pv")
 }
 
 fn summary(cluster: &Cluster) -> Result<()> {
-    let all: Value =
-        cluster.kubectl_ok(&["get", "--raw", "/api/v1/nodes/node-1/proxy/stats/summary"])?.parse()?;
+    let all: Value = kubectl(cluster, "get --raw /api/v1/nodes/node-1/proxy/stats/summary")?.parse()?;
     let pod = all["pods"].as_array().into_iter().flatten().find(|pod| pod["podRef"]["name"] == "measured");
     let pod = pod.with_context(|| format!("no pod in {all}"))?;
     for (path, least) in [
@@ -43,13 +40,7 @@ fn summary(cluster: &Cluster) -> Result<()> {
 }
 
 fn pages(cluster: &Cluster) -> Result<()> {
-    let token = cluster.kubectl_ok(&[
-        "exec",
-        "measured",
-        "--",
-        "cat",
-        "/var/run/secrets/kubernetes.io/serviceaccount/token",
-    ])?;
+    let token = kubectl(cluster, "exec measured -- cat /var/run/secrets/kubernetes.io/serviceaccount/token")?;
     let server = format!("https://{}:10250", cluster.host().address());
     let get = |path| {
         [

@@ -1,13 +1,15 @@
 //! The everyday verbs of kubectl on the hello example, with the output a user of a stock cluster sees.
 
 use std::io::{BufRead, BufReader};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Cluster;
 
+use super::clients::output_with_input;
 use super::hello::{EXAMPLE, apply_hello, first_pod};
-use super::kubectl::{get, rolled_out, sh, until_gone};
+use super::kubectl::{get, kubectl, rolled_out, sh, until_gone};
+use super::output::says;
 
 /// A command line, which is split at spaces, and texts that its output must have.
 struct Row(&'static str, &'static [&'static str]);
@@ -91,7 +93,7 @@ const ROWS: &[Row] = &[
 pub fn kubectl_verbs(cluster: &mut Cluster) -> Result<()> {
     apply_hello(cluster)?;
     for Row(line, texts) in ROWS {
-        let output = cluster.kubectl_ok(&line.split(' ').collect::<Vec<_>>())?;
+        let output = kubectl(cluster, line)?;
         for text in *texts {
             ensure!(output.contains(text), "kubectl {line}: no {text:?} in\n{output}");
         }
@@ -103,7 +105,7 @@ pub fn kubectl_verbs(cluster: &mut Cluster) -> Result<()> {
     watch(cluster)?;
     server_side_apply(cluster)?;
     let deleted = cluster.kubectl_ok(&["delete", "-f", EXAMPLE])?;
-    ensure!(deleted.contains("deployment.apps \"hello\" deleted"), "kubectl delete printed:\n{deleted}");
+    says(&deleted, "deployment.apps \"hello\" deleted")?;
     until_gone(cluster, "pods -l app=hello")
 }
 
@@ -120,7 +122,7 @@ fn diff_and_apply(cluster: &Cluster) -> Result<()> {
         String::from_utf8_lossy(&output.stderr)
     );
     let applied = cluster.kubectl_ok(&["apply", "-f", EXAMPLE])?;
-    ensure!(applied.contains("deployment.apps/hello configured"), "kubectl apply printed:\n{applied}");
+    says(&applied, "deployment.apps/hello configured")?;
     rolled_out(cluster, "deployment/hello")
 }
 
@@ -146,38 +148,17 @@ fn logs(cluster: &Cluster) -> Result<()> {
     let pod = first_pod(cluster)?;
     let whole = cluster.kubectl_ok(&["logs", &pod])?;
     ensure!(whole.contains(&format!("serving {pod}")), "kubectl logs printed:\n{whole}");
-    let mut following = cluster
-        .kubectl(&["logs", "-f", "--tail=1", &pod])
-        .stdout(Stdio::piped())
-        .spawn()
-        .context("start kubectl logs -f")?;
-    let mut lines = BufReader::new(following.stdout.take().context("take its output")?).lines();
-    let first = lines.next().context("the last line comes first")?.context("read it")?;
+    let change = || sh(cluster, &pod, "echo more > /proc/1/fd/1");
+    let (first, next) = lines_around(cluster.kubectl(&["logs", "-f", "--tail=1", &pod]), change)?;
     ensure!(first.starts_with("serving "), "kubectl logs -f began with {first}");
-    sh(cluster, &pod, "echo more > /proc/1/fd/1")?;
-    let next = lines.next().context("the new line follows")?.context("read it")?;
-    following.kill().context("end kubectl logs")?;
-    following.wait().context("reap kubectl logs")?;
     ensure!(next == "more", "kubectl logs -f went on with {next}");
     Ok(())
 }
 
 fn exec(cluster: &Cluster) -> Result<()> {
-    use std::io::Write as _;
     let pod = first_pod(cluster)?;
-    let mut shell = cluster
-        .kubectl(&["exec", "-i", &pod, "--", "sh"])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .context("start kubectl exec")?;
-    shell
-        .stdin
-        .take()
-        .context("take its input")?
-        .write_all(b"echo sum $((40 + 2)); exit 7\n")
-        .context("type")?;
-    let output = shell.wait_with_output().context("read its output")?;
+    let shell = cluster.kubectl(&["exec", "-i", &pod, "--", "sh"]);
+    let output = output_with_input(shell, "echo sum $((40 + 2)); exit 7\n")?;
     let printed = String::from_utf8_lossy(&output.stdout);
     ensure!(printed == "sum 42\n", "kubectl exec -i printed {printed:?}");
     ensure!(output.status.code() == Some(7), "the exit code comes through: {}", output.status);
@@ -185,7 +166,7 @@ fn exec(cluster: &Cluster) -> Result<()> {
     let terminal = cluster.kubectl(&["exec", "-it", &pod, "--", "sh", "-c", "test -t 0 && echo a terminal"]);
     let line = std::iter::once(terminal.get_program()).chain(terminal.get_args());
     let line = line.map(|part| format!("'{}'", part.to_string_lossy())).collect::<Vec<_>>().join(" ");
-    let output = std::process::Command::new("script")
+    let output = Command::new("script")
         .args(["-qec", &line, "/dev/null"])
         .env("KUBECONFIG", cluster.kubeconfig())
         .env("HOME", cluster.scratch())
@@ -198,31 +179,16 @@ fn exec(cluster: &Cluster) -> Result<()> {
 
 /// `get -w` shows a change when it happens.
 fn watch(cluster: &Cluster) -> Result<()> {
-    let mut watching = cluster
-        .kubectl(&["get", "configmap", "hello", "-w", "-o", "jsonpath={.data.greeting}{\"\\n\"}"])
-        .stdout(Stdio::piped())
-        .spawn()
-        .context("start kubectl get -w")?;
-    let mut lines = BufReader::new(watching.stdout.take().context("take its output")?).lines();
-    let now = lines.next().context("the present state comes first")?.context("read it")?;
-    cluster.kubectl_ok(&[
-        "patch",
-        "configmap",
-        "hello",
-        "--type=merge",
-        "-p",
-        "{\"data\":{\"greeting\":\"seen\"}}",
-    ])?;
-    let next = lines.next().context("the change follows")?.context("read it")?;
-    watching.kill().context("end kubectl get -w")?;
-    watching.wait().context("reap kubectl get -w")?;
+    let asked = &["get", "configmap", "hello", "-w", "-o", "jsonpath={.data.greeting}{\"\\n\"}"];
+    let patch = r#"patch configmap hello --type=merge -p {"data":{"greeting":"seen"}}"#;
+    let (now, next) = lines_around(cluster.kubectl(asked), || kubectl(cluster, patch))?;
     ensure!((now.as_str(), next.as_str()) == ("edited", "seen"), "kubectl get -w printed {now:?}, {next:?}");
     Ok(())
 }
 
 fn server_side_apply(cluster: &Cluster) -> Result<()> {
     let applied = cluster.kubectl_ok(&["apply", "--server-side", "--force-conflicts", "-f", EXAMPLE])?;
-    ensure!(applied.contains("deployment.apps/hello serverside-applied"), "printed:\n{applied}");
+    says(&applied, "deployment.apps/hello serverside-applied")?;
     let owners = get(
         cluster,
         "deployment hello --show-managed-fields",
@@ -230,4 +196,15 @@ fn server_side_apply(cluster: &Cluster) -> Result<()> {
     )?;
     ensure!(owners.contains("kubectl"), "field managers: {owners}");
     Ok(())
+}
+
+/// The first line that a lasting command prints, and the line that follows `change`.
+fn lines_around(mut command: Command, change: impl FnOnce() -> Result<String>) -> Result<(String, String)> {
+    let mut child = command.stdout(Stdio::piped()).spawn().context("start kubectl")?;
+    let mut lines = BufReader::new(child.stdout.take().context("take its output")?).lines();
+    let first = lines.next().context("the present state comes first")??;
+    change()?;
+    let next = lines.next().context("the change follows")??;
+    child.kill().and_then(|()| child.wait()).context("end kubectl")?;
+    Ok((first, next))
 }

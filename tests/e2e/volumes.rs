@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use balsa_lab::Cluster;
 
-use super::kubectl::{RUNNING, get, sh, until_gone};
+use super::kubectl::{RUNNING, get, kubectl, sh, until_gone};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/manifests/volumes.yaml");
 
@@ -12,7 +12,7 @@ pub fn claims_keep_their_data(cluster: &mut Cluster) -> Result<()> {
     in_pod(cluster, "echo kept > /data/file && touch /scratch/file && ls /tools/bin/sh")?;
     cluster.process().kill_nine()?;
     cluster.resume()?;
-    cluster.kubectl_ok(&["delete", "pod", "diary-0", "--timeout=60s"])?;
+    kubectl(cluster, "delete pod diary-0 --timeout=60s")?;
     let found = in_pod(cluster, "cat /data/file; stat -c %g /data/file; ls /scratch")?;
     ensure!(found == "kept\n2000\n", "the next pod finds: {found}");
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use balsa_lab::{Cluster, Process, binary};
 
-use super::kubectl::{apply, get, rolled_out, shows, until_gone};
+use super::kubectl::{apply, get, kubectl, rolled_out, shows, until_gone};
 
 const DAEMON: &str = "
 apiVersion: apps/v1
@@ -25,14 +25,14 @@ spec:
 pub fn daemons_run_and_roll(cluster: &mut Cluster) -> Result<()> {
     let file = apply(cluster, "daemon.yaml", DAEMON)?;
     rolled_out(cluster, "daemonset/agent")?;
-    cluster.kubectl_ok(&["set", "image", "daemonset/agent", "main=balsa.local/busybox:1"])?;
+    kubectl(cluster, "set image daemonset/agent main=balsa.local/busybox:1")?;
     rolled_out(cluster, "daemonset/agent")?;
     let pods_run =
         |images| shows(cluster, "pods -l app=agent", "{.items[*].spec.containers[0].image}", images);
     pods_run("balsa.local/busybox:1")?;
-    let history = cluster.kubectl_ok(&["rollout", "history", "daemonset/agent"])?;
+    let history = kubectl(cluster, "rollout history daemonset/agent")?;
     ensure!(history.contains("\n1 ") && history.contains("\n2 "), "history of the daemon set:\n{history}");
-    cluster.kubectl_ok(&["rollout", "undo", "daemonset/agent"])?;
+    kubectl(cluster, "rollout undo daemonset/agent")?;
     rolled_out(cluster, "daemonset/agent")?;
     pods_run("balsa.local/busybox:latest")?;
     let sources =
@@ -46,7 +46,7 @@ pub fn components_are_healthy(cluster: &mut Cluster) -> Result<()> {
     let healthy =
         get(cluster, "componentstatuses", "{range .items[*]}{.metadata.name}={.conditions[0].status} {end}")?;
     ensure!(healthy.trim() == "controller-manager=True etcd-0=True scheduler=True", "components: {healthy}");
-    let dns = cluster.kubectl_ok(&["get", "service", "-n", "kube-system", "kube-dns"])?;
+    let dns = kubectl(cluster, "get service -n kube-system kube-dns")?;
     ensure!(dns.contains("10.96.0.10") && dns.contains("53/UDP,53/TCP"), "the DNS service:\n{dns}");
     Ok(())
 }
@@ -69,7 +69,7 @@ pub fn one_of_two_controllers_leads(cluster: &mut Cluster) -> Result<()> {
     ensure!(!holder(&leads).is_empty() && holder(&led) != holder(&leads), "first {led}, then {leads}");
     ensure!(leads.ends_with(" 1"), "transitions: {leads}");
     second.stop()?;
-    cluster.kubectl_ok(&["delete", "lease", "-n", "kube-system", "two-candidates"]).map(drop)
+    kubectl(cluster, "delete lease -n kube-system two-candidates").map(drop)
 }
 
 fn candidate(cluster: &Cluster, name: &str) -> Result<Process> {

@@ -22,16 +22,9 @@ pub fn change(machine: &Machine, control_plane: &Machine) -> Result<()> {
     machine.power_on()?;
     machine.set_address(address)?;
     machine.start("up")?;
-    for (what, line) in [
-        ("node", format!("get node {name} -o=wide")),
-        ("record", format!("get configmap -n kube-system balsa-machine-{name} -o=yaml")),
-    ] {
-        until(&format!("the {what} has the address {address}"), || {
-            let shown = control_plane.kubectl(&line)?;
-            ensure!(shown.contains(&address.to_string()), "{shown}");
-            Ok(())
-        })?;
-    }
+    let record = format!("get configmap -n kube-system balsa-machine-{name} -o=yaml");
+    control_plane.kubectl_says(&format!("get node {name} -o=wide"), &address.to_string())?;
+    control_plane.kubectl_says(&record, &address.to_string())?;
     control_plane.apply(&POD.replace("NODE", name))?;
     until("the apiserver reads a log at the new address", || {
         ensure!(control_plane.kubectl(&format!("logs on-{name}"))? == "started\n");

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use crate::harness::{self, Machine, until};
@@ -59,12 +59,7 @@ fn one_file_restores_a_cluster_on_a_fresh_machine() -> Result<()> {
         let before = w1.containers()?;
         let folder = site.scratch().display();
         let file = back_up(&m1, &format!("--backup-dir={folder}"))?;
-        ensure!(
-            m1.command("tar")?
-                .args(["-xf", &file, &format!("-C{folder}"), "snapshot.db"])
-                .status()?
-                .success()
-        );
+        m1.sh(&format!("tar -xf {file} -C{folder} snapshot.db"))?;
         let snapshot = format!("{folder}/snapshot.db");
         m1.power_off()?;
 
@@ -136,11 +131,9 @@ fn the_schedule_keeps_its_count_and_survives_restarts() -> Result<()> {
         until("the first backup is deleted", || fs::metadata(&first).err().context("it exists"))?;
         until("the problem is cleared", || reported("/problems/backup").err().context("it stays"))?;
 
-        m1.stop()?;
-        m1.start("up --backup-every=1d")?;
+        m1.restart("up --backup-every=1d")?;
         let last = back_up(&m1, "")?;
-        m1.stop()?;
-        m1.start("up")?;
+        m1.restart("up")?;
         until_reported(&|file| *file == last)?;
         assert!(m1.balsa("backup list")?.trim().ends_with(&last), "the restart took a backup");
 
@@ -173,7 +166,7 @@ fn printed_line(restored: &Machine, name: &str) -> Result<String> {
 
 /// Creates a ConfigMap and returns its revision.
 fn write(machine: &Machine, name: &str) -> Result<u64> {
-    machine.apply(&format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}"))?;
+    machine.write(name)?;
     let line = format!("get configmap {name} -o jsonpath={{.metadata.resourceVersion}}");
     Ok(until("the ConfigMap is read", || machine.kubectl(&line))?.parse()?)
 }

@@ -23,8 +23,7 @@ fn certificates_renew_and_the_cas_are_replaced() -> Result<()> {
 
         // Restarts on a loaded machine can take longer than a third of a short life.
         w1.stop()?;
-        m1.stop()?;
-        m1.start("up --certificate-lifetime 24h")?;
+        m1.restart("up --certificate-lifetime 24h")?;
         m1.balsa("certs renew m1")?;
         says(&m1.balsa_fails("certs replace-ca start --timeout 5s")?, "does not answer")?;
         ensure!(

@@ -1,7 +1,6 @@
 //! Clusters with IPv6: a pod on one machine reaches a pod on another in each family, directly and through a Service.
 
 use anyhow::{Result, ensure};
-use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, Site, run, says, until};
 
@@ -55,8 +54,8 @@ fn ipv6_only() -> Result<()> {
     run(|site| {
         let (m1, w1) = (machine(site, "m1", 1)?, machine(site, "w1", 2)?);
         for machine in [&m1, &w1] {
-            ip(machine, "-4 address flush dev eth0")?;
-            ip(machine, "-6 route add default dev eth0")?;
+            machine.sh("ip -4 address flush dev eth0")?;
+            machine.sh("ip -6 route add default dev eth0")?;
         }
         m1.start("up --cluster-cidr fd00:10:244::/56")?;
         w1.start(&m1.join_line("")?)?;
@@ -66,12 +65,8 @@ fn ipv6_only() -> Result<()> {
 
 fn machine(site: &Site, name: &str, number: u8) -> Result<Machine> {
     let machine = site.machine(name)?;
-    ip(&machine, &format!("address add fd00:1::{number}/64 dev eth0 nodad"))?;
+    machine.sh(&format!("ip address add fd00:1::{number}/64 dev eth0 nodad"))?;
     Ok(machine)
-}
-
-fn ip(machine: &Machine, line: &str) -> Result<String> {
-    expect_success(line, &machine.command("ip")?.args(line.split(' ')).output()?)
 }
 
 fn check_traffic(m1: &Machine, families: &[&str]) -> Result<()> {
@@ -106,6 +101,5 @@ fn addresses(m1: &Machine, object: &str, path: &str, families: &[&str]) -> Resul
 
 fn fetch(m1: &Machine, address: &str) -> Result<()> {
     let server = std::net::SocketAddr::new(address.parse()?, 80);
-    let line = format!("exec m1 -- timeout 3 wget -qO- http://{server}/");
-    until(&format!("w1 answers at {address}"), || says(&m1.kubectl(&line)?, "I am w1"))
+    m1.kubectl_says(&format!("exec m1 -- timeout 3 wget -qO- http://{server}/"), "I am w1")
 }

@@ -5,11 +5,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::process::expect_success;
 use regex::Regex;
 use serde_json::Value;
 
-use crate::harness::{self, Machine, until};
+use crate::harness::{self, Machine, stdout_of, until};
 
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring");
 /// Seven of the control plane and two of the worker.
@@ -120,9 +119,7 @@ fn query(monitor: &Machine, expression: &str) -> Result<Vec<Value>> {
 
 fn get(monitor: &Machine, page: &str, parameter: &str) -> Result<Value> {
     let url = format!("http://127.0.0.1:9090/api/v1/{page}");
-    let output = monitor
-        .command("curl")?
-        .args(["-sSG", "--noproxy", "127.0.0.1", "--data-urlencode", parameter, &url])
-        .output()?;
-    Ok(serde_json::from_str(&expect_success("ask Prometheus (package prometheus)", &output)?)?)
+    let arguments = ["-sSG", "--noproxy", "127.0.0.1", "--data-urlencode", parameter, &url];
+    let answer = stdout_of(monitor.command("curl")?.args(arguments));
+    Ok(answer.context("ask Prometheus (package prometheus)")?.parse()?)
 }

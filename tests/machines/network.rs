@@ -1,12 +1,10 @@
 //! The pod network between machines behind a router, and a network that a DaemonSet installs.
 
 use std::net::Ipv4Addr;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
-use balsa_lab::process::expect_success;
 
-use crate::harness::{Machine, run, says, until};
+use crate::harness::{Machine, run, says, stdout_of, until};
 
 /// A server that tells each client the address that it sees, and then 14 kB, which need whole packets.
 const POD: &str = r#"
@@ -90,29 +88,28 @@ fn pods_meet_across_a_router() -> Result<()> {
     run(|site| {
         let (m1, w1) = (site.machine("m1")?, site.machine("w1")?);
         // The switch becomes the router, and the port of w1 a link of its own.
-        let router = |script| shell(site.clients().outside_command("sh"), script);
+        let router = |script| stdout_of(site.clients().outside_command("sh").args(["-ec", script]));
         router(
             "ip link set p2 nomaster; ip address add 10.214.0.99/24 dev br0; ip address add 10.214.1.99/24 dev p2",
         )?;
         router("echo 1 > /proc/sys/net/ipv4/ip_forward")?;
         w1.set_address(Ipv4Addr::new(10, 214, 1, 2))?;
         for (machine, link) in [(&m1, 0), (&w1, 1)] {
-            sh(machine, &format!("ip route replace default via 10.214.{link}.99"))?;
-            sh(machine, "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter")?;
+            machine.sh(&format!("ip route replace default via 10.214.{link}.99"))?;
+            machine.sh("echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter")?;
         }
         m1.start("up")?;
         let near = start_pod(&m1, "m1")?;
-        ensure!(!sh(&m1, "ss -lun")?.contains(":8472 "), "a lone machine has a tunnel");
+        ensure!(!m1.sh("ss -lun")?.contains(":8472 "), "a lone machine has a tunnel");
         w1.start(&m1.join_line("")?)?;
         let far = start_pod(&m1, "w1")?;
         m1.apply(SERVICE)?;
-        let pods_meet =
-            || eventually(&format!("from {near}."), || m1.kubectl(&format!("exec m1 -- {}", fetch(&far))));
-        let has_mtu = |mtu| eventually(mtu, || m1.kubectl("exec m1 -- cat /sys/class/net/eth0/mtu"));
-        let node_port =
-            || eventually("\n3000", || shell(site.clients().command("sh"), &fetch("10.214.0.1:30080")));
+        let pods_meet = || m1.kubectl_says(&format!("exec m1 -- {}", fetch(&far)), &format!("from {near}."));
+        let has_mtu = |mtu| m1.kubectl_says("exec m1 -- cat /sys/class/net/eth0/mtu", mtu);
+        let outside = || stdout_of(site.clients().command("sh").args(["-ec", &fetch("10.214.0.1:30080")]));
+        let node_port = || eventually("\n3000", outside);
         pods_meet().and_then(|()| has_mtu("1450")).and_then(|()| node_port())?;
-        eventually("\n3000", || sh(&m1, &fetch("10.96.0.80")))?;
+        eventually("\n3000", || m1.sh(&fetch("10.96.0.80")))?;
 
         // A machine that is cut off from the API server still repairs its tunnel.
         let containers = (m1.containers()?, w1.containers()?);
@@ -120,22 +117,21 @@ fn pods_meet_across_a_router() -> Result<()> {
         for damage in
             ["ip route flush proto 98", "ip link set balsa-vxlan down", "ip link delete balsa-vxlan"]
         {
-            sh(&w1, damage)?;
-            eventually("dev balsa-vxlan", || sh(&w1, "ip route show proto 98"))?;
+            w1.sh(damage)?;
+            eventually("dev balsa-vxlan", || w1.sh("ip route show proto 98"))?;
         }
         router("ip link set p2 up")?;
         pods_meet()?;
         router("ip link set p2 mtu 1400")?;
-        sh(&w1, "ip link set eth0 mtu 1400")?;
+        w1.sh("ip link set eth0 mtu 1400")?;
         has_mtu("1350")?;
 
         w1.stop()?;
         let leases = w1.data_dir().join("node/pod-addresses/balsa");
         std::fs::write(leases.join("10.244.1.200"), "lost\r\neth0")?;
         w1.start("up --pod-network=wireguard")?;
-        eventually("unreachable", || sh(&m1, "ip route show proto 98"))?;
-        m1.stop()?;
-        m1.start("up --pod-network=wireguard")?;
+        eventually("unreachable", || m1.sh("ip route show proto 98"))?;
+        m1.restart("up --pod-network=wireguard")?;
         has_mtu("1340").and_then(|()| pods_meet()).and_then(|()| node_port())?;
         ensure!(containers == (m1.containers()?, w1.containers()?), "a container was restarted");
         until("the leaked address is freed", || {
@@ -146,12 +142,12 @@ fn pods_meet_across_a_router() -> Result<()> {
         let failed_checks = || m1.kubectl("get events --field-selector=reason=NetworkCheckFailed");
         ensure!(failed_checks()?.is_empty(), "{}", failed_checks()?);
         w1.stop()?;
-        sh(&w1, "ip -all netns exec ip address flush dev eth0")?;
+        w1.sh("ip -all netns exec ip address flush dev eth0")?;
         w1.start("up")?;
         eventually("pod/w1", failed_checks)?;
 
         w1.balsa("down")?;
-        let left = sh(&w1, "ip -brief link; ip route; nft list tables")?;
+        let left = w1.sh("ip -brief link; ip route; nft list tables")?;
         ensure!(!left.contains("balsa") && !left.contains("10.244."), "{left}");
         Ok(())
     })
@@ -161,26 +157,23 @@ fn pods_meet_across_a_router() -> Result<()> {
 fn a_daemon_set_installs_the_network() -> Result<()> {
     run(|site| {
         let (m1, w1) = (site.machine("m1")?, site.machine("w1")?);
-        sh(&m1, OWN_CNI_FOLDERS)?;
-        sh(&w1, OWN_CNI_FOLDERS)?;
+        m1.sh(OWN_CNI_FOLDERS)?;
+        w1.sh(OWN_CNI_FOLDERS)?;
         m1.start("up --pod-network=external")?;
         w1.start(&m1.join_line("")?)?;
         let conditions = || m1.kubectl("get node w1 -o=jsonpath={.status.conditions}");
         eventually("NetworkPluginNotReady", conditions)?;
         m1.apply(INSTALLER)?;
         eventually("the gate is closed", conditions)?;
-        sh(&w1, "touch /run/open")?;
+        w1.sh("touch /run/open")?;
         m1.wait_for_nodes(&["w1"])?;
         let address = start_pod(&m1, "w1")?;
-        eventually("from 10.244.77.1.", || sh(&w1, &fetch(&address)))?;
+        eventually("from 10.244.77.1.", || w1.sh(&fetch(&address)))?;
 
         says(&w1.balsa("down")?, "2 pods removed")?;
-        sh(
-            &w1,
-            &format!(
-                "test ! -e /var/lib/cni/networks/theirs/{address}; test -e /etc/cni/net.d/10-theirs.conflist"
-            ),
-        )?;
+        w1.sh(&format!(
+            "test ! -e /var/lib/cni/networks/theirs/{address}; test -e /etc/cni/net.d/10-theirs.conflist"
+        ))?;
         says(&w1.balsa_fails("up --pod-network=auto")?, "--pod-network external, which cannot change")
     })
 }
@@ -198,12 +191,4 @@ fn fetch(address: &str) -> String {
 
 fn eventually(wanted: &str, output: impl Fn() -> Result<String>) -> Result<()> {
     until(wanted, || says(&output()?, wanted))
-}
-
-fn sh(machine: &Machine, script: &str) -> Result<String> {
-    shell(machine.command("sh")?, script)
-}
-
-fn shell(mut sh: Command, script: &str) -> Result<String> {
-    expect_success(script, &sh.args(["-ec", script]).output()?)
 }

@@ -28,21 +28,14 @@ fn the_store_moves_from_the_first_machine_to_machines_of_its_own() -> Result<()>
             ensure!(!s2.data_dir().join("pki").join(key).exists(), "a store machine has {key}");
         }
 
-        m1.stop()?;
-        m1.start(&format!("up --external-store {API_ONLY}"))?;
+        m1.restart(&format!("up --external-store {API_ONLY}"))?;
         ensure!(m1.stores_set_aside()? == 1, "the former store is not kept");
         s1.power_off()?;
         until("one member and the witness take a write", || {
             m1.kubectl("label --overwrite configmap before a=b")
         })?;
-        m1.stop()?;
-        m1.start(&format!("up --external-store {API_ONLY}"))?;
-        until("the record has the new role", || {
-            says(
-                &m1.kubectl("get configmap -n kube-system -l balsa.io/machine=external-control-plane")?,
-                "m1",
-            )
-        })
+        m1.restart(&format!("up --external-store {API_ONLY}"))?;
+        m1.kubectl_says("get configmap -n kube-system -l balsa.io/machine=external-control-plane", "m1")
     })
 }
 
@@ -89,7 +82,7 @@ fn one_token_admits_one_machine_which_can_join_again_and_move() -> Result<()> {
             machine.set_address(address)?;
             machine.start(&format!("up {flags}"))?;
             let record = format!("get configmap -n kube-system balsa-machine-{} -o yaml", machine.name());
-            until("the record has the new address", || says(&m1.kubectl(&record)?, &address.to_string()))?;
+            m1.kubectl_says(&record, &address.to_string())?;
         }
         Ok(())
     })

@@ -1,7 +1,6 @@
 //! A join that must be refused gets one sentence with a remedy, and changes neither the machine nor the cluster.
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, Site, until};
 
@@ -53,7 +52,7 @@ fn wait_for_expiry(m1: &Machine, line: &str) -> Result<()> {
 
 /// The newcomer's files, and the cluster's nodes and records of machines.
 fn traces(newcomer: &Machine, m1: &Machine) -> Result<String> {
-    let files = expect_success("find", &newcomer.command("find")?.arg("/var/lib/balsa").output()?)?;
+    let files = newcomer.sh("find /var/lib/balsa")?;
     let objects =
         until("the objects are listed", || m1.kubectl("get nodes,configmaps -n kube-system -o=name"))?;
     Ok(files + &objects)

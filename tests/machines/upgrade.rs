@@ -4,11 +4,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, ensure};
-use balsa_lab::process::expect_success;
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::harness::{self, Machine, Site, says, until};
+use crate::harness::{self, Machine, Site, says, stdout_of, until};
 
 #[test]
 fn all_machines_go_there_and_back_under_writes() -> Result<()> {
@@ -111,18 +110,15 @@ pub fn under_writes(planes: &[&Machine], work: impl FnOnce() -> Result<()>) -> R
 /// Copies the program without its symbols, because each machine keeps it. The appended name changes its length.
 pub fn build(site: &Site, name: &str) -> Result<PathBuf> {
     let path = site.scratch().join(format!("{name}-balsa"));
-    expect_success(
-        "strip (package binutils)",
-        &Command::new("strip").arg(harness::program()?).arg("-o").arg(&path).output()?,
-    )?;
+    stdout_of(Command::new("strip").arg(harness::program()?).arg("-o").arg(&path))
+        .context("package binutils")?;
     std::fs::File::options().append(true).open(&path)?.write_all(name.as_bytes())?;
     Ok(path)
 }
 
 /// Tells programs apart by their length.
 pub fn runs(machine: &Machine, program: &Path) -> Result<()> {
-    let script = "stat -Lc %s /proc/$(cat /var/lib/balsa/balsa.pid)/exe";
-    let length = expect_success(script, &machine.command("sh")?.args(["-c", script]).output()?)?;
+    let length = machine.sh("stat -Lc %s /proc/$(cat /var/lib/balsa/balsa.pid)/exe")?;
     ensure!(
         length.trim() == program.metadata()?.len().to_string(),
         "{} does not run {program:?}",

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::CertInfo;
-use balsa_lab::process::expect_success;
 
 use crate::harness::{Machine, until};
 
@@ -36,9 +35,7 @@ pub fn check(w1: &Machine, m1: &Machine) -> Result<()> {
 }
 
 fn check_files(w1: &Machine) -> Result<()> {
-    let found =
-        w1.command("find")?.args(["/var/lib/balsa/pki", "-name", "*.key", "-printf", "%P\n"]).output()?;
-    let found = expect_success("find", &found)?;
+    let found = w1.sh(r"find /var/lib/balsa/pki -name '*.key' -printf '%P\n'")?;
     let keys: BTreeSet<_> = found.lines().collect();
     ensure!(keys == ["kubelet-client.key", "kubelet.key", "machine.key"].into(), "the worker has {keys:?}");
     ensure!(!w1.data_dir().join("kubeconfig").exists(), "the worker has the administrator's kubeconfig");

@@ -1,28 +1,28 @@
 //! One process of the store with settings of the test's choice.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use balsa_lab::Process;
 use tempfile::TempDir;
 
-use crate::members::{SERVING, free_port};
+use crate::loopback::Urls;
+use crate::members::SERVING;
 
 const START: Duration = Duration::from_secs(30);
 
 /// Where a process may live: a folder and two ports.
 pub struct Place {
     dir: TempDir,
-    client_port: u16,
-    peer_port: u16,
+    urls: Urls,
 }
 
 impl Place {
     pub fn new() -> Result<Self> {
         let dir = tempfile::tempdir().context("make a folder")?;
-        Ok(Self { dir, client_port: free_port(), peer_port: free_port() })
+        Ok(Self { dir, urls: Urls::reserve() })
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -34,15 +34,11 @@ impl Place {
     }
 
     pub fn address(&self) -> String {
-        format!("127.0.0.1:{}", self.client_port)
+        self.urls.client.replace("http://", "")
     }
 
     pub fn endpoint(&self) -> String {
-        format!("http://{}", self.address())
-    }
-
-    fn peer(&self) -> String {
-        format!("http://127.0.0.1:{}", self.peer_port)
+        self.urls.client.clone()
     }
 
     /// Runs in its folder, and knows no variable but those of the test.
@@ -69,29 +65,33 @@ impl Place {
             ("data-dir", self.data_dir().display().to_string()),
             ("listen-client-urls", self.endpoint()),
             ("advertise-client-urls", self.endpoint()),
-            ("listen-peer-urls", self.peer()),
-            ("initial-advertise-peer-urls", self.peer()),
+            ("listen-peer-urls", self.urls.peer.clone()),
+            ("initial-advertise-peer-urls", self.urls.peer.clone()),
             ("log-level", "debug".to_owned()),
         ]
     }
 
-    pub fn start(&self, command: &mut Command) -> Result<Process> {
-        Process::start(command, &self.path("output"))
-    }
-
     /// Returns once it says that it serves, on stdout or stderr.
     pub fn start_serving(&self, command: &mut Command) -> Result<Process> {
-        let mut process = self.start(command)?;
+        let mut process = Process::start(command, &self.path("output"))?;
         process.wait_for_log(SERVING, START)?;
         Ok(process)
     }
 
-    /// Until it ends by itself.
-    pub fn run(&self, command: &mut Command) -> Result<Output> {
-        command.output().context("start a process")
+    /// A command with [`Self::flags`] and these.
+    pub fn member(&self, more: &[&str]) -> Command {
+        let mut command = self.command();
+        command.args(self.flags()).args(more);
+        command
     }
 }
 
 pub fn text(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
+}
+
+/// Runs a process until it ends by itself, and returns its status and stderr.
+pub fn ending(command: &mut Command) -> Result<(ExitStatus, String)> {
+    let output = command.output().context("start a process")?;
+    Ok((output.status, String::from_utf8_lossy(&output.stderr).into_owned()))
 }

@@ -64,12 +64,7 @@ fn bug_20271_a_member_that_ends_while_it_catches_up_catches_up() {
 #[test]
 fn a_leader_that_ends_while_it_sends_a_snapshot_loses_nothing() -> Result<()> {
     let mut members = Members::new(3)?;
-    for member in 0..3 {
-        members.spawn(member, Some((Point::CheckpointAfterMake, 1)))?;
-    }
-    for member in 0..3 {
-        members.wait_until_serving(member)?;
-    }
+    members.start_all(Some((Point::CheckpointAfterMake, 1)))?;
     let behind = members.follower()?;
     members.kill(behind)?;
     let others: Vec<usize> = (0..3).filter(|member| *member != behind).collect();
@@ -117,7 +112,7 @@ fn defragment(load: &Load, endpoint: &str) -> Result<()> {
 
 fn receiving(point: Point) -> Result<()> {
     let mut members = Members::new(3)?;
-    members.start_all()?;
+    members.start_all(None)?;
     members.kill(2)?;
     let load = Load::start(members.endpoint(0));
     load.wait_for(PURGED_BEHIND, DEATH)?;

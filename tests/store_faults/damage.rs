@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::alone::Place;
+use crate::alone::{Place, ending};
 use crate::load;
 
 /// What happens to the folder `member`, and a part of what is said.
@@ -43,16 +43,15 @@ fn a_damaged_directory_ends_the_process_with_code_1() {
 
 fn one((_, damage, sentence): &Damage) -> Result<()> {
     let place = Place::new()?;
-    let mut process = place.start_serving(place.command().args(place.flags()))?;
+    let mut process = place.start_serving(&mut place.member(&[]))?;
     for number in 0..50 {
         load::put(&place.endpoint(), &format!("k{number}"), "x")?;
     }
     process.kill_nine()?;
     damage(&place.data_dir().join("member"))?;
-    let output = place.run(place.command().args(place.flags()))?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let (status, said) = ending(&mut place.member(&[]))?;
     let last = said.lines().last().unwrap_or_default();
-    ensure!(output.status.code() == Some(1), "{:?}: {said}", output.status);
+    ensure!(status.code() == Some(1), "{status:?}: {said}");
     ensure!(last.starts_with("balsa: ") && last.contains(sentence), "{said}");
     Ok(())
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_lab::eventually;
+use balsa_lab::workloads::wire;
 use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
@@ -138,7 +139,7 @@ async fn writer(number: u64, channel: Channel, stop: Arc<AtomicBool>, count: Arc
 /// Two keys in one transaction: both or neither.
 async fn write_pair(kv: &mut KvClient<Channel>, key: &str, write: u64) -> Option<i64> {
     let value = write.to_string();
-    let put = |key: &str| RequestOp { request: Some(Request::RequestPut(put_request(key, &value, 0))) };
+    let put = |key: &str| RequestOp { request: Some(Request::RequestPut(wire::put(key, &value, 0))) };
     let request = TxnRequest { success: vec![put(key), put(&pair(key))], ..TxnRequest::default() };
     let answer = kv.txn(request).await.ok()?.into_inner();
     Some(answer.header.map_or(0, |header| header.revision))
@@ -151,12 +152,7 @@ fn pair(key: &str) -> String {
 pub fn read_all(endpoint: &str, serializable: bool) -> Result<Found> {
     run(async {
         let mut kv = KvClient::new(connect(endpoint));
-        let request = RangeRequest {
-            key: b"\0".to_vec().into(),
-            range_end: b"\0".to_vec().into(),
-            serializable,
-            ..RangeRequest::default()
-        };
+        let request = RangeRequest { range_end: "\0".into(), ..wire::get("\0", serializable) };
         let answer = kv.range(request).await.context("read everything")?.into_inner();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let values = answer.kvs.iter().map(|kv| (text(&kv.key), text(&kv.value).parse().unwrap_or(0)));
@@ -214,11 +210,11 @@ async fn retained_revisions(channel: Channel, last: i64) -> Result<Vec<i64>> {
 
 /// The revision of the write.
 pub fn put(endpoint: &str, key: &str, value: &str) -> Result<i64> {
-    send_put(endpoint, put_request(key, value, 0))
+    send_put(endpoint, wire::put(key, value, 0))
 }
 
 pub fn put_leased(endpoint: &str, key: &str, lease: i64) -> Result<i64> {
-    send_put(endpoint, put_request(key, "x", lease))
+    send_put(endpoint, wire::put(key, "x", lease))
 }
 
 fn send_put(endpoint: &str, request: PutRequest) -> Result<i64> {
@@ -228,15 +224,10 @@ fn send_put(endpoint: &str, request: PutRequest) -> Result<i64> {
     })
 }
 
-fn put_request(key: &str, value: &str, lease: i64) -> PutRequest {
-    let (key, value) = (key.to_owned().into(), value.to_owned().into());
-    PutRequest { key, value, lease, ..PutRequest::default() }
-}
-
 /// Linearizable.
 pub fn get(endpoint: &str, key: &str) -> Result<Option<String>> {
     run(async {
-        let request = RangeRequest { key: key.to_owned().into(), ..RangeRequest::default() };
+        let request = wire::get(key, false);
         let answer = KvClient::new(connect(endpoint)).range(request).await.context("read")?.into_inner();
         Ok(answer.kvs.first().map(|kv| String::from_utf8_lossy(&kv.value).into_owned()))
     })

@@ -5,6 +5,8 @@ mod alone;
 mod crash;
 mod damage;
 mod load;
+#[path = "../../store/tests/store/harness/loopback.rs"]
+mod loopback;
 mod members;
 mod pause;
 mod power;

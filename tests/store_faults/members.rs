@@ -1,6 +1,5 @@
 //! Processes of `balsa store` on loopback ports, armed or not.
 
-use std::cell::RefCell;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -12,9 +11,9 @@ use balsa_store::failpoint::{self, Point};
 use nix::sys::signal::Signal;
 use rand::rngs::StdRng;
 use tempfile::TempDir;
-use tokio::net::TcpSocket;
 
 use crate::load;
+use crate::loopback::Urls;
 
 pub const SERVING: &str = "ready to serve client requests";
 const START: Duration = Duration::from_secs(30);
@@ -26,16 +25,16 @@ pub struct Members {
     processes: Vec<Option<Process>>,
     disks: Vec<ForgetfulDisk>,
     dir: TempDir,
-    ports: Vec<(u16, u16)>,
+    urls: Vec<Urls>,
     starts: usize,
 }
 
 impl Members {
     pub fn new(count: usize) -> Result<Self> {
         let dir = tempfile::tempdir().context("make a data directory")?;
-        let ports = (0..count).map(|_| (free_port(), free_port())).collect();
+        let urls = (0..count).map(|_| Urls::reserve()).collect();
         let processes = (0..count).map(|_| None).collect();
-        Ok(Self { processes, disks: Vec::new(), dir, ports, starts: 0 })
+        Ok(Self { processes, disks: Vec::new(), dir, urls, starts: 0 })
     }
 
     /// Each on a disk that loses whatever was not synced when its power goes.
@@ -61,27 +60,22 @@ impl Members {
     }
 
     pub fn endpoint(&self, member: usize) -> String {
-        format!("http://127.0.0.1:{}", self.ports[member].0)
+        self.urls[member].client.clone()
     }
 
     /// Starts a process and does not wait for it.
     pub fn spawn(&mut self, member: usize, armed: Option<(Point, u64)>) -> Result<()> {
-        let name = |member: usize| format!("m{member}");
-        let peer = |member: usize| format!("http://127.0.0.1:{}", self.ports[member].1);
-        let initial: Vec<String> =
-            (0..self.ports.len()).map(|member| format!("{}={}", name(member), peer(member))).collect();
+        let name = format!("m{member}");
+        let initial: Vec<_> =
+            (0..).zip(&self.urls).map(|(at, urls)| format!("m{at}={}", urls.peer)).collect();
         let mut command = Command::new(env!("CARGO_BIN_EXE_balsa"));
-        command.args(["store", "--name", &name(member), "--initial-cluster", &initial.join(",")]);
-        command.args(["--snapshot-count", SNAPSHOT_COUNT]);
-        command.args(["--listen-client-urls", &self.endpoint(member)]);
-        command.args(["--advertise-client-urls", &self.endpoint(member)]);
-        command.args(["--listen-peer-urls", &peer(member), "--initial-advertise-peer-urls", &peer(member)]);
-        command.arg("--data-dir").arg(self.data_dir(member));
+        command.args(["store", "--snapshot-count", SNAPSHOT_COUNT]);
+        command.args(self.urls[member].flags(&name, &self.data_dir(member), &initial.join(",")));
         if let Some((point, number)) = armed {
             command.env(failpoint::VARIABLE, format!("{}={number}", point.name()));
         }
         self.starts += 1;
-        let log = self.dir.path().join(format!("{}-{}.log", name(member), self.starts));
+        let log = self.dir.path().join(format!("{name}-{}.log", self.starts));
         self.processes[member] = Some(Process::start(&mut command, &log)?);
         Ok(())
     }
@@ -99,11 +93,11 @@ impl Members {
         self.process(member).kill_nine().map(drop)
     }
 
-    pub fn start_all(&mut self) -> Result<()> {
-        for member in 0..self.ports.len() {
-            self.spawn(member, None)?;
+    pub fn start_all(&mut self, armed: Option<(Point, u64)>) -> Result<()> {
+        for member in 0..self.urls.len() {
+            self.spawn(member, armed)?;
         }
-        (0..self.ports.len()).try_for_each(|member| self.wait_until_serving(member))
+        (0..self.urls.len()).try_for_each(|member| self.wait_until_serving(member))
     }
 
     /// Stops the process where it stands.
@@ -116,7 +110,7 @@ impl Members {
     }
 
     pub fn leader(&self) -> Result<usize> {
-        for member in 0..self.ports.len() {
+        for member in 0..self.urls.len() {
             if load::leads(&self.endpoint(member))? {
                 return Ok(member);
             }
@@ -125,7 +119,7 @@ impl Members {
     }
 
     pub fn follower(&self) -> Result<usize> {
-        Ok((self.leader()? + 1) % self.ports.len())
+        Ok((self.leader()? + 1) % self.urls.len())
     }
 
     pub fn wait_for_death(&mut self, member: usize, point: Point, timeout: Duration) -> Result<()> {
@@ -154,18 +148,4 @@ impl Members {
     fn process(&mut self, member: usize) -> &mut Process {
         self.processes[member].as_mut().expect("the member was started")
     }
-}
-
-/// Reserves a loopback port until the calling thread, and so its test, ends.
-///
-/// The port stays bound by a socket that never listens. Linux then gives it to no other process and to no outgoing connection,
-/// also while its member is down. A server that sets SO_REUSEADDR, as ours and etcd do, can still listen on it.
-pub fn free_port() -> u16 {
-    thread_local!(static RESERVED: RefCell<Vec<TcpSocket>> = RefCell::default());
-    let socket = TcpSocket::new_v4().expect("a socket");
-    socket.set_reuseaddr(true).expect("SO_REUSEADDR exists");
-    socket.bind(([127, 0, 0, 1], 0).into()).expect("loopback has a free port");
-    let port = socket.local_addr().expect("a bound socket has an address").port();
-    RESERVED.with_borrow_mut(|reserved| reserved.push(socket));
-    port
 }

@@ -14,7 +14,7 @@ const TAKE_OVER: Duration = Duration::from_secs(20);
 #[test]
 fn bug_20418_and_21378_a_leader_that_wakes_up_reads_nothing_old() -> Result<()> {
     let mut members = Members::new(3)?;
-    members.start_all()?;
+    members.start_all(None)?;
     let (old, others) = leader_and_others(&members)?;
     load::put(&members.endpoint(old), "k", "old")?;
     members.pause(old)?;
@@ -41,7 +41,7 @@ fn bug_20418_and_21378_a_leader_that_wakes_up_reads_nothing_old() -> Result<()> 
 #[test]
 fn bug_15247_and_12528_a_leader_that_wakes_up_revokes_nothing() -> Result<()> {
     let mut members = Members::new(3)?;
-    members.start_all()?;
+    members.start_all(None)?;
     let (old, others) = leader_and_others(&members)?;
     // The shortest that there is: it has run out on the old leader's clock by the time that it wakes up.
     let lease = load::grant(&members.endpoint(others[0]), 2)?;

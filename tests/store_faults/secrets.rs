@@ -16,7 +16,7 @@ const PAGES: [&str; 6] =
 #[test]
 fn cve_2021_28235_passwords_and_tokens_are_told_to_nobody() -> Result<()> {
     let place = Place::new()?;
-    let mut process = place.start_serving(place.command().args(place.flags()))?;
+    let mut process = place.start_serving(&mut place.member(&[]))?;
     for name in ["root", "alice"] {
         let user = format!(r#"{{"name":"{name}","password":"{PASSWORD}-{name}"}}"#);
         post(&place, "/v3/auth/user/add", &user)?;

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use balsa_lab::eventually;
 
-use crate::alone::{Place, text};
+use crate::alone::{Place, ending, text};
 use crate::load;
 use crate::members::SERVING;
 
@@ -28,11 +28,9 @@ fn beside_a_file_neither_flags_nor_variables_count() -> Result<()> {
     by_variable.env("ETCD_CONFIG_FILE", "settings.yaml").args(["--name", "of-the-flag"]);
     place.start_serving(&mut by_variable)?.stop()?;
     // Without a file, both are one too many.
-    let mut both = place.command();
-    both.args(place.flags()).args(["--name", "of-the-flag"]).env("ETCD_NAME", "of-the-variable");
-    let output = place.run(&mut both)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(!output.status.success() && said.contains("ETCD_NAME is shadowed by the flag"), "{said}");
+    let (status, said) =
+        ending(place.member(&["--name", "of-the-flag"]).env("ETCD_NAME", "of-the-variable"))?;
+    ensure!(!status.success() && said.contains("ETCD_NAME is shadowed by the flag"), "{said}");
     Ok(())
 }
 
@@ -47,20 +45,15 @@ fn older_spellings_act() -> Result<()> {
     let log = process.log();
     ensure!(!log.contains("unrecognized environment variable"), "{log}");
     process.stop()?;
-    let mut wrong = place.command();
-    wrong.args(place.flags()).env(VARIABLE, "soon");
-    let output = place.run(&mut wrong)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(!output.status.success() && said.contains(r#"invalid duration "soon""#), "{said}");
+    let (status, said) = ending(place.member(&[]).env(VARIABLE, "soon"))?;
+    ensure!(!status.success() && said.contains(r#"invalid duration "soon""#), "{said}");
     Ok(())
 }
 
 #[test]
 fn lines_for_reading_by_eye_have_their_parts_between_tabs() -> Result<()> {
     let place = Place::new()?;
-    let mut command = place.command();
-    command.args(place.flags()).arg("--log-format=console");
-    let mut process = place.start_serving(&mut command)?;
+    let mut process = place.start_serving(&mut place.member(&["--log-format=console"]))?;
     process.stop()?;
     let log = process.log();
     let line = log.lines().find(|line| line.contains(SERVING)).context("the line is there")?;
@@ -76,15 +69,12 @@ fn lines_for_reading_by_eye_have_their_parts_between_tabs() -> Result<()> {
 #[test]
 fn the_log_goes_where_it_is_sent() -> Result<()> {
     let place = Place::new()?;
-    let mut command = place.command();
-    command.args(place.flags()).args(["--log-outputs=stdout,a.log,b.log"]);
-    place.start_serving(&mut command)?.stop()?;
+    place.start_serving(&mut place.member(&["--log-outputs=stdout,a.log,b.log"]))?.stop()?;
     for file in ["a.log", "b.log"] {
         let mode = std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(place.path(file))?);
         ensure!(text(&place.path(file)).contains(SERVING) && mode & 0o777 == 0o600, "{file}: {mode:o}");
     }
-    let mut rotating = place.command();
-    rotating.args(place.flags()).args(["--log-outputs=stderr,c.log", "--enable-log-rotation"]);
+    let mut rotating = place.member(&["--log-outputs=stderr,c.log", "--enable-log-rotation"]);
     rotating.arg(r#"--log-rotation-config-json={"maxsize": 1, "maxbackups": 1}"#);
     let mut process = place.start_serving(&mut rotating)?;
     // At the level debug each request leaves lines.
@@ -98,10 +88,7 @@ fn the_log_goes_where_it_is_sent() -> Result<()> {
         Ok(())
     })?;
     process.stop()?;
-    let mut wrong = place.command();
-    wrong.args(place.flags()).args(["--log-outputs=stderr", "--enable-log-rotation"]);
-    let output = place.run(&mut wrong)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.code() == Some(1) && said.contains("requires a single file path"), "{said}");
+    let (status, said) = ending(&mut place.member(&["--log-outputs=stderr", "--enable-log-rotation"]))?;
+    ensure!(status.code() == Some(1) && said.contains("requires a single file path"), "{said}");
     Ok(())
 }

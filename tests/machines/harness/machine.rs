@@ -131,6 +131,12 @@ impl Machine {
         Ok(())
     }
 
+    /// Stops the process, and starts `balsa LINE` in its place.
+    pub fn restart(&self, line: &str) -> Result<()> {
+        self.stop()?;
+        self.start(line)
+    }
+
     /// Sends SIGKILL and waits for the end. Containers go on.
     pub fn kill(&self) -> Result<()> {
         self.process()?.kill()

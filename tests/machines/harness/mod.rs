@@ -3,6 +3,8 @@
 //! [`run`] gives a test an empty [`Site`]. Command lines are single strings, split at spaces.
 
 mod machine;
+#[path = "../../e2e/output.rs"]
+mod output;
 mod site;
 mod timing;
 mod verbs;
@@ -13,9 +15,10 @@ use anyhow::{Context, Result};
 use balsa_lab::binary;
 
 pub use machine::Machine;
+pub use output::{says, stdout_of};
 pub use site::{Site, run};
 pub use timing::{PATIENCE, longest_gap, timed, until};
-pub use verbs::{join_line_in, says};
+pub use verbs::join_line_in;
 
 /// The program under test: the one that `BALSA_PACKAGED` names, or else the one that cargo built.
 pub fn program() -> Result<PathBuf> {

@@ -7,7 +7,7 @@ use std::process::Output;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::process::expect_success;
 
-use super::{Machine, until};
+use super::{Machine, says, stdout_of, until};
 
 const KUBECTL_FLAGS: &str = "--kubeconfig=/var/lib/balsa/kubeconfig";
 const CTR_FLAGS: &str = "--address=/var/lib/balsa/node/runtime/containerd/containerd.sock --namespace=k8s.io";
@@ -17,11 +17,6 @@ pub fn join_line_in(text: &str) -> Result<String> {
     let mut with_token = text.lines().filter(|line| line.contains("--token"));
     let found = with_token.find_map(|line| line.split_once("balsa join "));
     Ok(format!("join {}", found.with_context(|| format!("no join line in:\n{text}"))?.1))
-}
-
-pub fn says(output: &str, wanted: &str) -> Result<()> {
-    ensure!(output.contains(wanted), "{wanted:?} is not in:\n{output}");
-    Ok(())
 }
 
 impl Machine {
@@ -47,6 +42,16 @@ impl Machine {
     pub fn kubectl(&self, line: &str) -> Result<String> {
         let output = self.output("kubectl", &format!("{KUBECTL_FLAGS} {line}"))?;
         expect_success(&format!("kubectl {line} on {}", self.name()), &output)
+    }
+
+    /// The standard output of a shell script that must succeed.
+    pub fn sh(&self, script: &str) -> Result<String> {
+        stdout_of(self.command("sh")?.args(["-ec", script]))
+    }
+
+    /// Waits until the output of kubectl contains `wanted`.
+    pub fn kubectl_says(&self, line: &str, wanted: &str) -> Result<()> {
+        until(&format!("kubectl {line}"), || says(&self.kubectl(line)?, wanted))
     }
 
     /// Applies a manifest, and tries again while the API refuses it.
@@ -77,8 +82,7 @@ impl Machine {
 
     /// The ids of the running containers, sandboxes included. The machine's containerd must run.
     pub fn containers(&self) -> Result<BTreeSet<String>> {
-        let tasks =
-            expect_success("ctr tasks list", &self.output("ctr", &format!("{CTR_FLAGS} tasks list"))?)?;
+        let tasks = self.sh(&format!("ctr {CTR_FLAGS} tasks list"))?;
         let running = tasks.lines().filter(|line| line.contains("RUNNING"));
         Ok(running.filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
     }
