@@ -1,6 +1,4 @@
 //! What outlives a raft entry shares no memory with it: one small key would hold megabytes.
-//!
-//! Also defines the shorthands with which the other unit tests apply entries.
 
 use std::sync::Arc;
 
@@ -12,23 +10,9 @@ use balsa_wire::store::{Command, CommandBatch, MemberAdd, MemberAttributes, Memb
 use bytes::Bytes;
 use prost::Message;
 
-use super::{AppliedPosition, Applier, ApplyOptions, Reply};
+use super::{AppliedPosition, Applier, ApplyOptions};
 use crate::backend::MemoryBackend;
-use crate::error::Error;
 use crate::watch::StreamOptions;
-
-impl Applier {
-    /// Applies the commands as the next entry of the log.
-    pub(crate) fn apply_next(&mut self, commands: Vec<Command>) -> Vec<Result<Reply, Error>> {
-        let log_index = self.applied_index() + 1;
-        let position = AppliedPosition { log_index, log_id: "id".into(), membership: None };
-        self.apply(&[(position, CommandBatch { commands, ..Default::default() })]).expect("applies").remove(0)
-    }
-
-    pub(crate) fn apply_alone(&mut self, op: Op) -> Result<Reply, Error> {
-        self.apply_next(vec![Command { op: Some(op), ..Command::default() }]).remove(0)
-    }
-}
 
 /// One of everything that leaves something in memory.
 fn ops() -> Vec<Op> {

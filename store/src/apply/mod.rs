@@ -27,3 +27,5 @@ pub use command::Reply;
 
 #[cfg(test)]
 mod entry_memory_test;
+#[cfg(test)]
+mod testing;
