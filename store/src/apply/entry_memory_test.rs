@@ -10,7 +10,7 @@ use balsa_wire::store::{Command, CommandBatch, MemberAdd, MemberAttributes, Memb
 use bytes::Bytes;
 use prost::Message;
 
-use super::{AppliedPosition, Applier, ApplyOptions};
+use super::{Applier, ApplyOptions};
 use crate::backend::MemoryBackend;
 use crate::watch::StreamOptions;
 
