@@ -16,14 +16,13 @@ mod show;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use balsa_base::flags::duration;
 
 use crate::layout::Layout;
 use order::Dispatcher;
 
 #[derive(clap::Args)]
-#[command(args_conflicts_with_subcommands = true)]
 pub struct Args {
     #[command(subcommand)]
     verb: Option<Verb>,
@@ -84,6 +83,10 @@ struct Wait {
 }
 
 pub async fn run(args: Args) -> Result<()> {
+    ensure!(
+        args.verb.is_none() || matches!(args.output, show::Format::Table),
+        "--output applies only to the list of certificates: leave out the flag or the subcommand"
+    );
     let layout = &Layout::under(&args.data_dir)?;
     let open = |wait: Wait| Dispatcher::open(layout, wait.timeout);
     match args.verb {
