@@ -108,3 +108,13 @@ fn the_state_of_an_ipv4_cluster_reads_as_in_earlier_releases() {
     assert_eq!(state["cluster"]["service_range"], "10.96.0.0/16");
     assert_eq!(state["place"].get("second_address"), None);
 }
+
+#[test]
+fn a_name_that_no_certificate_can_hold_is_refused_with_its_flag() {
+    let folder = tempfile::tempdir().unwrap();
+    for flag in ["--tls-san", "--control-plane-endpoint", "--cluster-domain", "--node-name"] {
+        let error = resolve(folder.path(), &format!("{flag} büro.example.com")).err().expect(flag);
+        assert!(error.to_string().contains(flag), "{error}");
+        resolve(folder.path(), &format!("{flag} xn--bro-hoa.example.com")).unwrap();
+    }
+}
