@@ -13,13 +13,17 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::layout::Layout;
-use crate::lock;
+use crate::lock::DataDirLock;
 use crate::machine::State;
 use crate::part::Part;
 use crate::presence::{exists, if_found, read_if_there};
+use crate::process::Process;
+use crate::retry::retry;
 
 /// A clean stop takes a few seconds; this is when to complain.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+/// The last thread of a process releases its locks a moment after the first has ended.
+const UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The process is not ours to wait for, so it is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -41,7 +45,7 @@ pub async fn run(args: &Args) -> Result<()> {
     );
     let layout = Layout::under(&args.data_dir)?;
     ensure!(layout.is_ours(), "{} was not made by balsa up: nothing was done", layout.data_dir.display());
-    stop_process(&layout).await?;
+    let _lock = stop_and_lock(&layout).await?;
     // A damaged machine.json must not keep the containers alive.
     let state = State::find(&layout).ok().flatten();
     // A store machine has no container runtime to ask.
@@ -135,31 +139,29 @@ fn external_runtime(layout: &Layout) -> Result<Option<PathBuf>> {
 }
 
 /// Stops the processes of single parts, clients first, or the one process of the machine.
-async fn stop_process(layout: &Layout) -> Result<()> {
+/// The lock proves that none is left, and keeps another from starting.
+async fn stop_and_lock(layout: &Layout) -> Result<DataDirLock> {
     for file in Part::ALL.map(|part| layout.part_lock_file(part)) {
-        if lock::is_locked(&file) {
-            terminate(&file).await?;
-        }
+        terminate(&file, &file).await?;
     }
-    // Without the lock the number may have gone to a balsa of another directory.
-    if lock::is_held(layout) {
-        terminate(&layout.pid_file()).await?;
-    }
-    Ok(())
+    terminate(&layout.pid_file(), &layout.lock_file()).await?;
+    retry(UNLOCK_TIMEOUT, async || DataDirLock::acquire(layout, &[])).await.context("nothing was removed")
 }
 
-async fn terminate(pid_file: &Path) -> Result<()> {
+async fn terminate(pid_file: &Path, lock_file: &Path) -> Result<()> {
     let text = read_if_there(pid_file)?.unwrap_or_default();
     if text.is_empty() {
         return Ok(());
     }
     let number: i32 = text.trim().parse().with_context(|| format!("read {}", pid_file.display()))?;
-    if !is_balsa(number) {
+    let process = Process { pid: number };
+    // Otherwise another process has been given the number since.
+    if !process.has_open(lock_file) {
         return Ok(());
     }
     kill(Pid::from_raw(number), Signal::SIGTERM).with_context(|| format!("stop process {number}"))?;
     let gone = async {
-        while is_balsa(number) {
+        while process.is_alive() {
             tokio::time::sleep(LOOK_EVERY).await;
         }
     };
@@ -167,13 +169,6 @@ async fn terminate(pid_file: &Path) -> Result<()> {
         bail!("process {number} does not end: stop it by hand, then call again");
     }
     Ok(())
-}
-
-/// Guards against a pid that another process has been given since.
-fn is_balsa(pid: i32) -> bool {
-    let command = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    let mut words = command.split(|byte| *byte == 0);
-    words.next().is_some_and(|word| word.ends_with(b"balsa")) && matches!(words.next(), Some(b"up" | b"join"))
 }
 
 #[cfg(test)]
@@ -184,29 +179,28 @@ mod tests {
 
     use super::*;
 
-    /// The number in an old pid file may be that of a `balsa up` of another directory by now.
     #[tokio::test]
-    async fn a_balsa_up_of_another_directory_goes_on() {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let layout = Layout::under(folder.path()).expect("a short path");
-        let program = folder.path().join("balsa");
-        std::os::unix::fs::symlink("/bin/cat", &program).expect("links");
-        // `cat up` reads a pipe without an end.
-        nix::unistd::mkfifo(&folder.path().join("up"), nix::sys::stat::Mode::S_IRWXU).expect("makes a pipe");
-        let mut other = Command::new(&program);
-        let mut other =
-            other.arg("up").current_dir(folder.path()).kill_on_drop(true).spawn().expect("starts");
-        let pid = other.id().expect("runs");
-        // The kernel tells the command line a moment after the program has begun.
-        let named = async {
-            while !is_balsa(i32::try_from(pid).expect("a pid fits")) {
-                tokio::task::yield_now().await;
-            }
-        };
-        tokio::time::timeout(STOP_TIMEOUT, named).await.expect("it is taken for a balsa up");
-        fs::write(layout.pid_file(), pid.to_string()).expect("writes");
-        stop_process(&layout).await.expect("nothing to stop");
-        assert!(other.try_wait().expect("looks at it").is_none(), "it was stopped");
+    async fn the_process_is_known_by_its_lock_file_and_not_by_its_name() {
+        for (name, open_file, is_stopped) in [("balsa-0.2", "lock", true), ("balsa", "another-lock", false)] {
+            let folder = tempfile::tempdir().unwrap();
+            let layout = Layout::under(folder.path()).unwrap();
+            let open = fs::File::create(layout.lock_file().with_file_name(open_file)).unwrap();
+            let mut command = Command::new("bash");
+            command.arg0(name).stdin(std::process::Stdio::piped()).stdout(open).kill_on_drop(true);
+            let child = command.spawn().unwrap();
+            let process = Process { pid: child.id().unwrap().cast_signed() };
+            fs::write(layout.pid_file(), process.pid.to_string()).unwrap();
+            stop_and_lock(&layout).await.unwrap();
+            assert_eq!(!process.is_alive(), is_stopped, "{name}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unknown_holder_of_the_lock_is_an_error() {
+        let folder = tempfile::tempdir().unwrap();
+        let layout = Layout::under(folder.path()).unwrap();
+        let _held = DataDirLock::acquire(&layout, &[]).unwrap();
+        assert_eq!(stop_and_lock(&layout).await.err().unwrap().to_string(), "nothing was removed");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Finds the running `balsa up` of a data directory in `/proc`.
 
-#![expect(clippy::disallowed_methods, reason = "reads /proc and pid files, for an upgrade alone")]
+#![expect(clippy::disallowed_methods, reason = "reads /proc and pid files, for `upgrade` and `down` alone")]
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
@@ -32,9 +32,17 @@ impl Process {
             );
             return Ok(None);
         };
-        let process = Self { pid };
-        let mut open = std::fs::read_dir(process.file("fd")).into_iter().flatten().flatten();
-        Ok(open.any(|entry| is_same_file(&entry.path(), &layout.lock_file())).then_some(process))
+        Ok(Some(Self { pid }).filter(|process| process.has_open(&layout.lock_file())))
+    }
+
+    pub fn has_open(&self, file: &Path) -> bool {
+        let mut open = std::fs::read_dir(self.file("fd")).into_iter().flatten().flatten();
+        open.any(|entry| is_same_file(&entry.path(), file))
+    }
+
+    /// A process that has exited has no program, even before its parent waits for it.
+    pub fn is_alive(&self) -> bool {
+        self.file("exe").read_link().is_ok()
     }
 
     pub fn file(&self, name: &str) -> PathBuf {

@@ -63,7 +63,7 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     if start::run(Arc::new(settings), started, shutdown).await? { restart() } else { Ok(()) }
 }
 
-/// Returns only with an error. The process keeps its first word, by which `balsa down` recognises it.
+/// Returns only with an error. The process keeps its first word, by which the `balsa down` of 0.1 recognises it.
 fn restart() -> Result<()> {
     // A package may have replaced the file, and a restart must not be an upgrade.
     let program =
