@@ -1,5 +1,6 @@
 //! Sends the machine's report to the cluster, and saves the view that comes back.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -55,8 +56,40 @@ pub fn adopt(layout: &Layout, view: &View) -> Result<()> {
     State::change(layout, |state| {
         if view.epoch >= state.cluster.epoch {
             state.cluster.epoch = view.epoch;
-            state.view = view.clone();
+            state.view = View { apiservers: reachable(state, &view.apiservers), ..view.clone() };
         }
     })?;
     certificates::write_kubeconfigs(layout)
+}
+
+/// A sole control plane that starts without a network offers its loopback address. Other machines keep the addresses that they know.
+fn reachable(state: &State, offered: &[String]) -> Vec<String> {
+    let is_loopback = |url: &String| {
+        url.trim_start_matches("https://").parse::<SocketAddr>().is_ok_and(|server| server.ip().is_loopback())
+    };
+    let mut urls = offered.to_vec();
+    urls.retain(|url| state.place.address.is_loopback() || !is_loopback(url));
+    if urls.is_empty() { state.view.apiservers.clone() } else { urls }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_machines_loopback_address_is_not_adopted() {
+        let urls = |hosts: &str| -> Vec<_> {
+            hosts.split_whitespace().map(|host| format!("https://{host}:6443")).collect()
+        };
+        for (own, offered, kept) in [
+            ("10.0.0.9", "127.0.0.1", "10.0.0.1"),
+            ("10.0.0.9", "", "10.0.0.1"),
+            ("10.0.0.9", "[::1] 10.0.0.2", "10.0.0.2"),
+            ("127.0.0.1", "127.0.0.1", "127.0.0.1"),
+        ] {
+            let mut state = State::first("w1");
+            (state.place.address, state.view.apiservers) = (own.parse().unwrap(), urls("10.0.0.1"));
+            assert_eq!(reachable(&state, &urls(offered)), urls(kept), "{offered} on {own}");
+        }
+    }
 }
