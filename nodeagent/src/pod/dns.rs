@@ -12,6 +12,9 @@ use super::facts;
 const NAMESERVERS: usize = 3;
 /// Kubernetes' own bounds of a search path.
 const SEARCHES: usize = 32;
+/// The listeners of systemd-resolved, which a pod cannot reach from its own network.
+const RESOLVED_STUBS: [&str; 2] = ["127.0.0.53", "127.0.0.54"];
+const RESOLVED_UPSTREAMS: &str = "/run/systemd/resolve/resolv.conf";
 
 #[derive(Debug, Clone, Default)]
 pub struct ClusterDns {
@@ -22,8 +25,18 @@ pub struct ClusterDns {
 }
 
 /// Reads the node's file; a node without one has no resolver to offer.
-#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
 pub fn node_resolver(path: &Path) -> DnsConfig {
+    without_stub(read_resolver(path), Path::new(RESOLVED_UPSTREAMS))
+}
+
+/// Replaces systemd-resolved with the servers that it forwards to, if it knows any.
+fn without_stub(node: DnsConfig, upstreams: &Path) -> DnsConfig {
+    let is_stub = node.servers.first().is_some_and(|server| RESOLVED_STUBS.contains(&server.as_str()));
+    is_stub.then(|| read_resolver(upstreams)).filter(|config| !config.servers.is_empty()).unwrap_or(node)
+}
+
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
+fn read_resolver(path: &Path) -> DnsConfig {
     let bytes = std::fs::read(path).unwrap_or_else(|error| {
         if error.kind() != std::io::ErrorKind::NotFound {
             tracing::warn!(path = %path.display(), %error, "pods get no name server or search domain of the node");
@@ -102,4 +115,23 @@ pub fn hostname(pod: &Pod, domain: &str) -> (String, Option<String>) {
         .filter(|subdomain| !subdomain.is_empty() && spec.hostname_override.is_none());
     let full = subdomain.map(|sub| format!("{name}.{sub}.{}.svc.{domain}", facts::namespace(pod)));
     (name, full)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pods_get_the_servers_behind_systemd_resolved() {
+        for (server, upstreams, expected) in [
+            ("127.0.0.53", "nameserver 192.0.2.1", "192.0.2.1"),
+            ("127.0.0.53", "# No servers.", "127.0.0.53"),
+            ("192.0.2.9", "nameserver 192.0.2.1", "192.0.2.9"),
+        ] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, upstreams).unwrap();
+            let node = DnsConfig { servers: vec![server.to_owned()], ..DnsConfig::default() };
+            assert_eq!(without_stub(node, file.path()).servers, [expected]);
+        }
+    }
 }
