@@ -233,7 +233,12 @@ fn small_state(bench: &mut Bench) -> Result<()> {
         report.figure("… of it anonymous", "", balsa.anonymous_mib(), etcd.anonymous_mib());
     };
     memory(bench.report, "memory per member with 10,000 keys, MiB", "≤ 1");
+    let lacks_gzip = bench.options.stock().program.version()?.contains(" 3.4.");
     for (name, work, aims) in lines {
+        if lacks_gzip && matches!(work, Work::CompressedPuts { .. }) {
+            eprintln!("skipped \"{name}\": etcd 3.4 has no gzip; give a newer one with --stock");
+            continue;
+        }
         bench.row(name, aims, [balsa, etcd], |group, round| measure(group, work, round, bench.runtime))?;
     }
     memory(bench.report, "memory per member after the small rows, MiB", "");
