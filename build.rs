@@ -6,6 +6,7 @@ use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rustc-check-cfg=cfg(balsa_package)");
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     let build = if is_release { commit() } else { "development build".to_owned() };
     println!("cargo::rustc-env=BALSA_BUILD={build}");

@@ -19,6 +19,7 @@ use crate::part::Part;
 use crate::presence::{exists, if_found, read_if_there};
 use crate::process::Process;
 use crate::retry::retry;
+use crate::step;
 
 /// A clean stop takes a few seconds; this is when to complain.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -46,6 +47,7 @@ pub async fn run(args: &Args) -> Result<()> {
     let layout = Layout::under(&args.data_dir)?;
     ensure!(layout.is_ours(), "{} was not made by balsa up: nothing was done", layout.data_dir.display());
     let _lock = stop_and_lock(&layout).await?;
+    step::reached("stopped");
     // A damaged machine.json must not keep the containers alive.
     let state = State::find(&layout).ok().flatten();
     // A store machine has no container runtime to ask.
@@ -101,6 +103,7 @@ fn wipe(layout: &Layout) -> Result<()> {
     }
     for folder in folders {
         remove_tree(&folder).with_context(|| format!("remove {}", folder.display()))?;
+        step::reached("folder removed");
     }
     crate::upgrade::Programs::of(layout).wipe().context("remove the kept programs")?;
     // The pid file last: it says that the directory is ours, should this be broken off.

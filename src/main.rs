@@ -26,6 +26,7 @@ mod service;
 mod settings;
 mod shutdown;
 mod status;
+mod step;
 mod sync;
 mod systemd;
 mod table;

@@ -39,6 +39,7 @@ fn members_are_removed_unless_the_majority_needs_them() -> Result<()> {
         says(&until("s2 is removed", || m1.balsa("node remove s2"))?, "two voters")?;
         m1.balsa("node remove s1")?;
         s1.wait_for_log("removed")?;
+        says(&s1.killed_at_every_step("down --wipe")?, "emptied")?;
         let status = until("m1 is well alone", || m1.balsa("status"))?;
         ensure!(["s1", "s2"].iter().all(|name| !status.contains(name)), "{status}");
         Ok(())

@@ -6,6 +6,7 @@ mod machine;
 #[path = "../../e2e/output.rs"]
 mod output;
 mod site;
+mod steps;
 mod timing;
 mod verbs;
 
