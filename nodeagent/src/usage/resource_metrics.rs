@@ -56,7 +56,8 @@ fn of_containers(stats: &[api::ContainerStats], containers: &[api::Container]) -
     let mut samples = Vec::new();
     // By namespace and name: time, memory, and when the last of them was read.
     let mut pods: BTreeMap<(&str, &str), (f64, f64, Option<Timestamp>)> = BTreeMap::new();
-    for stats in stats {
+    // The runtime also lists exited containers. metrics-server drops a pod if one has a start time and no usage.
+    for stats in stats.iter().filter(|stats| stats.cpu.is_some() || stats.memory.is_some()) {
         let Some(attributes) = &stats.attributes else { continue };
         let label = |name: &str| attributes.labels.get(name).map_or("", String::as_str);
         let (namespace, pod) = (label(label::POD_NAMESPACE), label(label::POD_NAME));
