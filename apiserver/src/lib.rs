@@ -32,6 +32,7 @@ pub mod grpc;
 pub mod http;
 pub mod limits;
 pub mod metrics;
+mod metrics_api;
 pub mod negotiate;
 pub mod openapi;
 mod outbound;

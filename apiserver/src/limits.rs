@@ -279,3 +279,20 @@ const _: () = assert!(WINDOW_MIN_EVENTS < WINDOW_EVENTS && WINDOW_BATCH <= WINDO
 const _: () = assert!(QUEUE_TIMEOUT.as_secs() * 4 == REQUEST_TIMEOUT.as_secs());
 const _: () = assert!(AUDIT_EVENT_BYTES < AUDIT_QUEUE_BYTES);
 const _: () = assert!(STORED_OBJECT_BYTES < REQUEST_BODY_BYTES);
+
+/// The Metrics API reuses a node's figures for this long. Autoscalers ask every 15 s, and must get new ones each time.
+pub(crate) const USAGE_FRESH: Duration = Duration::from_secs(10);
+/// The time between two readings of a node or container that has no earlier one. The request waits for both.
+pub(crate) const USAGE_SHORTEST_WINDOW: Duration = Duration::from_secs(1);
+/// An average over a longer time is not current usage.
+pub(crate) const USAGE_LONGEST_WINDOW: Duration = Duration::from_secs(90);
+/// A node that has just lost power delays a request by this much.
+pub(crate) const USAGE_READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Allows for two slow readings. The response then leaves out the nodes that are still missing.
+pub(crate) const USAGE_WAIT: Duration = Duration::from_secs(12);
+/// Concurrent connections to kubelets, each with up to [`USAGE_PAGE_BYTES`].
+pub(crate) const USAGE_CONNECTIONS: usize = 32;
+/// A container takes under 1 KiB of `/metrics/resource`.
+pub(crate) const USAGE_PAGE_BYTES: usize = 2 << 20;
+/// A list of more metrics objects takes milliseconds to render, and leaves the async threads.
+pub(crate) const USAGE_LARGE_LIST: usize = 500;

@@ -99,12 +99,21 @@ impl Wanted {
 
     /// What is wanted of objects of the kind.
     pub fn of(kind: &Kind, headers: &HeaderMap, query: &Query) -> Result<Wanted, ApiError> {
+        Wanted::negotiate(kind.custom.is_none(), headers, query)
+    }
+
+    /// For objects that have no protobuf form. Go clients that prefer protobuf also accept JSON.
+    pub(crate) fn without_protobuf(headers: &HeaderMap, query: &Query) -> Result<Wanted, ApiError> {
+        Wanted::negotiate(false, headers, query)
+    }
+
+    fn negotiate(has_protobuf: bool, headers: &HeaderMap, query: &Query) -> Result<Wanted, ApiError> {
         let accept = accept(headers);
         // What most clients of JSON send.
         if matches!(accept, "" | "application/json" | "application/json, */*" | "*/*") {
             return Ok(Wanted::JSON);
         }
-        let mut wanted = first(accept, |encoding, clause| allowed(kind, encoding, clause))
+        let mut wanted = first(accept, |encoding, clause| allowed(has_protobuf, encoding, clause))
             .ok_or_else(|| ApiError::not_acceptable(ACCEPTED))?;
         if let View::Table(include) = &mut wanted.view {
             *include = included(query)?;
@@ -118,7 +127,7 @@ pub fn accept(headers: &HeaderMap) -> &str {
     headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-fn allowed(kind: &Kind, encoding: Encoding, clause: &Clause<'_>) -> Option<Wanted> {
+fn allowed(has_protobuf: bool, encoding: Encoding, clause: &Clause<'_>) -> Option<Wanted> {
     let fits = clause.parameters().all(|(name, value)| match name {
         "stream" => encoding.has_streams() && value == "watch",
         "sv" => value == "v1",
@@ -126,7 +135,7 @@ fn allowed(kind: &Kind, encoding: Encoding, clause: &Clause<'_>) -> Option<Wante
     });
     let (view, meta_version) = match clause.transform() {
         // Custom resources have no message; their metadata have.
-        [None, None, None] if encoding == Encoding::Protobuf && kind.custom.is_some() => return None,
+        [None, None, None] if encoding == Encoding::Protobuf && !has_protobuf => return None,
         [None, None, None] => (View::Object, META_V1),
         [Some(kind), Some("meta.k8s.io"), Some(version)] => {
             let version = match version {

@@ -141,7 +141,9 @@ async fn run_server(
     }
     let (synced, definitions) = oneshot::channel();
     let (publisher, aggregated) = watch::channel(Arc::<Aggregated>::default());
-    tasks.spawn(Aggregator::new(api.clone(), identity, publisher).run(shutdown.clone()));
+    let has_metrics = extension.as_ref().is_some_and(|extension| extension.enables_metrics_api());
+    let aggregator = Aggregator::new(api.clone(), identity, publisher).with_builtin_metrics(has_metrics);
+    tasks.spawn(aggregator.run(shutdown.clone()));
     tasks.spawn(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
     tasks.spawn(start_up(api.clone(), facts, definitions, ready, signal));
     let front = Arc::new(Front::new(api, external, shutdown.clone()).extended(extension));

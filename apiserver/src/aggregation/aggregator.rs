@@ -26,6 +26,7 @@ pub struct Aggregator {
     /// What is shown to other servers.
     identity: Option<Arc<dyn ResolvesClientCert>>,
     known: BTreeMap<SmolStr, Known>,
+    has_builtin_metrics: bool,
     publisher: watch::Sender<Arc<Aggregated>>,
 }
 
@@ -50,7 +51,11 @@ impl Aggregator {
         identity: Option<Arc<dyn ResolvesClientCert>>,
         publisher: watch::Sender<Arc<Aggregated>>,
     ) -> Aggregator {
-        Aggregator { api, identity, known: BTreeMap::new(), publisher }
+        Aggregator { api, identity, known: BTreeMap::new(), has_builtin_metrics: false, publisher }
+    }
+
+    pub(crate) fn with_builtin_metrics(self, has_builtin_metrics: bool) -> Aggregator {
+        Aggregator { has_builtin_metrics, ..self }
     }
 
     pub async fn run(mut self, shutdown: CancellationToken) {
@@ -136,7 +141,8 @@ impl Aggregator {
     }
 
     fn aggregated(&self) -> Aggregated {
-        let mut aggregated = Aggregated::default();
+        let mut aggregated =
+            Aggregated { has_builtin_metrics: self.has_builtin_metrics, ..Aggregated::default() };
         for known in self.known.values() {
             let at = group_version(&known.spec);
             if let Some(service) = &known.backend {

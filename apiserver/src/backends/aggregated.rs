@@ -17,6 +17,8 @@ pub struct Aggregated {
     pub(crate) services: BTreeMap<GroupVersion, Followed>,
     /// Of versions that this server answers itself, where their objects say another one than is usual.
     pub(crate) priorities: BTreeMap<GroupVersion, Priority>,
+    /// Whether this server answers the Metrics API while no other does.
+    pub(crate) has_builtin_metrics: bool,
 }
 
 #[derive(Clone)]

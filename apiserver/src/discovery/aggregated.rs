@@ -31,6 +31,7 @@ fn group_item(kinds: &Kinds, group: &Group<'_>) -> Value {
 fn version_item(kinds: &Kinds, group: &str, version: &Version<'_>) -> Value {
     let (resources, is_current) = match version.answers {
         Answers::Here => (own_resources(kinds, group, version.name), true),
+        Answers::Metrics => (super::metrics::aggregated_resources(), true),
         Answers::Elsewhere(documents) => (documents.resources.as_ref().clone(), documents.is_current),
     };
     let mut item =

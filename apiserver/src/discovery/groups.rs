@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use balsa_kinds::kinds::Kinds;
 use balsa_kinds::priority::{Priority, rank};
 
+use super::metrics;
 use crate::backends::aggregated::{Aggregated, Documents};
 
 pub struct Group<'a> {
@@ -25,6 +26,8 @@ pub struct Version<'a> {
 
 pub enum Answers<'a> {
     Here,
+    /// The built-in Metrics API.
+    Metrics,
     Elsewhere(&'a Documents),
 }
 
@@ -35,6 +38,11 @@ pub fn groups<'a>(kinds: &'a Kinds, aggregated: &'a Aggregated) -> Vec<Group<'a>
             let priority = aggregated.local_priority(group, name);
             versions.entry(group).or_default().push(Version { name, answers: Answers::Here, priority });
         }
+    }
+    if metrics::is_served(kinds, aggregated) {
+        let version =
+            Version { name: metrics::VERSION, answers: Answers::Metrics, priority: metrics::PRIORITY };
+        versions.entry(metrics::GROUP).or_default().push(version);
     }
     for followed in aggregated.all() {
         let (name, priority) = (followed.backend.version.as_str(), followed.priority);

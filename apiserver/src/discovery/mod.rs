@@ -5,6 +5,7 @@
 
 mod aggregated;
 mod groups;
+pub(crate) mod metrics;
 mod plain;
 
 use std::collections::BTreeMap;
@@ -101,6 +102,9 @@ fn build(kinds: &Kinds, groups: &[Group<'_>]) -> BTreeMap<(String, Form), Docume
         let name = group.name;
         if !name.is_empty() {
             plain(format!("/apis/{name}"), plain::group(group));
+        }
+        if group.versions.iter().any(|version| matches!(version.answers, Answers::Metrics)) {
+            plain(format!("/apis/{}", metrics::API_VERSION), metrics::resource_list());
         }
         let own = group.versions.iter().filter(|version| matches!(version.answers, Answers::Here));
         for version in own.map(|version| version.name) {

@@ -24,6 +24,11 @@ pub struct Call {
 }
 
 pub trait Extension: Send + Sync {
+    /// Whether the server answers `metrics.k8s.io` itself while no metrics-server is installed. It is called once, at the start.
+    fn enables_metrics_api(&self) -> bool {
+        false
+    }
+
     /// The future is dropped at shutdown and when the client leaves.
     fn answer(self: Arc<Self>, call: Call) -> BoxFuture<'static, Result<Answer, ApiError>>;
 

@@ -156,7 +156,7 @@ pub fn table_of(
     table::table(with_columns.then(|| rows::column_definitions(kind)), metadata, rows)
 }
 
-fn part_of(object: &Value, include: Include) -> Value {
+pub(crate) fn part_of(object: &Value, include: Include) -> Value {
     match include {
         Include::None => Value::Null,
         Include::Metadata => table::partial_object(object),

@@ -4,6 +4,7 @@
 //! of a pod, `options` puts the connection before admission, `place` finds the address that a proxy subresource names, `upstream` speaks to it. `links` leads
 //! pages behind a proxy back through it; `websocket` sends logs to browsers.
 
+pub(crate) mod kubelet_page;
 mod links;
 mod options;
 mod page;

@@ -24,12 +24,12 @@ use crate::http::extension::{self, Call, Extension};
 use crate::http::logging::{describe, log_error};
 use crate::http::measure::{self, Measure};
 use crate::http::{health, indent, reading, render, resource, weight, writing};
-use crate::negotiate::{self, Encoding, accepts_gzip, is_grpc};
+use crate::negotiate::{self, Encoding, Wanted, accepts_gzip, is_grpc};
 use crate::pipeline::SharedApi;
 use crate::query::{Query, decode};
 use crate::registry::Registry;
 use crate::request::{RequestInfo, User};
-use crate::{aggregation, authn, grpc, openapi, proxy, serving, version};
+use crate::{aggregation, authn, grpc, metrics_api, openapi, proxy, serving, version};
 
 static AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 static FLOW_SCHEMA: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
@@ -42,6 +42,7 @@ pub struct Front {
     api: SharedApi,
     grpc: grpc::Entry,
     arriving: body::Arriving,
+    scraper: metrics_api::Scraper,
     shutdown: CancellationToken,
     advertised: String,
     extension: Option<Arc<dyn Extension>>,
@@ -54,6 +55,7 @@ impl Front {
             grpc: grpc::Entry::new(api.clone(), &shutdown),
             api,
             arriving: body::Arriving::default(),
+            scraper: metrics_api::Scraper::new(),
             shutdown,
             advertised,
             extension: None,
@@ -175,6 +177,16 @@ impl Front {
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
+        if metrics_api::serves(&registry, info) {
+            let wanted = Wanted::without_protobuf(request.headers(), &query)?;
+            let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
+            return match self.api.flow.enter_class(class, &asked).await {
+                Ok(_place) => {
+                    Box::pin(metrics_api::answer(&self.api, &self.scraper, info, &user, wanted)).await
+                }
+                Err(refusal) => Ok(too_many(refusal)),
+            };
+        }
         if !info.is_resource_request {
             let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             return match self.api.flow.enter_class(class, &asked).await {
@@ -238,7 +250,11 @@ impl Front {
             return Ok(caller);
         }
         let user = access.authorize(api, caller, headers, info, audit.get()).await?;
-        if info.is_resource_request && api.registry.load().aggregated.answers(&info.path).is_none() {
+        let registry = api.registry.load();
+        if info.is_resource_request
+            && registry.aggregated.answers(&info.path).is_none()
+            && !metrics_api::serves(&registry, info)
+        {
             resource::served_kind(api, info)?;
         }
         Ok(user)
