@@ -106,11 +106,14 @@ fn wipe(layout: &Layout) -> Result<()> {
         step::reached("folder removed");
     }
     crate::upgrade::Programs::of(layout).wipe().context("remove the kept programs")?;
+    // Fails if the folder has files, which are the user's.
+    std::fs::remove_dir(layout.apply_dir()).ok();
     // The pid file last: it says that the directory is ours, should this be broken off.
     let files = [
         layout.kubeconfig(),
         layout.machine_file(),
         layout.report_file(),
+        layout.applied_file(),
         layout.joining_file(),
         crate::machine::restore_stage::marker(layout),
         layout.node_name_file(),

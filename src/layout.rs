@@ -14,6 +14,7 @@ use super::part::Part;
 /// node/               pods and volumes; node/runtime is containerd's, node/runtime/images/*.tar is imported at start
 /// programs/           the program that balsa upgrade selected, and the previous one
 /// manifests/          static pods: what lies here runs on this node
+/// apply/              manifests that a control plane keeps applied; applied.json lists their objects
 /// set-aside-TIME/     store and certificates of an earlier membership
 /// balsa.pid, lock, PART.lock, node-name, runtime-endpoint (of a runtime that is not ours)
 /// ```
@@ -102,6 +103,14 @@ impl Layout {
 
     pub fn manifests_dir(&self) -> PathBuf {
         self.data_dir.join("manifests")
+    }
+
+    pub fn apply_dir(&self) -> PathBuf {
+        self.data_dir.join("apply")
+    }
+
+    pub fn applied_file(&self) -> PathBuf {
+        self.data_dir.join("applied.json")
     }
 
     /// Whose data this is.

@@ -14,6 +14,7 @@ mod layout;
 mod lock;
 mod logging;
 mod machine;
+mod manifests;
 mod manual;
 mod monitoring;
 mod node;
@@ -27,6 +28,7 @@ mod settings;
 mod shutdown;
 mod status;
 mod step;
+mod support_bundle;
 mod sync;
 mod systemd;
 mod table;
@@ -68,6 +70,8 @@ enum Verb {
     Join(Box<join::Args>),
     /// Show store members, machines, certificates and backups, and how to fix each problem. Exits with 1 if it finds an error.
     Status(status::Args),
+    /// Write this machine's status, logs, versions and network rules into one archive, without Secrets, keys or tokens.
+    SupportBundle(support_bundle::Args),
     /// List, drain and remove machines.
     #[command(subcommand)]
     Node(node::Verb),
@@ -178,6 +182,7 @@ async fn run(verb: Verb) -> Result<()> {
             join::run(*args, shutdown).await
         }
         Verb::Status(args) => status::run(&args).await,
+        Verb::SupportBundle(args) => support_bundle::run(&args).await,
         Verb::Node(verb) => node::run(verb).await,
         Verb::Upgrade(args) => upgrade::run(args).await,
         Verb::Token(args) => {

@@ -32,6 +32,8 @@ pub struct ClusterSettings {
     pub has_cloud: bool,
     pub pod_network: balsa_network::pod_network::Mode,
     pub ingress: bool,
+    pub metrics_api: bool,
+    pub applies_manifests: bool,
     pub local_storage: bool,
     pub exposes_metrics: bool,
 }
@@ -54,6 +56,8 @@ impl Default for ClusterSettings {
             has_cloud: false,
             pod_network: Default::default(),
             ingress: true,
+            metrics_api: true,
+            applies_manifests: true,
             local_storage: true,
             exposes_metrics: false,
         }

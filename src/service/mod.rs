@@ -104,6 +104,10 @@ impl Service {
 }
 
 impl Extension for Service {
+    fn enables_metrics_api(&self) -> bool {
+        self.settings.state.cluster.metrics_api
+    }
+
     fn answer(self: Arc<Self>, call: Call) -> BoxFuture<'static, Result<Answer, ApiError>> {
         Box::pin(async move {
             let answered = tokio::time::timeout(CALL_TIMEOUT, self.route(call)).await;

@@ -69,6 +69,14 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     ingress: Option<bool>,
 
+    /// Serve metrics.k8s.io for kubectl top and autoscalers, unless a metrics-server is installed [default: true]
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    metrics_api: Option<bool>,
+
+    /// Keep the manifests in apply/ of a control plane's data directory applied, and delete the objects of removed files [default: true]
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    apply_manifests: Option<bool>,
+
     /// Expose the metrics of the controllers and the scheduler to the network, and the store's on port 2381 without authentication.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     expose_metrics: Option<bool>,
@@ -119,6 +127,8 @@ impl ClusterFlags {
         }
         cluster.pod_network = self.pod_network.unwrap_or(cluster.pod_network);
         cluster.ingress = self.ingress.unwrap_or(cluster.ingress);
+        cluster.metrics_api = self.metrics_api.unwrap_or(cluster.metrics_api);
+        cluster.applies_manifests = self.apply_manifests.unwrap_or(cluster.applies_manifests);
         cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
         cluster.exposes_metrics = self.expose_metrics.unwrap_or(cluster.exposes_metrics);
         self.apply_etcd_servers(state)?;

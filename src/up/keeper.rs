@@ -38,6 +38,7 @@ fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result
     let mut duties = JoinSet::new();
     duties.spawn(crate::upgrade::duty::run(context.clone()));
     duties.spawn(crate::status::local_report::duty(context.clone()));
+    duties.spawn(crate::manifests::run(context.clone()));
     duties.spawn(crate::backup_schedule::run(context.clone()));
     duties.spawn(crate::after_restore::fence::run(context.clone()));
     duties.spawn(crate::after_restore::others::print_lines(context.clone()));

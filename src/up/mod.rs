@@ -16,6 +16,7 @@ mod ingress;
 mod keeper;
 mod local_storage;
 mod member;
+mod metrics_api;
 pub mod node_process;
 mod parts;
 pub mod preflight;

@@ -118,6 +118,9 @@ async fn run_apiserver(
         if lacks_ingress {
             until_done("the class and rights of the ingress controller", || ingress::ensure(api)).await;
         }
+        if cluster.metrics_api {
+            until_done("the role for the Metrics API", || super::metrics_api::ensure(api)).await;
+        }
     };
     let work = async {
         if is_serving.await.is_ok() {

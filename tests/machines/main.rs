@@ -5,6 +5,7 @@
 
 mod address;
 mod backup;
+mod built_ins;
 mod certs;
 mod dual_stack;
 mod external_etcd;
