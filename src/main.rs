@@ -9,6 +9,7 @@ mod certs;
 mod cluster_lock;
 mod down;
 mod duty;
+mod environment_file;
 mod join;
 mod layout;
 mod lock;
@@ -148,6 +149,7 @@ fn parse() -> Result<Cli> {
     let words = if takes_underscores(&words) { with_dashes(words.into_iter()) } else { words };
     let without_overruled = |store| environment::without_overruled(store, words.iter().cloned());
     let command = command().mut_subcommand("store", without_overruled);
+    environment_file::load(&command)?;
     let words = up::config::expand(&command, words, Path::new(up::config::DEFAULT_FILE))?;
     Ok(complaints::parse(command, words).unwrap_or_else(|error| error.exit()))
 }

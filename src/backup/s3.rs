@@ -172,7 +172,7 @@ fn bucket(name: &str, endpoint: Option<&str>, variable: impl Fn(&str) -> Option<
 fn credentials(variable: impl Fn(&str) -> Option<String>) -> Result<Credentials> {
     let (key, secret) = variable("AWS_ACCESS_KEY_ID")
         .zip(variable("AWS_SECRET_ACCESS_KEY"))
-        .context("backups in S3 need credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
+        .context("backups in S3 need credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, here or in /etc/balsa/environment")?;
     Ok(match variable("AWS_SESSION_TOKEN") {
         Some(token) => Credentials::new_with_token(key, secret, token),
         None => Credentials::new(key, secret),
