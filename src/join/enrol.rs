@@ -17,6 +17,7 @@ use crate::layout::Layout;
 use crate::lock::{self, DataDirLock};
 use crate::machine::certificates::{self, Files};
 use crate::machine::identity::{random_word, uid_of};
+use crate::machine::leaves::MACHINE;
 use crate::machine::protocol::{self, Lineage};
 use crate::machine::state::SECRET_LETTERS;
 use crate::machine::{Identity, Place, State, View, set_aside};
@@ -71,8 +72,12 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
 }
 
 fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&State>) -> Result<Applicant> {
-    let interrupted =
+    let interrupted: Option<Applicant> =
         read_if_there(&layout.joining_file())?.and_then(|text| serde_json::from_str(&text).ok());
+    let former_certificate = match &interrupted {
+        Some(interrupted) => interrupted.former_certificate.clone(),
+        None => read_if_there(&layout.certificate(MACHINE))?,
+    };
     let (secret, former_cluster, place) = match (interrupted, former) {
         (Some(Applicant { secret, former_cluster, place, .. }), _) => (secret, former_cluster, place),
         (None, Some(former)) => {
@@ -90,6 +95,7 @@ fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&St
         role: args.role.role(args.up.external_store),
         place: settings::place(&args.up, place, address),
         former_cluster,
+        former_certificate,
     })
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use balsa_apiserver::pki::CertInfo;
 use balsa_apiserver::request::User;
 use balsa_schema::error::ApiError;
 use k8s_openapi::api::core::v1::Node;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{Service, claim, conflict, refused, renew, unavailable};
 use crate::machine::certificates::{self, Files};
 use crate::machine::identity::uid_of;
+use crate::machine::leaves::Ca;
 use crate::machine::protocol::Lineage;
 use crate::machine::role::choose_role;
 use crate::machine::{ClusterSettings, Identity, Place, Record, Role, View};
@@ -31,6 +33,8 @@ pub struct Applicant {
     pub place: Place,
     /// The cluster that the machine has been in.
     pub former_cluster: Option<Lineage>,
+    /// The machine's certificate from that time.
+    pub former_certificate: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -114,7 +118,7 @@ async fn enrol(service: &Service, token: &StoredToken, record: &Record) -> Resul
 
 async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<Admission, ApiError> {
     let id = user.name.strip_prefix("system:bootstrap:").ok_or_else(|| refused("this call needs a token"))?;
-    let Applicant { name, secret, role, place, former_cluster } = applicant;
+    let Applicant { name, secret, role, place, former_cluster, former_certificate } = applicant;
     let cluster = service.settings.state.cluster.clone();
     former_cluster.iter().try_for_each(|former| check_lineage(former, &cluster)).map_err(refused)?;
     claim::check_name(&name).map_err(refused)?;
@@ -138,16 +142,29 @@ async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<A
         )));
     }
     renew::check_claim(service, &record).await?;
+    // A worker that is younger than a restored backup has no record, but its agent has registered its Node again.
+    let is_forgotten = match former_certificate.filter(|_| stored.is_none()) {
+        Some(pem) => was_issued_to(service, &record.identity, &pem).map_err(unavailable)?,
+        None => false,
+    };
     match stored {
         Some(stored) if !stored.is_removed => record = keep(stored, record).map_err(refused)?,
         stored => record.revision = stored.map_or(0, |stored| stored.revision),
     }
     // After a restore, a control plane finds its Node without its record.
-    let may_have_node = is_known || (granted.is_privileged() && former_cluster.is_some());
+    let may_have_node = is_known || is_forgotten || (granted.is_privileged() && former_cluster.is_some());
     if !may_have_node {
         check_no_node(service, &record.identity.name).await?;
     }
     Ok(Admission { token, record, invitation: Invitation { role, cluster, is_known, was_removed } })
+}
+
+/// The certificate names the uid, and the applicant has shown the secret behind that. So it is proof even after its expiry.
+fn was_issued_to(service: &Service, identity: &Identity, pem: &str) -> anyhow::Result<bool> {
+    let cas =
+        CertInfo::read_all(&certificates::read(&service.settings.layout.certificate(Ca::Cluster.stem()))?);
+    let shown = CertInfo::read(pem).filter(|shown| shown.common_name == identity.user_name());
+    Ok(shown.is_some_and(|shown| cas.iter().any(|ca| shown.is_signed_by(ca))))
 }
 
 fn check_lineage(former: &Lineage, cluster: &ClusterSettings) -> Result<(), &'static str> {
