@@ -5,33 +5,53 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use jiff::Timestamp;
 
 use crate::backup::Destination;
 use crate::backup::limits::{LONGEST_PAUSE, RETRY};
 use crate::backup::name::Name;
+use crate::backup::receipt::Receipt;
 use crate::backup::take::{read_back, take};
 use crate::duty::DutyContext;
-use crate::machine::backup_policy::{Policy, SHORTEST_PERIOD};
-use crate::machine::record::LastBackup;
+use crate::machine::backup_policy::{Location, Policy, SHORTEST_PERIOD};
+use crate::machine::folder_watch::FolderWatch;
 use crate::machine::{State, StoreClient};
 
-pub async fn run(mut context: DutyContext) -> Result<()> {
+pub async fn run(context: DutyContext) -> Result<()> {
     if !context.settings.state.identity.role.is_control_plane() {
         if context.settings.args.backup != Policy::default() {
             tracing::warn!("the --backup flags have no effect: only control planes take backups");
         }
         return Ok(());
     }
-    let Some(period) = context.settings.state.backup.period() else { return Ok(()) };
+    tokio::join!(report_receipts(&context), keep_schedule(context.clone()));
+    Ok(())
+}
+
+/// Reports each backup of this machine, also those that `balsa backup` takes in another process.
+async fn report_receipts(context: &DutyContext) {
+    let layout = &context.settings.layout;
+    let (mut files, mut reported) = (FolderWatch::new(vec![layout.data_dir.clone()]), None);
+    loop {
+        let last = Receipt::read(layout).map(|receipt| receipt.backup);
+        if last != reported {
+            context.change_report(|report| report.last_backup.clone_from(&last));
+            reported = last;
+        }
+        files.changed().await;
+    }
+}
+
+async fn keep_schedule(mut context: DutyContext) {
+    let Some(period) = context.settings.state.backup.period() else { return };
     context.change_report(|report| report.backup_period_seconds = Some(period.as_secs()));
     if context.is_up.wait_for(|is_up| *is_up).await.is_err() {
-        return Ok(());
+        return;
     }
-    let mut retry = RETRY.first;
+    let (mut retry, mut good) = (RETRY.first, None);
     loop {
-        let pause = match round(&context, period).await {
+        let pause = match round(&context, period, &mut good).await {
             Ok(last) => {
                 context.set_problem("backup", None);
                 retry = RETRY.first;
@@ -53,19 +73,36 @@ pub async fn run(mut context: DutyContext) -> Result<()> {
     }
 }
 
-/// Takes a backup if one is due, and returns the time of the last good one.
-async fn round(context: &DutyContext, period: Duration) -> Result<Timestamp> {
+/// Takes a backup if one is due, and returns the time of the last good one. `good` has been checked already.
+async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>) -> Result<Timestamp> {
     let layout = &context.settings.layout;
     let state = State::load(layout)?;
-    let destination = state.backup.location.destination(layout)?;
-    if let Some(time) = report_newest(context, &destination).await?.filter(|time| age(*time) < period) {
-        return Ok(time);
+    let destination = Location::for_writing(&state).destination(layout)?;
+    let recipients = state.backup.recipients.parse()?;
+    // A file from a clock that ran ahead must not suspend the schedule.
+    let counts = |name: &Name| {
+        name.cluster == state.cluster.id
+            && name.time <= Timestamp::now()
+            && (name.is_encrypted || recipients.is_empty())
+    };
+    let newest = destination.backups().await?.into_iter().map(|(name, _)| name).rfind(counts);
+    if newest != *good {
+        *good = None;
+        if let Some(name) = newest {
+            match check(context, &destination, &name).await {
+                Ok(()) => *good = Some(name),
+                Err(error) => tracing::warn!("a new backup is due: {error:#}"),
+            }
+        }
+    }
+    if let Some(name) = good.as_ref().filter(|name| age(name.time) < period) {
+        return Ok(name.time);
     }
     // A member without a majority may be stale, and its backups would displace better ones.
     let (member, _) = StoreClient::new(layout, &state).connect().await?;
-    let (name, backup) = take(layout, member, &destination).await?;
+    let (name, backup) = take(layout, member, &destination, recipients).await?;
     tracing::info!(location = backup.location, revision = backup.revision, "a backup was taken");
-    context.change_report(|report| report.last_backup = Some(backup));
+    *good = Some(name.clone());
     let files: Vec<String> = destination.list().await?.into_iter().map(|entry| entry.name).collect();
     for file in state.backup.retention().expired(&files, &name) {
         destination.delete(&file).await?;
@@ -73,30 +110,18 @@ async fn round(context: &DutyContext, period: Duration) -> Result<Timestamp> {
     Ok(name.time)
 }
 
-/// Returns the time of this cluster's newest backup, if it is good. A backup that is in the report is not read again.
-async fn report_newest(context: &DutyContext, destination: &Destination) -> Result<Option<Timestamp>> {
-    let settings = &context.settings;
-    // A file from a clock that ran ahead must not suspend the schedule.
-    let counts = |name: &Name| name.cluster == settings.state.cluster.id && name.time <= Timestamp::now();
-    let Some((name, _)) = destination.backups().await?.into_iter().rfind(|(name, _)| counts(name)) else {
-        return Ok(None);
-    };
-    let is_reported = context
-        .report
-        .borrow()
-        .last_backup
-        .as_ref()
-        .is_some_and(|LastBackup { time, .. }| *time == name.time);
-    if !is_reported {
-        match read_back(destination, &name, &settings.layout.data_dir).await {
-            Ok(backup) => context.change_report(|report| report.last_backup = Some(backup)),
-            Err(error) => {
-                tracing::warn!("a new backup is due: {error:#}");
-                return Ok(None);
-            }
-        }
+/// An encrypted backup can only be compared with its receipt. That of another machine is checked and reported there.
+async fn check(context: &DutyContext, destination: &Destination, name: &Name) -> Result<()> {
+    let (layout, location) = (&context.settings.layout, format!("{destination}{name}"));
+    if !name.is_encrypted {
+        let backup = read_back(destination, name, None, &layout.data_dir).await?;
+        context.change_report(|report| report.last_backup = Some(backup));
+    } else if let Some(receipt) = Receipt::read(layout).filter(|receipt| receipt.backup.location == location)
+    {
+        let sha256 = destination.digest(&name.to_string(), &layout.data_dir).await?;
+        ensure!(sha256 == receipt.sha256, "{location} has changed since it was checked");
     }
-    Ok(Some(name.time))
+    Ok(())
 }
 
 fn age(time: Timestamp) -> Duration {

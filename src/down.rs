@@ -93,7 +93,13 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
 
 /// Removes what `balsa up` makes in its directory, and the directory if nothing else is in it.
 fn wipe(layout: &Layout) -> Result<()> {
-    let folders = [layout.node_dir(), layout.store_dir(), layout.pki_dir(), layout.manifests_dir()];
+    let folders = [
+        layout.node_dir(),
+        layout.store_dir(),
+        layout.pki_dir(),
+        layout.manifests_dir(),
+        layout.sandbox_dir(),
+    ];
     if let Some(link) = folders.iter().find(|folder| folder.is_symlink()) {
         bail!(
             "{} is a link, and --wipe follows none: no data was removed. Remove the link and, if you wish, its target; \
@@ -114,7 +120,9 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.machine_file(),
         layout.report_file(),
         layout.applied_file(),
+        crate::backup::receipt::Receipt::file(layout),
         layout.joining_file(),
+        layout.recovered_file(),
         crate::machine::restore_stage::marker(layout),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),

@@ -80,6 +80,16 @@ impl Layout {
         self.data_dir.join("store")
     }
 
+    /// Temporary data of `balsa restore --rehearse` and `balsa recover`.
+    pub fn sandbox_dir(&self) -> PathBuf {
+        self.data_dir.join("balsa-sandbox")
+    }
+
+    /// The snapshot that `balsa recover` takes of this machine's member.
+    pub fn recovered_file(&self) -> PathBuf {
+        self.data_dir.join("balsa-recovered.db")
+    }
+
     pub fn member_dir(&self) -> PathBuf {
         self.store_dir().join("member")
     }

@@ -3,6 +3,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod after_restore;
+mod age;
 mod backup;
 mod backup_schedule;
 mod certs;
@@ -86,6 +87,8 @@ enum Verb {
     Backup(backup::Args),
     /// Restore a cluster from a backup, with this machine as its only control plane. Containers keep running.
     Restore(Box<restore::Args>),
+    /// Continue the cluster from this machine's store member when most members are lost for good. Containers keep running.
+    Recover(Box<restore::recover::Args>),
     /// List the certificates of all machines, renew them, or replace the CAs.
     Certs(certs::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
@@ -203,6 +206,10 @@ async fn run(verb: Verb) -> Result<()> {
         Verb::Restore(args) => {
             logging::init_machine(&args.up.log_level, args.up.log_format);
             restore::run(*args).await
+        }
+        Verb::Recover(args) => {
+            logging::init_machine(&args.up.log_level, args.up.log_format);
+            restore::recover::run(*args).await
         }
         Verb::Store(args) => {
             if args.version {

@@ -40,30 +40,34 @@ pub fn lineage(state: &State) -> Lineage {
     Lineage { id: state.cluster.id.clone(), epoch: state.cluster.epoch }
 }
 
-struct Restored {
-    url: String,
+pub struct Restored {
+    pub url: String,
     epoch: u64,
 }
 
 async fn find_restored(context: &DutyContext) -> Restored {
     let Settings { layout, state, .. } = &*context.settings;
     loop {
-        let mut urls = context.view.borrow().apiservers.clone();
-        urls.retain(|url| *url != state.place.apiserver_url());
-        urls.extend(state.cluster.endpoint_url());
-        let asked = urls.into_iter().map(|url| async {
-            let Lineage { id, epoch } = ask(layout, &url).await.ok()?;
-            (id == state.cluster.id && epoch > state.cluster.epoch).then_some(Restored { url, epoch })
-        });
-        let answers = futures::future::join_all(asked).await.into_iter().flatten();
-        if let Some(newest) = answers.max_by_key(|server| server.epoch) {
+        let urls = context.view.borrow().apiservers.clone();
+        if let Some(newest) = restored_among(layout, state, urls).await {
             return newest;
         }
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
-async fn ask(layout: &Layout, url: &str) -> Result<Lineage> {
+/// Asks these apiservers and the endpoint once for a higher epoch.
+pub async fn restored_among(layout: &Layout, state: &State, mut urls: Vec<String>) -> Option<Restored> {
+    urls.retain(|url| *url != state.place.apiserver_url());
+    urls.extend(state.cluster.endpoint_url());
+    let asked = urls.into_iter().map(|url| async {
+        let Lineage { id, epoch } = ask(layout, &url).await.ok()?;
+        (id == state.cluster.id && epoch > state.cluster.epoch).then_some(Restored { url, epoch })
+    });
+    futures::future::join_all(asked).await.into_iter().flatten().max_by_key(|server| server.epoch)
+}
+
+pub(super) async fn ask(layout: &Layout, url: &str) -> Result<Lineage> {
     let mut config =
         ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?.pinned_to(url);
     // The address may have passed to a worker.

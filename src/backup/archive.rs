@@ -1,4 +1,4 @@
-//! The backup file: a gzipped tar with `manifest.json`, files of the data directory, and `snapshot.db`.
+//! The backup file: a gzipped tar with `manifest.json`, files of the data directory, and `snapshot.db`. It may be encrypted with age.
 //!
 //! `snapshot.db` is a plain etcd snapshot. Reading checks gzip's CRC, the snapshot's SHA-256 and all of its records.
 //! It never creates a file under a name from the archive. All functions block.
@@ -23,7 +23,8 @@ use serde::{Deserialize, Serialize};
 use super::KEY_FILES;
 use super::limits::{SMALL_FILE_BYTES, SMALL_FILES, SNAPSHOT_BYTES};
 use super::spool::Spool;
-use crate::machine::ClusterSettings;
+use crate::age::{self, Recipient, Secret};
+use crate::machine::{ClusterSettings, State};
 
 pub const FORMAT: u32 = 1;
 const MANIFEST: &str = "manifest.json";
@@ -38,6 +39,19 @@ pub struct Manifest {
     pub cluster: ClusterSettings,
     pub machine: String,
     pub time: Timestamp,
+}
+
+impl Manifest {
+    pub fn of(state: &State, time: Timestamp) -> Self {
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        Self {
+            format: FORMAT,
+            version,
+            cluster: state.cluster.clone(),
+            machine: state.identity.name.clone(),
+            time,
+        }
+    }
 }
 
 /// Contents by path below the data directory.
@@ -85,11 +99,29 @@ pub fn write(manifest: &Manifest, files: &Files, snapshot: &Spool, scratch: &Pat
     Ok(archive)
 }
 
+/// Also returns the key of this one file, with which the caller can read it back.
+pub fn encrypt(archive: Spool, recipients: &[Recipient], scratch: &Path) -> Result<(Spool, Option<Secret>)> {
+    if recipients.is_empty() {
+        return Ok((archive, None));
+    }
+    let sealed = Spool::new(scratch)?;
+    let secret =
+        age::encrypt(recipients, BufReader::new(File::open(archive.path())?), File::create(sealed.path())?)?;
+    Ok((sealed, Some(secret)))
+}
+
 /// Reads a backup or a plain etcd snapshot. The snapshot is unpacked in `scratch`.
-pub fn read(path: &Path, scratch: &Path) -> Result<Checked> {
+pub fn read(path: &Path, secret: Option<&Secret>, scratch: &Path) -> Result<Checked> {
     let metadata = path.metadata()?;
     ensure!(metadata.is_file(), "it is not a file; `balsa backup list` shows the backups in a folder");
     let mut file = BufReader::new(File::open(path)?);
+    if age::is_encrypted(file.fill_buf()?) {
+        let secret =
+            secret.context("it is encrypted: give the file with the private age key as --identity FILE")?;
+        let plain = Spool::new(scratch)?;
+        age::decrypt(secret, file.take(SNAPSHOT_BYTES), File::create(plain.path())?)?;
+        return Ok(Checked { bytes: metadata.len(), ..read(&plain.path(), None, scratch)? });
+    }
     let snapshot = Spool::new(scratch)?;
     let (manifest, files) = if file.fill_buf()?.starts_with(&GZIP_MAGIC) {
         let mut files = unpack(file, &snapshot)?;

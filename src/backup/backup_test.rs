@@ -74,7 +74,7 @@ fn damage_is_found() {
         (packed(&KEY_FILES[1..], &snapshot()), "lacks pki/ca.crt"),
         (Vec::new(), "neither a backup nor"),
     ] {
-        let read = archive::read(&spool(&bytes, dir).path(), dir);
+        let read = archive::read(&spool(&bytes, dir).path(), None, dir);
         let said = read.map_or_else(|error| format!("{error:#}"), |checked| checked.to_string());
         assert!(said.contains(outcome), "{outcome}: {said}");
     }
@@ -91,7 +91,7 @@ async fn both_destinations_keep_list_and_delete() {
         let mut saved = Vec::new();
         for name in [1, 2, 3].map(name) {
             let archive = backup(&name, &KEY_FILES, &snapshot(), dir);
-            saved.push((name.clone(), deposit(&destination, &name, archive, dir).await.unwrap().bytes));
+            saved.push((name.clone(), deposit(&destination, &name, archive, None, dir).await.unwrap().bytes));
         }
         destination.delete(&name(1).to_string()).await.unwrap();
         assert_eq!(destination.backups().await.unwrap(), saved[1..]);
@@ -124,7 +124,7 @@ async fn a_failed_backup_leaves_nothing_and_tells_no_secret() {
         mock.lock().unwrap().fault = fault;
         let destination = Destination::S3(bucket(place, &endpoint).into());
         let archive = backup(&name(1), &KEY_FILES, &snapshot(), dir);
-        let said = format!("{:#}", deposit(&destination, &name(1), archive, dir).await.unwrap_err());
+        let said = format!("{:#}", deposit(&destination, &name(1), archive, None, dir).await.unwrap_err());
         assert!(said.contains(outcome) && !said.contains("X-Amz"), "{fault:?}: {said}");
         let mock = mock.lock().unwrap();
         assert!(mock.objects.is_empty() && mock.upload.is_none(), "{fault:?}");

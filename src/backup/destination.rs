@@ -11,6 +11,8 @@ use super::folder;
 use super::name::Name;
 use super::s3::{self, S3};
 use super::spool::Spool;
+use crate::age::Secret;
+use crate::machine::digest::Digest;
 
 pub enum Destination {
     Folder(PathBuf),
@@ -64,20 +66,30 @@ impl Destination {
     }
 
     /// Reads and checks a whole backup, with temporary files in `scratch`.
-    pub async fn read(&self, name: &str, scratch: &Path) -> Result<Checked> {
-        let scratch = scratch.to_owned();
-        let checked = match self {
-            Self::Folder(dir) => {
-                let path = dir.join(name);
-                spawn_blocking(move || archive::read(&path, &scratch))
-            }
-            Self::S3(s3) => {
-                let copy = Spool::new(&scratch)?;
-                s3.get(name, &copy.path()).await.with_context(|| format!("download {self}{name}"))?;
-                spawn_blocking(move || archive::read(&copy.path(), &scratch))
-            }
-        };
+    pub async fn read(&self, name: &str, secret: Option<Secret>, scratch: &Path) -> Result<Checked> {
+        let ((path, copy), scratch) = (self.fetch(name, scratch).await?, scratch.to_owned());
+        let checked = spawn_blocking(move || {
+            let _copy = copy;
+            archive::read(&path, secret.as_ref(), &scratch)
+        });
         checked.await?.with_context(|| format!("{self}{name} is not a usable backup"))
+    }
+
+    pub async fn digest(&self, name: &str, scratch: &Path) -> Result<Digest> {
+        let (path, _copy) = self.fetch(name, scratch).await?;
+        Digest::of(&path).await
+    }
+
+    /// Returns a local path, and the download that must live as long as the path is used.
+    async fn fetch(&self, name: &str, scratch: &Path) -> Result<(PathBuf, Option<Spool>)> {
+        match self {
+            Self::Folder(dir) => Ok((dir.join(name), None)),
+            Self::S3(s3) => {
+                let copy = Spool::new(scratch)?;
+                s3.get(name, &copy.path()).await.with_context(|| format!("download {self}{name}"))?;
+                Ok((copy.path(), Some(copy)))
+            }
+        }
     }
 
     pub async fn delete(&self, name: &str) -> Result<()> {

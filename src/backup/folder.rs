@@ -35,6 +35,7 @@ pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
         let _ = fs::remove_file(&unfinished).await;
         return Err(error);
     }
+    crate::step::reached("backup written");
     atomic_file::commit_async(&unfinished, &dir.join(name)).await
 }
 

@@ -1,27 +1,30 @@
 //! Writes and checks backups, from which `balsa restore` rebuilds a cluster on any machine.
 //!
 //! Promised: a backup is reported only after it was read back from its destination, and older ones are deleted only
-//! then. Not promised: secrecy. The file holds every Secret and the keys of the CAs, and is not encrypted.
+//! then. The file holds every Secret and the keys of the CAs, and is encrypted only if the machine has recipients.
 
 pub mod archive;
 #[cfg(test)]
 mod backup_test;
 mod destination;
 mod folder;
+mod identity_file;
 pub mod limits;
 pub mod name;
 mod policy;
+pub mod receipt;
 mod retention;
 mod s3;
 #[cfg(test)]
 mod s3_mock;
-mod spool;
+pub mod spool;
 pub mod take;
 mod verbs;
 
 pub use destination::Destination;
+pub use identity_file::IdentityFile;
 pub use take::read_keys;
-pub use verbs::{Args, run};
+pub use verbs::{Args, most_advanced, run};
 
 /// The files of the data directory that a backup holds. The store's CA is not among them: a restore makes a new one.
 pub const KEY_FILES: [&str; 5] =

@@ -3,15 +3,18 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::destination::Destination;
 use super::retention::Retention;
+use crate::age::Recipient;
 use crate::layout::Layout;
 use crate::machine::State;
-use crate::machine::backup_policy::{Location, Policy};
+use crate::machine::backup_policy::{Location, Policy, Recipients};
 
 const DEFAULT_COUNT: usize = 28;
+/// Keeps the header far below the size that a reader accepts.
+const MOST_RECIPIENTS: usize = 100;
 
 impl Policy {
     /// Lays these flags over the ones that the machine remembers. Only new flags are checked, so that missing
@@ -23,6 +26,7 @@ impl Policy {
             backup_keep: self.backup_keep.or(saved.backup_keep),
             backup_keep_for: self.backup_keep_for.or(saved.backup_keep_for),
             location: self.location.or(&saved.location),
+            recipients: self.recipients.or(&saved.recipients),
         };
         // Machines of all roles may share one configuration file. The schedule warns on the others.
         if new != *saved && state.identity.role.is_control_plane() {
@@ -33,6 +37,7 @@ impl Policy {
             if new.location != saved.location {
                 new.location.destination(layout)?;
             }
+            new.recipients.parse()?;
             state.backup = new;
         }
         Ok(())
@@ -48,11 +53,36 @@ impl Policy {
     }
 }
 
-impl Location {
+impl Recipients {
     pub fn or(&self, saved: &Self) -> Self {
+        if self.backup_recipient.is_some() { self.clone() } else { saved.clone() }
+    }
+
+    /// Errors do not quote the value, which may be a private key by mistake.
+    pub fn parse(&self) -> Result<Vec<Recipient>> {
+        let keys = self.backup_recipient.iter().flatten().filter(|key| !key.is_empty());
+        ensure!(
+            keys.clone().count() <= MOST_RECIPIENTS,
+            "--backup-recipient: give at most {MOST_RECIPIENTS} keys"
+        );
+        keys.map(|key| key.trim().parse::<Recipient>().context("--backup-recipient")).collect()
+    }
+}
+
+impl Location {
+    /// The saved location for new backups. A spare keeps its own apart from those of the original cluster.
+    pub fn for_writing(state: &State) -> Self {
+        let saved = state.backup.location.clone();
+        if state.cluster.is_spare { Self { backup_dir: None, ..saved } } else { saved }
+    }
+
+    pub fn or(&self, saved: &Self) -> Self {
+        let newer = |given: &Option<String>, saved: &Option<String>| {
+            given.as_ref().or(saved.as_ref()).filter(|value| !value.is_empty()).cloned()
+        };
         Self {
-            backup_dir: self.backup_dir.clone().or_else(|| saved.backup_dir.clone()),
-            backup_s3_endpoint: self.backup_s3_endpoint.clone().or_else(|| saved.backup_s3_endpoint.clone()),
+            backup_dir: newer(&self.backup_dir, &saved.backup_dir),
+            backup_s3_endpoint: newer(&self.backup_s3_endpoint, &saved.backup_s3_endpoint),
         }
     }
 
@@ -97,6 +127,7 @@ mod tests {
             ("--backup-dir=gs://b", "name a folder or s3://"),
             ("--backup-dir=s3://", "names no bucket"),
             ("--backup-every=0", "None 3 /b/"),
+            ("--backup-recipient=age1x", "--backup-recipient"),
         ] {
             let said = start(line).unwrap_or_else(|error| error.to_string());
             assert!(said.contains(outcome), "{line}: {said}");

@@ -41,7 +41,7 @@ mod tests {
 
     const FILES: [&str; 10] = [
         "balsa-a-20260110T000000.000Z.tar.gz",
-        "balsa-a-20260109T000000.000Z.tar.gz",
+        "balsa-a-20260109T000000.000Z.tar.gz.age",
         "balsa-a-20260101T000000.000Z.tar.gz",
         "balsa-a-20260102T000000.000Z.tar.gz.part",
         "balsa-a-20260109T230000.000Z.tar.gz.part",

@@ -14,28 +14,40 @@ use super::archive::{self, Files, Manifest};
 use super::destination::Destination;
 use super::limits::SNAPSHOT_SILENCE;
 use super::name::Name;
+use super::receipt::Receipt;
 use super::spool::Spool;
+use crate::age::{Recipient, Secret};
 use crate::layout::Layout;
 use crate::lock::FilesLock;
 use crate::machine::State;
+use crate::machine::digest::Digest;
 use crate::machine::record::LastBackup;
 use crate::machine::store_client::plain;
 use crate::presence;
 
-pub async fn take(layout: &Layout, member: Channel, destination: &Destination) -> Result<(Name, LastBackup)> {
-    let State { identity, cluster, .. } = State::load(layout)?;
-    let name = Name::now(&cluster.id);
-    let version = env!("CARGO_PKG_VERSION").to_owned();
-    let manifest =
-        Manifest { format: archive::FORMAT, version, cluster, machine: identity.name, time: name.time };
+pub async fn take(
+    layout: &Layout,
+    member: Channel,
+    destination: &Destination,
+    recipients: Vec<Recipient>,
+) -> Result<(Name, LastBackup)> {
+    let state = State::load(layout)?;
+    let name = Name { is_encrypted: !recipients.is_empty(), ..Name::now(&state.cluster.id) };
+    let manifest = Manifest::of(&state, name.time);
     let keys = FilesLock::acquire(layout).and_then(|_lock| read_keys(layout))?;
     let scratch = layout.data_dir.clone();
     let snapshot = snapshot(member, &scratch).await.context("take a snapshot of the store")?;
-    let packed = tokio::task::spawn_blocking(move || archive::write(&manifest, &keys, &snapshot, &scratch));
-    let archive =
+    let packed = tokio::task::spawn_blocking(move || {
+        archive::encrypt(archive::write(&manifest, &keys, &snapshot, &scratch)?, &recipients, &scratch)
+    });
+    let (archive, secret) =
         packed.await?.with_context(|| format!("pack the backup in {}", layout.data_dir.display()))?;
-    let backup = deposit(destination, &name, archive, &layout.data_dir).await?;
-    Ok((name, backup))
+    let sha256 = Digest::of(&archive.path()).await?;
+    let receipt =
+        Receipt { backup: deposit(destination, &name, archive, secret, &layout.data_dir).await?, sha256 };
+    crate::step::reached("backup checked");
+    receipt.save(layout)?;
+    Ok((name, receipt.backup))
 }
 
 pub fn read_keys(layout: &Layout) -> Result<Files> {
@@ -48,10 +60,11 @@ pub async fn deposit(
     destination: &Destination,
     name: &Name,
     archive: Spool,
+    secret: Option<Secret>,
     scratch: &Path,
 ) -> Result<LastBackup> {
     destination.put(&name.to_string(), archive).await?;
-    let checked = read_back(destination, name, scratch).await;
+    let checked = read_back(destination, name, secret, scratch).await;
     if checked.is_err()
         && let Err(error) = destination.delete(&name.to_string()).await
     {
@@ -60,15 +73,20 @@ pub async fn deposit(
     checked
 }
 
-pub async fn read_back(destination: &Destination, name: &Name, scratch: &Path) -> Result<LastBackup> {
-    let checked = destination.read(&name.to_string(), scratch).await?;
+pub async fn read_back(
+    destination: &Destination,
+    name: &Name,
+    secret: Option<Secret>,
+    scratch: &Path,
+) -> Result<LastBackup> {
+    let checked = destination.read(&name.to_string(), secret, scratch).await?;
     let location = format!("{destination}{name}");
     let is_same = |manifest: Manifest| manifest.time == name.time && manifest.cluster.id == name.cluster;
     ensure!(checked.manifest.is_some_and(is_same), "{location} holds another backup than its name says");
     Ok(LastBackup { time: name.time, location, revision: checked.status.revision, bytes: checked.bytes })
 }
 
-async fn snapshot(member: Channel, scratch: &Path) -> Result<Spool> {
+pub async fn snapshot(member: Channel, scratch: &Path) -> Result<Spool> {
     let spool = Spool::new(scratch)?;
     let mut file = tokio::fs::File::create(spool.path()).await?;
     let mut client = MaintenanceClient::new(member);

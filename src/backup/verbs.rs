@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, ensure};
 use balsa_wire::etcd::etcdserverpb::StatusRequest;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use tonic::transport::Channel;
 
+use super::IdentityFile;
 use super::destination::Destination;
 use super::limits::STORE_STATUS;
 use super::take::take;
 use crate::layout::Layout;
-use crate::machine::backup_policy::Location;
+use crate::machine::backup_policy::{Location, Recipients};
 use crate::machine::{Admin, State, StoreClient};
 use crate::presence;
 
@@ -24,6 +24,9 @@ pub struct Args {
 
     #[command(flatten)]
     location: Location,
+
+    #[command(flatten)]
+    recipients: Recipients,
 
     #[command(subcommand)]
     verb: Option<Verb>,
@@ -37,6 +40,8 @@ enum Verb {
     Check {
         /// A path or s3://BUCKET/KEY. Default: this cluster's newest backup.
         file: Option<String>,
+        #[command(flatten)]
+        identity: IdentityFile,
     },
 }
 
@@ -46,14 +51,18 @@ pub async fn run(args: Args) -> Result<()> {
     let state = State::find(&layout).inspect_err(|error| eprintln!("warning: {error:#}")).ok().flatten();
     let location =
         args.location.or(&state.as_ref().map(|state| state.backup.location.clone()).unwrap_or_default());
+    ensure!(
+        args.verb.is_none() || args.recipients.backup_recipient.is_none(),
+        "--backup-recipient is for taking a backup: leave it out; balsa backup check takes --identity"
+    );
     match args.verb {
-        None => take_now(&layout, &location.destination(&layout)?).await,
+        None => take_now(&layout, &args.location, &args.recipients).await,
         Some(Verb::List) => list(&location.destination(&layout)?).await,
-        Some(Verb::Check { file: Some(file) }) => {
+        Some(Verb::Check { file: Some(file), identity }) => {
             let (destination, name) = Destination::of_file(&file, location.backup_s3_endpoint.as_deref())?;
-            check(&destination, name).await
+            check(&destination, name, &identity).await
         }
-        Some(Verb::Check { file: None }) => {
+        Some(Verb::Check { file: None, identity }) => {
             let destination = location.destination(&layout)?;
             let mut names = destination.backups().await?.into_iter().map(|(name, _)| name);
             let newest =
@@ -61,13 +70,15 @@ pub async fn run(args: Args) -> Result<()> {
             let newest = newest.with_context(|| {
                 format!("{destination} has no backup of this cluster: take one with balsa backup")
             })?;
-            check(&destination, &newest.to_string()).await
+            check(&destination, &newest.to_string(), &identity).await
         }
     }
 }
 
-async fn take_now(layout: &Layout, destination: &Destination) -> Result<()> {
-    let store = Admin::open(&layout.data_dir)?.store;
+async fn take_now(layout: &Layout, location: &Location, recipients: &Recipients) -> Result<()> {
+    let Admin { store, state, .. } = Admin::open(&layout.data_dir)?;
+    let destination = location.or(&Location::for_writing(&state)).destination(layout)?;
+    let recipients = recipients.or(&state.backup.recipients).parse()?;
     ensure!(
         presence::exists(&layout.machine_file())?,
         "this cluster has no id yet: start balsa up of this release once"
@@ -75,30 +86,30 @@ async fn take_now(layout: &Layout, destination: &Destination) -> Result<()> {
     let member = match store.connect().await {
         Ok((member, _)) => member,
         Err(_) => {
-            let member = most_advanced(&store).await.with_context(|| {
+            let (_, url) = most_advanced(&store).await.with_context(|| {
                 format!(
                     "no member of the store answers at {}: start one with balsa up",
                     store.endpoints.join(", ")
                 )
             })?;
             eprintln!("warning: the store has no majority, so this backup may lack the latest writes");
-            member
+            store.channel(url)?
         }
     };
-    let (_, backup) = take(layout, member, destination).await?;
+    let (_, backup) = take(layout, member, &destination, recipients).await?;
     println!("saved and checked {} (revision {}, {})", backup.location, backup.revision, size(backup.bytes));
     Ok(())
 }
 
-async fn most_advanced(store: &StoreClient) -> Option<Channel> {
-    let asked = store.endpoints.iter().map(|url| async {
-        let channel = store.channel(url).ok()?;
-        let mut client = MaintenanceClient::new(channel.clone());
+/// Returns the highest revision among the members that answer, and the URL of that member. It needs no majority.
+pub async fn most_advanced(store: &StoreClient) -> Option<(i64, &String)> {
+    let asked = store.endpoints.iter().map(|url| async move {
+        let mut client = MaintenanceClient::new(store.channel(url).ok()?);
         let status = tokio::time::timeout(STORE_STATUS, client.status(StatusRequest {})).await.ok()?.ok()?;
-        Some((status.into_inner().header?.revision, channel))
+        Some((status.into_inner().header?.revision, url))
     });
     let answers = futures::future::join_all(asked).await.into_iter().flatten();
-    answers.max_by_key(|(revision, _)| *revision).map(|(_, channel)| channel)
+    answers.max_by_key(|(revision, _)| *revision)
 }
 
 async fn list(destination: &Destination) -> Result<()> {
@@ -112,8 +123,8 @@ async fn list(destination: &Destination) -> Result<()> {
     Ok(())
 }
 
-async fn check(destination: &Destination, name: &str) -> Result<()> {
-    let checked = destination.read(name, &std::env::temp_dir()).await?;
+async fn check(destination: &Destination, name: &str, identity: &IdentityFile) -> Result<()> {
+    let checked = destination.read(name, identity.read().await?, &std::env::temp_dir()).await?;
     println!("{destination}{name} is good: {checked}");
     Ok(())
 }

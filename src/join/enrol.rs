@@ -123,6 +123,7 @@ fn enrolled_state(applicant: &Applicant, invitation: Invitation, token: &Token) 
         etcd_files: Default::default(),
         backup: Default::default(),
         restore: None,
+        confirmed_endpoint: None,
     }
 }
 

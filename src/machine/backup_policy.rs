@@ -1,4 +1,4 @@
-//! The backup flags. A machine remembers each until it is given again.
+//! The backup flags. A machine remembers each until it is given again; an empty value clears it.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -29,6 +29,19 @@ pub struct Policy {
     #[command(flatten)]
     #[serde(flatten)]
     pub location: Location,
+
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub recipients: Recipients,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(default)]
+pub struct Recipients {
+    /// Encrypt backups to these public age keys (age1...). Default: the last value that this machine started with. An empty
+    /// value turns encryption off.
+    #[arg(long, value_name = "KEYS", value_delimiter = ',')]
+    pub backup_recipient: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
@@ -46,7 +59,11 @@ pub struct Location {
 
 /// A folder becomes absolute, because a later start may have another working directory.
 fn place(text: &str) -> Result<String> {
-    Ok(if text.contains("://") { text.to_owned() } else { std::path::absolute(text)?.display().to_string() })
+    Ok(if text.is_empty() || text.contains("://") {
+        text.to_owned()
+    } else {
+        std::path::absolute(text)?.display().to_string()
+    })
 }
 
 fn duration(text: &str) -> Result<Duration> {

@@ -111,7 +111,7 @@ pub fn write_kubeconfigs(layout: &Layout) -> Result<()> {
         let path = layout.component_kubeconfig(component);
         if component == ADMIN {
             kubeconfig.write(&path, &[])?;
-            let server = &state.cluster.endpoint_url().unwrap_or_else(|| server.clone());
+            let server = &state.endpoint_url().unwrap_or_else(|| server.clone());
             Kubeconfig { server, ..kubeconfig }.write(&layout.kubeconfig(), &servers)?;
         } else {
             kubeconfig.write(&path, &servers)?;

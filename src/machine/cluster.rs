@@ -15,6 +15,9 @@ pub struct ClusterSettings {
     pub id: String,
     /// Each restore raises it.
     pub epoch: u64,
+    /// Set by a restore on a machine from outside the cluster, until `--take-over`. The original may still run, so a
+    /// spare leaves it the floating addresses and the backup destination.
+    pub is_spare: bool,
     pub pod_range: PerFamily<IpNet>,
     pub service_range: PerFamily<IpNet>,
     pub domain: String,
@@ -43,6 +46,7 @@ impl Default for ClusterSettings {
         Self {
             id: String::new(),
             epoch: 0,
+            is_spare: false,
             pod_range: IpNet::new_assert(Ipv4Addr::new(10, 244, 0, 0).into(), 16).into(),
             service_range: IpNet::new_assert(Ipv4Addr::new(10, 96, 0, 0).into(), 16).into(),
             domain: "cluster.local".to_owned(),
@@ -88,6 +92,7 @@ impl ClusterSettings {
         self.service_address(10)
     }
 
+    /// After a restore this may lead to the old cluster. Clients use [`super::State::endpoint_url`].
     pub fn endpoint_url(&self) -> Option<String> {
         self.control_plane_endpoint.as_ref().map(|endpoint| format!("https://{endpoint}"))
     }

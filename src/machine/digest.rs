@@ -1,4 +1,4 @@
-//! The SHA-256 of a program's file. It tells two builds of one version apart.
+//! The SHA-256 of a file. Of a binary, it tells two builds of one version apart.
 
 use std::fmt;
 use std::path::Path;

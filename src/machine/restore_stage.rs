@@ -25,7 +25,7 @@ pub enum Stage {
 pub fn check_may_start(layout: &Layout, state: &State) -> Result<()> {
     ensure!(
         state.token_id.is_some() || !exists(&marker(layout))?,
-        "a restore of this machine was interrupted: run balsa restore again"
+        "a restore of this machine was interrupted: run balsa restore again, or balsa recover if you used that"
     );
     match &state.restore {
         Some(Stage::Superseded { by }) => Err(superseded(state, by)),

@@ -42,6 +42,8 @@ pub struct State {
     #[serde(default)]
     pub backup: super::backup_policy::Policy,
     pub restore: Option<super::restore_stage::Stage>,
+    /// The URL of the endpoint, and the epoch with which it has answered this machine.
+    pub confirmed_endpoint: Option<(String, u64)>,
 }
 
 /// The credentials for a foreign store.
@@ -69,6 +71,7 @@ impl State {
             etcd_files: EtcdFiles::default(),
             backup: Default::default(),
             restore: None,
+            confirmed_endpoint: None,
         }
     }
 
@@ -133,6 +136,18 @@ impl State {
         self.token_id.is_none() && self.view.apiservers.len() <= 1 && self.view.store_endpoints.len() <= 1
     }
 
+    /// The control plane endpoint, unless it may lead to the cluster from before a restore, which has the same CA.
+    pub fn endpoint_url(&self) -> Option<String> {
+        self.cluster.endpoint_url().filter(|_| self.unconfirmed_endpoint().is_none())
+    }
+
+    pub fn unconfirmed_endpoint(&self) -> Option<String> {
+        let epoch = self.cluster.epoch;
+        self.cluster
+            .endpoint_url()
+            .filter(|url| epoch > 0 && self.confirmed_endpoint != Some((url.clone(), epoch)))
+    }
+
     /// The apiservers in the order in which this machine tries them: its own first, and workers spread over all.
     pub fn apiservers(&self) -> Vec<String> {
         let mut urls = self.view.apiservers.clone();
@@ -142,7 +157,7 @@ impl State {
         } else {
             let turn = self.identity.uid.bytes().map(usize::from).sum::<usize>() % urls.len().max(1);
             urls.rotate_left(turn);
-            urls.extend(self.cluster.endpoint_url());
+            urls.extend(self.endpoint_url());
         }
         urls
     }

@@ -7,7 +7,7 @@ use crate::status::facts::{Facts, Health, Kind, Machine};
 pub fn check(facts: &Facts, name: &str) -> Result<()> {
     ensure!(
         !facts.lacks_majority(),
-        "the store has no majority, so it cannot remove anything: start the members that balsa status shows as down, or use balsa restore"
+        "the store has no majority, so it cannot remove anything: start the members that balsa status shows as down, or use balsa recover"
     );
     if let Some(error) = &facts.api_error {
         bail!("the API does not list the machines ({error}): see balsa status");

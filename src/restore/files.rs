@@ -6,6 +6,7 @@ use std::fs::{self, File};
 
 use anyhow::{Context, Result};
 use balsa_apiserver::pki::{write_private, write_public};
+use balsa_nodeagent::remove_tree::remove_tree;
 use balsa_store::config::parse_urls;
 use balsa_store::snapshot_file::restore::{Options, restore_without};
 
@@ -14,21 +15,28 @@ use crate::backup::KEY_FILES;
 use crate::machine::restore_stage::marker;
 use crate::machine::set_aside;
 use crate::settings::Settings;
+use crate::step;
 
 /// Returns the revision of the new store.
 pub fn write(plan: &Plan) -> Result<i64> {
     let Settings { layout, state, .. } = &plan.settings;
-    write_public(&marker(layout), "balsa restore has not finished\n")?;
+    plan.former.write_marker(layout)?;
+    step::reached("restore marked");
     set_aside::all(layout)?;
+    step::reached("former data set aside");
     for name in KEY_FILES {
         let write = if name.ends_with(".key") { write_private } else { write_public };
         write(&layout.data_dir.join(name), str::from_utf8(&plan.keys[name])?)?;
     }
+    step::reached("keys restored");
     state.save(layout)?;
+    step::reached("state restored");
     let revision =
         write_store(plan).with_context(|| format!("write the store in {}", layout.store_dir().display()))?;
+    step::reached("store restored");
     fs::remove_file(marker(layout))?;
     File::open(&layout.data_dir)?.sync_all()?;
+    step::reached("restore unmarked");
     Ok(revision)
 }
 
@@ -36,11 +44,12 @@ fn write_store(Plan { backup, settings, .. }: &Plan) -> Result<i64> {
     let Settings { layout, state, .. } = settings;
     fs::create_dir_all(layout.store_dir())?;
     // The store's folder may be a mount point that holds a store that was set aside.
-    let staging = tempfile::TempDir::with_prefix_in("restoring-", layout.store_dir())?;
+    let staging = layout.store_dir().join("balsa-restoring");
+    remove_tree(&staging).context("remove the store of an interrupted restore")?;
     let peer_urls = parse_urls("initial-advertise-peer-urls", &settings.store_place().peer_url())?;
     let options = Options {
         snapshot: backup.snapshot.path(),
-        data_dir: staging.path().to_owned(),
+        data_dir: staging.clone(),
         name: state.identity.name.clone(),
         initial_cluster: [(state.identity.name.clone(), peer_urls.clone())].into(),
         // The token decides the ids of member and cluster.
@@ -50,7 +59,9 @@ fn write_store(Plan { backup, settings, .. }: &Plan) -> Result<i64> {
         bump_revision: state.cluster.epoch - u64::try_from(backup.status.revision)?,
     };
     let restored = restore_without(&options, &|key| is_left_out(&String::from_utf8_lossy(key)))?;
-    fs::rename(staging.path().join("member"), layout.member_dir())?;
+    step::reached("store staged");
+    fs::rename(staging.join("member"), layout.member_dir())?;
+    fs::remove_dir(staging)?;
     File::open(layout.store_dir())?.sync_all()?;
     Ok(restored.revision)
 }

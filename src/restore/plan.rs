@@ -6,31 +6,27 @@ use balsa_wire::etcd::mvccpb::KeyValue;
 use jiff::Timestamp;
 use prost::Message;
 
+use super::former::Former;
+use crate::backup::KEY_FILES;
 use crate::backup::archive::{Checked, Files};
-use crate::backup::{self, Destination, KEY_FILES};
 use crate::layout::Layout;
-use crate::machine::leaves::Ca;
 use crate::machine::restore_stage::Stage;
 use crate::machine::{ClusterSettings, State};
 use crate::settings::{self, Args, Settings, address};
 
 pub struct Plan {
     pub backup: Checked,
+    pub former: Former,
     pub keys: Files,
     /// The cluster's epoch in it is also the first revision of the new store.
     pub settings: Settings,
 }
 
 impl Plan {
-    pub async fn make(file: &str, args: Args, layout: Layout) -> Result<Self> {
-        // A damaged machine.json is a reason to restore, so it counts as a missing one.
-        let former = State::find(&layout).ok().flatten();
-        let mut state = first_machine(&args, &layout, former.as_ref())?;
-        let endpoint = args.backup.location.or(&state.backup.location).backup_s3_endpoint;
-        let (destination, name) = Destination::of_file(file, endpoint.as_deref())?;
-        let backup = destination.read(name, &layout.data_dir).await?;
-        check_cluster(&backup, former.as_ref())?;
-        let keys = keys(&backup, &layout, former.as_ref())?;
+    pub fn make(backup: Checked, former: Former, args: Args, layout: Layout) -> Result<Self> {
+        let mut state = first_machine(&args, &layout, former.state.as_ref())?;
+        check_cluster(&backup, former.state.as_ref())?;
+        let keys = keys(&backup, &layout, &former)?;
         let taken = backup.manifest.as_ref().map_or(0, |manifest| manifest.time.as_microsecond());
         let epoch =
             epoch(Timestamp::now(), &[taken, backup.status.revision, state.cluster.epoch.try_into()?])?;
@@ -42,18 +38,18 @@ impl Plan {
                 "the restored cluster uses a store on this machine, and leaves the former etcd as it is"
             );
         }
-        state.cluster = ClusterSettings { epoch, etcd_servers: Vec::new(), ..state.cluster };
+        let is_spare = former.membership().is_none_or(|former| former.cluster.is_spare);
+        state.cluster = ClusterSettings { epoch, is_spare, etcd_servers: Vec::new(), ..state.cluster };
         let settings = Settings::new(args, layout, state)?;
         ensure!(
             !settings.state.cluster.has_foreign_store(),
             "balsa restore cannot write into the store of --etcd-servers: leave the flag out, or restore the backup's snapshot.db with etcd's own tools"
         );
-        Ok(Self { backup, keys, settings })
+        Ok(Self { backup, former, keys, settings })
     }
 }
 
-/// The machine keeps its name, its place and its backup flags. A fresh one does not inherit backup flags, because a
-/// rehearsal would then displace the backups of the real cluster.
+/// The machine keeps its name, its place and its backup flags. A backup does not hold them.
 fn first_machine(args: &Args, layout: &Layout, former: Option<&State>) -> Result<State> {
     let mut state = State::first(&settings::machine_name(args, layout, former)?);
     match former.cloned() {
@@ -110,16 +106,11 @@ fn has_key(backup: &Checked, suffix: &str) -> Result<bool> {
 }
 
 /// A control plane keeps its own CAs if they are intact, because they may have been replaced since the backup.
-fn keys(backup: &Checked, layout: &Layout, former: Option<&State>) -> Result<Files> {
-    let own = backup::read_keys(layout).and_then(|keys| {
-        for ca in [Ca::Cluster, Ca::FrontProxy] {
-            ca.open(layout, &ClusterSettings::default())?;
-        }
-        Ok(keys)
-    });
+fn keys(backup: &Checked, layout: &Layout, former: &Former) -> Result<Files> {
+    let own = former.keys.clone();
     if backup.manifest.is_some() {
         let mut keys = backup.files.clone();
-        if let (Ok(own), Some(_)) = (own, former.filter(|former| !former.is_removed)) {
+        if let (Some(own), Some(_)) = (own, former.membership()) {
             keys.extend(own.into_iter().filter(|(name, _)| name.contains("ca.")));
         }
         return Ok(keys);

@@ -40,7 +40,7 @@ impl Service {
 
     /// `cluster-info` comes last, so that its presence tells that machines can join.
     async fn announce(&self) {
-        let (api, state) = (&self.records.api, &self.settings.state);
+        let (api, layout) = (&self.records.api, &self.settings.layout);
         until_done("the rights of machines", || discovery::grant_access(api)).await;
         until_done("the restore", || {
             crate::after_restore::others::clear_records(&self.settings.layout, &self.records)
@@ -51,13 +51,14 @@ impl Service {
         self.until_ready().await;
         let mut published = String::new();
         let ca_file = self.settings.layout.certificate(Ca::Cluster.stem());
-        let mut files = FolderWatch::new(ca_file.parent().into_iter().map(Into::into).collect());
+        let mut files = FolderWatch::new(vec![layout.pki_dir(), layout.data_dir.clone()]);
         let mut roster = self.roster.subscribe();
         loop {
             // Every control plane chooses the same server.
             let first = roster.borrow_and_update().apiservers().into_iter().next();
             let ca_pem = certificates::read(&ca_file);
-            if let (Some(server), Ok(ca_pem)) = (state.cluster.endpoint_url().or(first), ca_pem) {
+            let server = State::load(layout).map(|state| state.endpoint_url().or(first));
+            if let (Ok(Some(server)), Ok(ca_pem)) = (server, ca_pem) {
                 let kubeconfig = discovery::kubeconfig(&server, &ca_pem);
                 if kubeconfig != published {
                     until_done("cluster-info", || discovery::publish(api, &kubeconfig)).await;

@@ -1,7 +1,7 @@
-//! The flags that set [`ClusterSettings`]. A flag that is not given keeps the remembered value.
+//! The flags that set [`ClusterSettings`]. A flag that is not given keeps the remembered value, and an empty value clears it.
 
+use std::ffi::OsString;
 use std::fmt::Display;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -19,6 +19,8 @@ use crate::machine::{ClusterSettings, Role, State};
 const SHORTEST_LIFETIME: Duration = Duration::from_secs(20);
 /// The lifetime of the CA.
 const LONGEST_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
+
+type RangeOrEmpty = Option<AddressRange>;
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "The cluster (remembered, and passed to machines when they join)")]
@@ -39,8 +41,9 @@ pub struct ClusterFlags {
     #[arg(long, value_name = "KIND")]
     pod_network: Option<Mode>,
 
-    /// Load balancer or DNS name in front of the API servers, used in join commands and the admin kubeconfig.
-    #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_endpoint)]
+    /// Load balancer or DNS name in front of the API servers, used in join commands and the admin kubeconfig. An empty value
+    /// clears it.
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = endpoint)]
     control_plane_endpoint: Option<String>,
 
     /// How long a certificate is valid [default: 8760h]
@@ -49,8 +52,8 @@ pub struct ClusterFlags {
 
     /// Free addresses in this machine's network to assign to LoadBalancer Services, as CIDRs or FIRST-LAST. Give no value to clear
     /// them.
-    #[arg(long, value_name = "RANGES", value_delimiter = ',', num_args = 0..=1)]
-    load_balancer_range: Option<Vec<AddressRange>>,
+    #[arg(long, value_name = "RANGES", value_delimiter = ',', num_args = 0..=1, value_parser = range)]
+    load_balancer_range: Option<Vec<RangeOrEmpty>>,
 
     /// Feature gates of the control plane, as comma-separated NAME=true|false.
     #[arg(long, value_name = "GATES", value_parser = gates::parse)]
@@ -81,21 +84,25 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     expose_metrics: Option<bool>,
 
+    /// After a restore on a new machine: the original cluster has stopped, so use its floating addresses and backup destination.
+    #[arg(long)]
+    take_over: bool,
+
     /// Comma-separated http:// or https:// URLs of an external etcd. An empty value selects the built-in store.
     #[arg(long, value_name = "URLS")]
     pub etcd_servers: Option<String>,
 
     /// CA bundle for verifying the external etcd.
     #[arg(long, value_name = "FILE")]
-    etcd_cafile: Option<PathBuf>,
+    etcd_cafile: Option<OsString>,
 
     /// Client certificate for the external etcd. A control plane that joins without one receives a copy.
     #[arg(long, value_name = "FILE", requires = "etcd_keyfile")]
-    etcd_certfile: Option<PathBuf>,
+    etcd_certfile: Option<OsString>,
 
     /// Private key for --etcd-certfile.
     #[arg(long, value_name = "FILE", requires = "etcd_certfile")]
-    etcd_keyfile: Option<PathBuf>,
+    etcd_keyfile: Option<OsString>,
 }
 
 impl ClusterFlags {
@@ -113,6 +120,7 @@ impl ClusterFlags {
         unchanged("cluster-cidr", self.cluster_cidr, cluster.pod_range)?;
         unchanged("service-cidr", self.service_cidr, cluster.service_range)?;
         unchanged("cluster-domain", self.cluster_domain.as_ref(), &cluster.domain)?;
+        cluster.is_spare &= !self.take_over;
         self.apply_ranges(cluster)?;
         for (given, kept) in [
             (&self.control_plane_endpoint, &mut cluster.control_plane_endpoint),
@@ -135,9 +143,16 @@ impl ClusterFlags {
         self.apply_etcd_files(state)
     }
 
+    /// Drops the flags that name an external etcd.
+    pub fn forget_etcd(&mut self) {
+        (self.etcd_servers, self.etcd_cafile, self.etcd_certfile, self.etcd_keyfile) =
+            (None, None, None, None);
+    }
+
     fn apply_ranges(&self, cluster: &mut ClusterSettings) -> Result<()> {
         ranges::check(cluster)?;
         let Some(ranges) = &self.load_balancer_range else { return Ok(()) };
+        let ranges: Vec<_> = ranges.iter().flatten().collect();
         ensure!(
             ranges.is_empty() || cluster.service_range.iter().any(|range| range.addr().is_ipv4()),
             "--load-balancer-range gives IPv4 addresses, and this cluster's Services have only IPv6: leave the flag out"
@@ -178,10 +193,13 @@ impl ClusterFlags {
             ("--etcd-keyfile", &self.etcd_keyfile, &mut files.key),
         ] {
             if !state.cluster.has_foreign_store() {
-                ensure!(given.is_none(), "{flag} is for the store of --etcd-servers: give both, or neither");
+                ensure!(
+                    given.iter().all(|path| path.is_empty()),
+                    "{flag} is for the store of --etcd-servers: give both, or neither"
+                );
                 *kept = None;
             } else if let Some(path) = given {
-                *kept = Some(std::path::absolute(path)?);
+                *kept = (!path.is_empty()).then(|| std::path::absolute(path)).transpose()?;
             }
         }
         Ok(())
@@ -194,6 +212,14 @@ fn unchanged<T: PartialEq + Display>(flag: &str, given: Option<T>, kept: T) -> R
         "the cluster was made with --{flag} {kept}, which cannot change: leave the flag out"
     );
     Ok(())
+}
+
+fn endpoint(text: &str) -> Result<String, String> {
+    if text.is_empty() { Ok(String::new()) } else { parse_endpoint(text) }
+}
+
+fn range(text: &str) -> Result<RangeOrEmpty, String> {
+    (!text.is_empty()).then(|| text.parse()).transpose()
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {

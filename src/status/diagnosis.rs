@@ -43,6 +43,7 @@ pub fn diagnose(facts: &Facts) -> Vec<Finding> {
     }
     facts.machines.iter().for_each(|machine| diagnosis.report(machine));
     diagnosis.upgrade();
+    diagnosis.restore();
     if facts.is_complete {
         diagnosis.backup();
     }
@@ -66,9 +67,11 @@ impl Diagnosis<'_> {
         let remedy = if silent.is_empty() {
             "check that the members run and reach each other's peer ports".to_owned()
         } else {
-            format!(
-                "start {silent}, or repair the network; if most members are lost for good: balsa restore FILE"
-            )
+            let way = match store.is_foreign {
+                true => "balsa restore FILE",
+                false => "balsa recover on a surviving member, or else balsa restore FILE",
+            };
+            format!("start {silent}, or repair the network; if most members are lost for good: {way}")
         };
         self.error("no majority of the store answers; containers go on, but nothing can change", remedy);
     }
@@ -201,6 +204,21 @@ impl Diagnosis<'_> {
         } else if !open.is_empty() {
             let remedy = "once all is well: balsa upgrade --all --finish, which ends the way back";
             self.warn(format!("the upgrade of {open} is not finished"), remedy);
+        }
+    }
+
+    fn restore(&mut self) {
+        if self.facts.is_spare {
+            self.warn(
+                "this machine was restored as a spare: it claims no floating address, and keeps its backups locally",
+                "once the original cluster has stopped for good: stop balsa, run balsa up --take-over --no-start, and start it",
+            );
+        }
+        if let Some(url) = &self.facts.unconfirmed_endpoint {
+            self.warn(
+                format!("the endpoint {url} does not lead to this restored cluster, so it is not used"),
+                "point it at this cluster's control planes, or clear it with --control-plane-endpoint=",
+            );
         }
     }
 

@@ -18,6 +18,10 @@ pub struct Facts {
     pub seen_from: String,
     /// Whether `balsa up` runs on it.
     pub is_running: bool,
+    /// Whether it was restored as a spare, and has not taken over.
+    pub is_spare: bool,
+    /// The control plane endpoint, while it does not lead to this restored cluster.
+    pub unconfirmed_endpoint: Option<String>,
     pub apiservers: Vec<Apiserver>,
     /// A worker has no access to the store.
     pub store: Option<Store>,

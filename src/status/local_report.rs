@@ -3,6 +3,7 @@
 use anyhow::Result;
 use balsa_apiserver::pki::write_private;
 
+use crate::backup::receipt::Receipt;
 use crate::duty::DutyContext;
 use crate::layout::Layout;
 use crate::machine::Report;
@@ -10,7 +11,10 @@ use crate::machine::Report;
 /// Returns the last report. The process that wrote it may have ended.
 pub fn read(layout: &Layout) -> Report {
     let text = crate::presence::read(&layout.report_file()).unwrap_or_default();
-    serde_json::from_slice(&text).unwrap_or_default()
+    let report: Report = serde_json::from_slice(&text).unwrap_or_default();
+    // The running machine may not have seen the newest receipt yet.
+    let backups = report.last_backup.into_iter().chain(Receipt::read(layout).map(|receipt| receipt.backup));
+    Report { last_backup: backups.max_by_key(|backup| backup.time), ..report }
 }
 
 pub async fn duty(context: DutyContext) -> Result<()> {

@@ -8,7 +8,7 @@ pub mod facts;
 #[cfg(test)]
 pub mod fixture;
 pub mod local_report;
-mod members;
+pub mod members;
 pub mod screen;
 pub mod survey;
 

@@ -61,6 +61,8 @@ pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
         time: jiff::Timestamp::now(),
         seen_from: state.identity.name.clone(),
         is_running: !matches!(Process::find(layout), Ok(None)),
+        is_spare: state.cluster.is_spare && role.is_control_plane(),
+        unconfirmed_endpoint: state.unconfirmed_endpoint(),
         apiservers,
         store,
         machines: machines.into_values().collect(),

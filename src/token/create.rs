@@ -53,7 +53,7 @@ pub async fn create_for_kubelets(admin: &Admin, ttl: Duration) -> Result<String>
 }
 
 fn server(state: &State) -> String {
-    let url = state.cluster.endpoint_url().unwrap_or_else(|| state.place.apiserver_url());
+    let url = state.endpoint_url().unwrap_or_else(|| state.place.apiserver_url());
     url.trim_start_matches("https://").to_owned()
 }
 

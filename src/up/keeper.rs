@@ -41,6 +41,8 @@ fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result
     duties.spawn(crate::manifests::run(context.clone()));
     duties.spawn(crate::backup_schedule::run(context.clone()));
     duties.spawn(crate::after_restore::fence::run(context.clone()));
+    duties.spawn(crate::after_restore::endpoint::run(context.clone()));
+    duties.spawn(crate::after_restore::spare::run(context.clone()));
     duties.spawn(crate::after_restore::others::print_lines(context.clone()));
     duties.spawn(crate::certs::duty::run(context.clone()));
     duties.spawn(crate::sync::run(context.clone(), view));

@@ -117,7 +117,7 @@ async fn enter(settings: &Settings) -> Result<()> {
     let lost = || {
         let (folder, name) = (layout.store_dir(), &state.identity.name);
         anyhow!(
-            "the data of this machine's store member is missing in {}: run balsa node remove {name} on a control plane and join again, or balsa restore if the store has no majority",
+            "the data of this machine's store member is missing in {}: run balsa node remove {name} on a control plane and join again, or balsa recover on a surviving member if the store has no majority",
             folder.display()
         )
     };

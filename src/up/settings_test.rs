@@ -53,6 +53,35 @@ fn a_second_start() {
 }
 
 #[test]
+fn an_empty_value_clears_a_remembered_setting() {
+    for (flag, value) in [
+        ("--control-plane-endpoint", "api.example"),
+        ("--tls-san", "api.example"),
+        ("--load-balancer-range", "192.0.2.1-192.0.2.9"),
+        ("--feature-gates", "AllAlpha=false"),
+        ("--runtime-config", "api/alpha=false"),
+        ("--etcd-servers", "https://e:1"),
+        ("--etcd-servers=https://e:1 --etcd-cafile", "/etcd-ca"),
+        ("--backup-dir", "/backups"),
+        ("--backup-s3-endpoint", "https://s3.example"),
+        ("--backup-recipient", "age130r6fsl8vzhhsk4u2e22ry26ds33f3q9d6ck3ycqgehprfhk6fuskk9y9v"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        for (line, is_kept) in
+            [(format!("{flag}={value}"), true), (String::new(), true), (format!("{flag}="), false)]
+        {
+            let Settings { state, layout, .. } = resolve(folder.path(), &line).unwrap();
+            state.save(&layout).unwrap();
+            assert_eq!(
+                serde_json::to_string(&state).unwrap().contains(value),
+                is_kept,
+                "{flag} after {line:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_given_flag_replaces_the_composed_one() {
     let folder = tempfile::tempdir().unwrap();
     for line in ["--apiserver-arg authorization-mode=RBAC", "--apiserver-arg --authorization-mode=RBAC"] {

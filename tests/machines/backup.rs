@@ -5,9 +5,9 @@ use std::fs;
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use crate::harness::{self, Machine, until};
+use crate::harness::{self, Machine, says, until};
 
-const COMPLETE: &str = "the restore is complete";
+pub const COMPLETE: &str = "the restore is complete";
 
 #[test]
 fn a_lost_store_is_restored_while_its_other_members_live() -> Result<()> {
@@ -21,6 +21,10 @@ fn a_lost_store_is_restored_while_its_other_members_live() -> Result<()> {
         let before = containers()?;
         let used_line = m1.join_line("--store-only")?;
         let file = back_up(&m1, "")?;
+        let status = |machine: &Machine| machine.balsa("status -o json");
+        says(&status(&m1)?, &file)?;
+        until("m2 knows of the backup", || says(&status(&m2)?, &file))?;
+        let young = site.join("young", &m1, "")?;
         // With this member, the old store keeps its majority when m1 is gone.
         let s1 = site.machine("s1")?;
         s1.start(&used_line)?;
@@ -41,6 +45,13 @@ fn a_lost_store_is_restored_while_its_other_members_live() -> Result<()> {
         m2.start(&printed_line(&m1, "m2")?)?;
         assert_eq!(m2.stores_set_aside()?, 1);
         assert!(!m2.kubectl("get configmaps")?.contains("lost"));
+
+        m1.wait_for_nodes(&["young"])?;
+        let (line, namesake) = (m1.join_line("")?, site.machine("young")?);
+        fs::create_dir(namesake.data_dir().join("pki"))?;
+        fs::copy(young.data_dir().join("pki/machine.crt"), namesake.data_dir().join("pki/machine.crt"))?;
+        says(&namesake.balsa_fails(&line)?, "is taken")?;
+        young.restart(&line)?;
 
         run_pods(&m2, "after", &machines)?;
         for (before, after) in before.iter().zip(containers()?) {
@@ -95,7 +106,7 @@ fn one_file_restores_a_cluster_on_a_fresh_machine() -> Result<()> {
 
         m2.power_off()?;
         m1.power_on()?;
-        m1.balsa(&format!("restore --no-start {snapshot}"))?;
+        m1.killed_at_every_step(&format!("restore --no-start {snapshot}"))?;
         m1.start("up")?;
         m1.wait_for_log("w1: the line that balsa token create prints")?;
         assert!(write(&m1, "third")? > revision);
@@ -143,14 +154,44 @@ fn the_schedule_keeps_its_count_and_survives_restarts() -> Result<()> {
         m1.start("up")?;
         until_reported(&|file| *file > last)?;
         assert!(m1.balsa("backup check")?.contains("is good"));
+
+        let (key, public) = age_key(&m1)?;
+        m1.restart(&format!("up --backup-recipient={public}"))?;
+        let sealed = until_reported(&|file| file.ends_with(".age"))?;
+        says(&m1.sh(&format!("age -d -i {key} {sealed} | tar -tz"))?, "snapshot.db")?;
+        says(&m1.balsa_fails("backup check")?, "--identity")?;
+        fs::write(&sealed, "rotten")?;
+        m1.restart("up")?;
+        until_reported(&|file| *file > sealed)?;
+        says(&m1.killed_at_every_step("backup")?, ".age")?;
+        says(&m1.balsa(&format!("backup check --identity {key}"))?, "is good")?;
+
+        // The machine's own closed port stands in for S3.
+        let variables = "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY='b'\nAWS_CA_BUNDLE=/no/such/bundle\n";
+        fs::write(m1.etc_dir().join("environment"), variables)?;
+        for line in ["backup --backup-dir=s3://b", "backup check s3://b/f", "restore --rehearse s3://b/f"] {
+            let mut command = m1.command(harness::program()?)?;
+            command
+                .env_remove("AWS_CA_BUNDLE")
+                .args(line.split(' '))
+                .arg("--backup-s3-endpoint=http://127.0.0.1:1");
+            says(&String::from_utf8(command.output()?.stderr)?, "/no/such/bundle")?;
+        }
         Ok(())
     })
 }
 
+/// Returns the path of a new identity file, and its public key.
+pub fn age_key(machine: &Machine) -> Result<(String, String)> {
+    let file = machine.etc_dir().join("age.key").display().to_string();
+    let public = machine.sh(&format!("age-keygen -o {file}; age-keygen -y {file}"))?;
+    Ok((file, public.trim().to_owned()))
+}
+
 /// Returns the path of the new file.
-fn back_up(machine: &Machine, flags: &str) -> Result<String> {
+pub fn back_up(machine: &Machine, flags: &str) -> Result<String> {
     let said = until("a backup is taken", || machine.balsa(&format!("backup {flags}")))?;
-    Ok(said.split(' ').find(|word| word.ends_with(".tar.gz")).context("no file is named")?.to_owned())
+    Ok(said.split(' ').find(|word| word.contains(".tar.gz")).context("no file is named")?.to_owned())
 }
 
 fn restore(machine: &Machine, file: &str) -> Result<()> {
@@ -158,21 +199,21 @@ fn restore(machine: &Machine, file: &str) -> Result<()> {
     machine.wait_for_log(COMPLETE)
 }
 
-fn printed_line(restored: &Machine, name: &str) -> Result<String> {
+pub fn printed_line(restored: &Machine, name: &str) -> Result<String> {
     until("the line is printed", || {
         harness::join_line_in(restored.log().split_once(&format!("  {name}: ")).context("not in the log")?.1)
     })
 }
 
 /// Creates a ConfigMap and returns its revision.
-fn write(machine: &Machine, name: &str) -> Result<u64> {
+pub fn write(machine: &Machine, name: &str) -> Result<u64> {
     machine.write(name)?;
     let line = format!("get configmap {name} -o jsonpath={{.metadata.resourceVersion}}");
     Ok(until("the ConfigMap is read", || machine.kubectl(&line))?.parse()?)
 }
 
 /// Runs one pod on each node, through the scheduler.
-fn run_pods(through: &Machine, prefix: &str, nodes: &[&Machine]) -> Result<()> {
+pub fn run_pods(through: &Machine, prefix: &str, nodes: &[&Machine]) -> Result<()> {
     for node in nodes.iter().map(|node| node.name()) {
         let container = "{name: main, image: 'balsa.local/busybox:1', command: [sleep, '9999']}";
         let spec = format!("{{nodeSelector: {{kubernetes.io/hostname: {node}}}, containers: [{container}]}}");

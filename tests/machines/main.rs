@@ -15,6 +15,7 @@ mod harness;
 mod monitoring;
 mod network;
 mod node_verbs;
+mod recovery;
 mod replacement;
 mod roles;
 mod tokens;

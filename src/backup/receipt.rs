@@ -1,0 +1,36 @@
+//! `last-backup.json`: the last backup that this machine took and checked, by hand or on its schedule.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use balsa_apiserver::pki::write_private;
+use balsa_base::blocking::in_place;
+use serde::{Deserialize, Serialize};
+
+use crate::layout::Layout;
+use crate::lock::FilesLock;
+use crate::machine::digest::Digest;
+use crate::machine::record::LastBackup;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Receipt {
+    pub backup: LastBackup,
+    /// Reveals later damage to an encrypted file, which this machine cannot decrypt again.
+    pub sha256: Digest,
+}
+
+impl Receipt {
+    pub fn file(layout: &Layout) -> PathBuf {
+        layout.data_dir.join("last-backup.json")
+    }
+
+    /// An unreadable receipt proves no backup.
+    pub fn read(layout: &Layout) -> Option<Self> {
+        serde_json::from_slice(&crate::presence::read(&Self::file(layout)).ok()?).ok()
+    }
+
+    pub fn save(&self, layout: &Layout) -> Result<()> {
+        let (_lock, text) = (FilesLock::acquire(layout)?, serde_json::to_string(self)?);
+        Ok(in_place(|| write_private(&Self::file(layout), &text))?)
+    }
+}
