@@ -13,7 +13,7 @@ use std::str::Chars;
 
 use anyhow::{Context, Result};
 
-const FILE: &str = "/etc/balsa/environment";
+pub const FILE: &str = "/etc/balsa/environment";
 
 /// Executes this binary again if variables are missing, because safe code cannot change its own environment.
 pub fn load(command: &clap::Command) -> Result<()> {
@@ -54,7 +54,7 @@ fn is_of_machine(command: &clap::Command) -> bool {
 }
 
 /// Skips lines that are not assignments, as systemd does.
-fn parse(text: &str) -> BTreeMap<String, String> {
+pub fn parse(text: &str) -> BTreeMap<String, String> {
     let (mut rest, mut variables) = (text.chars().peekable(), BTreeMap::new());
     while let Some(first) = rest.find(|next| !next.is_whitespace()) {
         let ends = if "#;".contains(first) { "\n" } else { "=\n" };

@@ -8,9 +8,8 @@ use serde_json::{Value, json};
 use super::Entry;
 use super::redact::{self, is_secret_name, only};
 use crate::layout::Layout;
-use crate::presence;
+use crate::{environment_file, presence};
 
-const ENVIRONMENT_FILE: &str = "/etc/balsa/environment";
 /// A field that is added to `machine.json` stays out of bundles until it is listed here.
 const MACHINE_FIELDS: &str = "identity place is_open is_voter is_removed restore backup view/epoch view/apiservers \
     view/store_endpoints cluster/id cluster/epoch cluster/pod_range cluster/service_range cluster/domain \
@@ -33,12 +32,11 @@ pub fn collect(layout: &Layout, config_file: &Path) -> [Entry; 2] {
 pub fn known_secrets(layout: &Layout) -> Vec<String> {
     let states =
         [layout.machine_file(), layout.joining_file()].map(|path| read_json(&path).unwrap_or_default());
-    let environment = std::fs::read_to_string(ENVIRONMENT_FILE).unwrap_or_default();
-    let variables = environment.lines().filter_map(|line| line.split_once('='));
-    let values = variables
-        .filter(|(name, _)| is_secret_name(name))
-        .map(|(_, value)| value.trim().trim_matches(['"', '\'']));
-    values.chain(states.iter().filter_map(|state| state["secret"].as_str())).map(str::to_owned).collect()
+    let environment = std::fs::read(environment_file::FILE).unwrap_or_default();
+    let mut variables = environment_file::parse(&String::from_utf8_lossy(&environment));
+    variables.retain(|name, _| is_secret_name(name));
+    let own = states.iter().filter_map(|state| state["secret"].as_str()).map(str::to_owned);
+    variables.into_values().chain(own).collect()
 }
 
 fn read_json(path: &Path) -> Result<Value> {
