@@ -3,10 +3,12 @@
 mod kubectl;
 mod versions;
 
+use std::time::Instant;
+
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Cluster};
+use crate::harness::{Client, Cluster, until};
 use crate::{APPLY, DEFINITIONS, JSON_PATCH, STRATEGIC, TABLE, each, names};
 
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
@@ -322,4 +324,29 @@ async fn a_finalizer_without_a_domain_gets_a_warning_when_it_is_added() {
     let added = admin.merge(&path, &patch).await;
     assert!(added.header("warning").contains("prefer a domain-qualified finalizer"));
     assert!(!admin.merge(&path, &patch).await.headers.contains_key("warning"));
+}
+
+/// A patch matches each entry with its old one, which a create does not. A busy machine can delay either, so both may be
+/// tried again. A quadratic search is too slow every time.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_list_map_is_patched_about_as_fast_as_it_is_created() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    establish(&admin, &definition()).await;
+    let long = |name: &str, count: u32| {
+        let parts: Vec<_> = (0..15_000).map(|at| json!({ "name": at.to_string(), "count": count })).collect();
+        widget(name, json!({ "size": 1, "parts": parts }))
+    };
+    admin.post(WIDGETS, &long("stored", 0)).await.ok();
+    let (new, changed) = (long("new", 1), long("stored", 1));
+    until("a patch takes less than five creates", async || {
+        let began = Instant::now();
+        admin.post(&format!("{WIDGETS}?dryRun=All"), &new).await.ok();
+        let create = began.elapsed();
+        admin.merge(&format!("{WIDGETS}/stored?dryRun=All"), &changed).await.ok();
+        let patch = began.elapsed() - create;
+        eprintln!("the create took {create:.0?}, the patch {patch:.0?}");
+        (patch < 5 * create).then_some(())
+    })
+    .await;
 }

@@ -159,8 +159,8 @@ impl Visitor {
         }
     }
 
-    /// Sends each method in part, and as many bytes of large writes as the server has room for in all. Returns once they are sent.
-    async fn stall(&self) -> JoinSet<u64> {
+    /// Sends each method in part, and more bytes of large writes than the server has room for in all.
+    async fn stall(&self) -> [JoinSet<u64>; 2] {
         let mut stalled = Vec::new();
         for method in methods() {
             let whole = framed(method, OWN, 0);
@@ -170,6 +170,13 @@ impl Visitor {
             let begun = framed(method, OWN, REQUEST_BODY_BYTES).slice(..REQUEST_BODY_BYTES);
             stalled.extend(vec![(method, begun); 16]);
         }
+        // A refused body gives its room back, and smaller ones then fill that room.
+        let smaller = ("Create", framed("Create", OWN, REQUEST_BODY_BYTES).slice(..REQUEST_BODY_BYTES / 8));
+        [self.begin_calls(stalled).await, self.begin_calls(vec![smaller; 32]).await]
+    }
+
+    /// Returns once these beginnings of bodies are sent.
+    async fn begin_calls(&self, stalled: Vec<(&'static str, Bytes)>) -> JoinSet<u64> {
         let (sending, mut all_sent) = mpsc::channel::<()>(1);
         let mut calls = JoinSet::new();
         for (method, begun) in stalled {
@@ -251,6 +258,8 @@ async fn walk(is_tenant: bool) {
         assert!(calls < of_writer + FLOOD_MESSAGES / 20, "{message}: {calls} calls of the store");
     }
     let _stalled = visitor.stall().await;
+    let largest = call(&admin_channel, "Create", FOREIGN, REQUEST_BODY_BYTES - 1024).await;
+    assert_eq!(largest, 200, "the administrator's largest write");
     write(&admin, &admin_channel, u64::MAX).await;
     connect().leave_streams_unread().await;
     write(&admin, &admin_channel, u64::MAX - 1).await;
