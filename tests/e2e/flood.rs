@@ -91,6 +91,7 @@ fn flood(cluster: &Cluster, address: SocketAddr, tenant: &str) -> Result<()> {
         "the port has no limit per peer"
     );
     block_on(async {
+        let _sessions = calls::silent_sessions(address).await?;
         let _stalled = (calls::walk(address, None).await?, calls::walk(address, Some(tenant)).await?);
         // A new client of the API server, whose request crosses the node's port.
         let asked =

@@ -18,6 +18,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
@@ -25,6 +26,8 @@ use super::PATIENCE;
 
 const WATCH: &str = "/balsa.resources.v1.Resources/Watch";
 const DNS_PORT: u16 = 53;
+/// More than the node's port takes from all anonymous clients.
+const SILENT_SESSIONS: usize = 600;
 const STALLED_PER_METHOD: usize = 16;
 const STALLED_LENGTH: u32 = 3 << 20;
 const FLOOD_BYTES: usize = 2 << 20;
@@ -115,12 +118,31 @@ fn body(bytes: Vec<u8>, stays_open: bool) -> Body {
     BodyExt::boxed(StreamBody::new(stream::iter([Ok(Frame::data(Bytes::from(bytes)))]).chain(end)))
 }
 
-/// With TLS, or in plain text if the handshake fails. The token is cancelled when the connection ends.
-async fn connect(address: SocketAddr) -> Result<(SendRequest<Body>, CancellationToken)> {
+/// Opens connections that complete the TLS handshake and then send nothing. A port without TLS gets none.
+pub async fn silent_sessions(address: SocketAddr) -> Result<Vec<TlsStream<TcpStream>>> {
+    let (connector, mut open) = (connector(), Vec::new());
+    while address.port() != DNS_PORT && open.len() < SILENT_SESSIONS {
+        let handshake =
+            async { anyhow::Ok(connector.connect(address.ip().into(), dial(address).await?).await) };
+        let waits = || format!("a new client waits behind {} silent TLS connections", open.len());
+        match timeout(PATIENCE, handshake).await.with_context(waits)?? {
+            Err(_) if open.is_empty() => break,
+            session => open.push(session.context("open a silent TLS connection")?),
+        }
+    }
+    Ok(open)
+}
+
+fn connector() -> TlsConnector {
     let mut config =
         balsa_base::unverified::client_config(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    let handshake = TlsConnector::from(Arc::new(config)).connect(address.ip().into(), dial(address).await?);
+    TlsConnector::from(Arc::new(config))
+}
+
+/// With TLS, or in plain text if the handshake fails. The token is cancelled when the connection ends.
+async fn connect(address: SocketAddr) -> Result<(SendRequest<Body>, CancellationToken)> {
+    let handshake = connector().connect(address.ip().into(), dial(address).await?);
     let stream = match handshake.await {
         Ok(stream) => Either::Left(stream),
         Err(_) => Either::Right(dial(address).await?),
