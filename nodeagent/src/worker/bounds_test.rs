@@ -72,8 +72,16 @@ async fn the_termination_message_comes_from_the_agents_own_file_alone() {
 #[test]
 fn a_huge_hosts_file_is_rewritten_in_place_without_being_read() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    file.as_file().set_len(1 << 40).unwrap();
+    // The file must fit into memory. Otherwise a reader fails to allocate and reads nothing.
+    file.as_file().set_len(64 << 20).unwrap();
+    let bytes_read = || -> u64 {
+        let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+        counters.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap()
+    };
+    let before = bytes_read();
     hosts::write(file.path(), "new").unwrap();
+    let read = bytes_read() - before;
+    assert!(read < 1 << 20, "{read} bytes were read");
     let mounted = file.as_file().metadata().unwrap();
     assert_eq!((mounted.len(), mounted.nlink()), (3, 1));
 }
