@@ -51,6 +51,20 @@ fn service(address: IpAddr) -> Service {
 
 #[cfg(test)]
 mod tests {
+    use balsa_client::{Client, ClientConfig, Credential};
+
+    #[tokio::test]
+    async fn a_service_that_cannot_be_read_is_not_taken_for_a_missing_one() {
+        // A port that is bound and does not listen refuses connections.
+        let closed = tokio::net::TcpSocket::new_v4().unwrap();
+        closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let server = format!("https://{}", closed.local_addr().unwrap());
+        let ca = include_bytes!("../../proto/base/tests/version_1/ca.crt").to_vec();
+        let config = ClientConfig::new(&server, ca, Credential::Token("unused".into()), "test");
+        let error = super::ensure(&Client::new(config).unwrap(), [10, 96, 0, 10].into()).await.unwrap_err();
+        assert_eq!(error.to_string(), "read the Service kube-system/kube-dns");
+    }
+
     #[test]
     fn the_service_is_one() {
         assert_eq!(
