@@ -1,4 +1,4 @@
-//! Client certificates: common name → user, organizations → groups.
+//! Client certificates: common name → user, organizations → groups, Kubernetes' uid attribute → uid.
 //!
 //! TLS only *asks* for a certificate ([`request_client_certificate`]): the handshake proves that the peer holds
 //! the key, and the chain is checked here, so that a certificate of a foreign CA gets a 401 Status over a working
@@ -104,7 +104,7 @@ fn subject_user(leaf: &CertificateDer<'_>, digest: &[u8; 32]) -> Option<User> {
     add_authenticated(&mut groups);
     let hex: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
     let extra = BTreeMap::from([(CREDENTIAL_ID.to_owned(), vec![format!("X509SHA256={hex}")])]);
-    Some(User { name, uid: String::new(), groups, extra })
+    Some(User { name, uid: crate::pki::uid_in(subject)?, groups, extra })
 }
 
 /// A TLS verifier that asks for a client certificate and takes any whose key the peer holds.

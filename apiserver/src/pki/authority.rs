@@ -15,6 +15,7 @@ use rcgen::{
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 
+use super::cert_info::UID_ATTRIBUTE;
 use super::{CertInfo, PkiError, files};
 
 const CA_LIFETIME: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
@@ -86,6 +87,7 @@ pub struct Authority {
     /// The certificate of the bundle that belongs to the key.
     signer: CertInfo,
     pub(super) lifetime: Duration,
+    uid: Option<String>,
     issuer: Issuer<'static, KeyPair>,
     pub(super) ownership: Ownership,
 }
@@ -128,6 +130,11 @@ impl Authority {
         Self { lifetime, ..self }
     }
 
+    /// Sets the user's uid that the leaves name.
+    pub fn with_uid(self, uid: Option<String>) -> Self {
+        Self { uid, ..self }
+    }
+
     pub fn signer(&self) -> &CertInfo {
         &self.signer
     }
@@ -159,6 +166,9 @@ impl Authority {
         }
         let mut params = CertificateParams::new(usage.sans().to_vec()).map_err(issue_error)?;
         name(&mut params, subject, usage.organizations());
+        if let Some(uid) = &self.uid {
+            params.distinguished_name.push(DnType::CustomDnType(UID_ATTRIBUTE.to_vec()), uid.as_str());
+        }
         set_lifetime(&mut params, self.lifetime);
         // rcgen would derive the serial number from the key, which a renewal keeps.
         params.serial_number = Some(rand::random::<[u8; 16]>().to_vec().into());
@@ -237,6 +247,7 @@ impl Authority {
             certificate_pem: cert_pem,
             signer,
             lifetime: DEFAULT_LIFETIME,
+            uid: None,
             issuer,
             ownership: Ownership::Exclusive,
         })
@@ -257,6 +268,8 @@ impl Authority {
         let mut params = CertificateParams::default();
         name(&mut params, common_name, &[]);
         set_lifetime(&mut params, CA_LIFETIME);
+        // The clock may be ahead at a first boot, and a CA is not renewed when it is corrected.
+        params.not_before = SystemTime::UNIX_EPOCH.into();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![
             KeyUsagePurpose::DigitalSignature,
@@ -274,6 +287,7 @@ impl Authority {
                 && certificate.is_signed_by(&self.signer)
                 && (certificate.not_before..certificate.renew_at()).contains(&Timestamp::now())
                 && certificate.common_name == usage.common_name()
+                && self.uid.as_ref().is_none_or(|uid| *uid == certificate.uid)
                 && certificate.organizations == usage.organizations()
                 && usage.sans().iter().all(|san| certificate.sans.contains(san))
         })

@@ -4,7 +4,10 @@ use std::net::IpAddr;
 
 use jiff::Timestamp;
 use sha2::{Digest, Sha256};
-use x509_parser::prelude::{FromDer, GeneralName, Pem, X509Certificate};
+use x509_parser::prelude::{FromDer, GeneralName, Pem, X509Certificate, X509Name};
+
+/// The attribute of a subject that Kubernetes reads as the user's uid.
+pub(super) const UID_ATTRIBUTE: [u64; 8] = [1, 3, 6, 1, 4, 1, 57683, 2];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertInfo {
@@ -18,6 +21,7 @@ pub struct CertInfo {
     pub key_hash: String,
     /// This certificate alone.
     pub pem: String,
+    pub(super) uid: String,
     pub(super) is_ca: bool,
     pub(super) der: Vec<u8>,
     public_key: Vec<u8>,
@@ -68,11 +72,21 @@ impl CertInfo {
             not_after: time(validity.not_after.timestamp()),
             key_hash: data_encoding::HEXLOWER.encode(&Sha256::digest(certificate.public_key().raw)),
             pem: pem::encode_config(&pem::Pem::new("CERTIFICATE", der), lines),
+            uid: uid_in(subject).unwrap_or_default(),
             is_ca: certificate.is_ca(),
             der: der.to_vec(),
             public_key: certificate.public_key().subject_public_key.data.to_vec(),
         })
     }
+}
+
+/// Empty if the subject has no uid. `None` if it has several, or an empty one, which upstream refuses too.
+pub(crate) fn uid_in(subject: &X509Name<'_>) -> Option<String> {
+    let mut uids = subject
+        .iter_attributes()
+        .filter(|part| part.attr_type().iter().is_some_and(|arcs| arcs.eq(UID_ATTRIBUTE)));
+    let Some(first) = uids.next() else { return Some(String::new()) };
+    first.as_str().ok().filter(|uid| !uid.is_empty() && uids.next().is_none()).map(str::to_owned)
 }
 
 fn san_text(name: &GeneralName<'_>) -> Option<String> {

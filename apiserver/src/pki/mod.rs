@@ -29,10 +29,11 @@ use self::authority::Ownership;
 
 pub use self::authority::{Authority, CertKey, DEFAULT_LIFETIME, Usage};
 pub use self::cert_info::CertInfo;
+pub(crate) use self::cert_info::uid_in;
 pub use self::files::{write_private, write_public};
 pub use self::flags::Part;
 pub use self::kubeconfig::Kubeconfig;
-pub use self::request::signing_request;
+pub use self::request::{new_key_and_request, signing_request};
 pub use self::store::StoreCerts;
 
 /// The name in the certificate that the API server shows to the API servers behind it.
@@ -103,6 +104,13 @@ pub struct ServingFiles {
 pub struct TokenKey {
     pub private_pem: String,
     pub public_pem: String,
+}
+
+impl TokenKey {
+    pub fn generate() -> Result<Self, PkiError> {
+        let key = authority::new_key("service accounts")?;
+        Ok(Self { private_pem: key.serialize_pem(), public_pem: key.public_key_pem() })
+    }
 }
 
 /// A loaded certificate directory. Cheap to keep; issues more certificates on demand.
@@ -297,8 +305,9 @@ fn ensure_token_key(directory: &Path, ownership: &Ownership) -> Result<TokenKey,
         let key = KeyPair::from_pem(&private_pem)
             .map_err(|_| PkiError::Broken { path: private_path, what: "private key" })?;
         let public_pem = key.public_key_pem();
-        // In a shared directory the file may list earlier keys too, whose tokens are still in use.
-        let is_outdated = |found: String| matches!(ownership, Ownership::Exclusive) && found != public_pem;
+        // The file may list other keys too, whose tokens are still in use.
+        let is_outdated =
+            |found: String| matches!(ownership, Ownership::Exclusive) && !found.contains(&public_pem);
         if files::read_if_there(&public_path)?.is_none_or(is_outdated) {
             files::write_atomically(&public_path, public_pem.as_bytes(), atomic_file::PUBLIC)?;
         }
@@ -307,8 +316,7 @@ fn ensure_token_key(directory: &Path, ownership: &Ownership) -> Result<TokenKey,
     if files::read_if_there(&public_path)?.is_some() {
         return Err(PkiError::HalfPair { missing: private_path, present: public_path });
     }
-    let key = authority::new_key("service accounts")?;
-    let token_key = TokenKey { private_pem: key.serialize_pem(), public_pem: key.public_key_pem() };
+    let token_key = TokenKey::generate()?;
     files::write_atomically(&private_path, token_key.private_pem.as_bytes(), atomic_file::PRIVATE)?;
     files::write_atomically(&public_path, token_key.public_pem.as_bytes(), atomic_file::PUBLIC)?;
     Ok(token_key)

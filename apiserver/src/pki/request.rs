@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rcgen::{CertificateParams, DnType};
+use rcgen::{CertificateParams, DnType, KeyPair};
 
 use super::authority::{new_key, read_key};
 use super::{PkiError, files};
@@ -18,8 +18,18 @@ pub fn signing_request(key_path: &Path) -> Result<String, PkiError> {
             key
         }
     };
+    request_for(&key, subject)
+}
+
+/// Returns a new private key and a request for it, both in PEM. Nothing is written.
+pub fn new_key_and_request(subject: &str) -> Result<(String, String), PkiError> {
+    let key = new_key(subject)?;
+    Ok((key.serialize_pem(), request_for(&key, subject.to_owned())?))
+}
+
+fn request_for(key: &KeyPair, subject: String) -> Result<String, PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, subject.as_str());
-    let request = params.serialize_request(&key).and_then(|request| request.pem());
+    let request = params.serialize_request(key).and_then(|request| request.pem());
     request.map_err(|source| PkiError::Issue { subject, source })
 }
