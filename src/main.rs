@@ -23,6 +23,7 @@ mod node;
 mod part;
 mod presence;
 mod process;
+mod reconfigure;
 mod restore;
 mod retry;
 mod service;
@@ -91,6 +92,10 @@ enum Verb {
     Recover(Box<restore::recover::Args>),
     /// List the certificates of all machines, renew them, or replace the CAs.
     Certs(certs::Args),
+    /// Show and change the settings that all machines share.
+    Config(reconfigure::config::Args),
+    /// Encrypt Secrets in the store, and rotate their key.
+    SecretsEncrypt(reconfigure::secrets_encrypt::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
     Store(Box<balsa_store::Args>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
@@ -196,6 +201,8 @@ async fn run(verb: Verb) -> Result<()> {
         }
         Verb::Down(args) => down::run(&args).await,
         Verb::Certs(args) => certs::run(args).await,
+        Verb::Config(args) => reconfigure::config::run(args).await,
+        Verb::SecretsEncrypt(args) => reconfigure::secrets_encrypt::run(args).await,
         Verb::ImageTar(args) => balsa_nodeagent::image_archive::run(args).map_err(Into::into),
         Verb::Completion { shell } => manual::print_completion(command(), shell),
         Verb::ManPages { folder } => manual::write_man_pages(command(), &folder),

@@ -29,3 +29,6 @@ pub use verbs::{Args, most_advanced, run};
 /// The files of the data directory that a backup holds. The store's CA is not among them: a restore makes a new one.
 pub const KEY_FILES: [&str; 5] =
     ["pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key", "pki/sa.key"];
+/// A backup also holds these, if the machine has them.
+pub const OPTIONAL_FILES: [&str; 2] = [TOKEN_VERIFIERS, crate::machine::shared_config::FILE];
+pub const TOKEN_VERIFIERS: &str = "pki/sa.pub";

@@ -9,13 +9,13 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
-use super::KEY_FILES;
 use super::archive::{self, Files, Manifest};
 use super::destination::Destination;
 use super::limits::SNAPSHOT_SILENCE;
 use super::name::Name;
 use super::receipt::Receipt;
 use super::spool::Spool;
+use super::{KEY_FILES, OPTIONAL_FILES};
 use crate::age::{Recipient, Secret};
 use crate::layout::Layout;
 use crate::lock::FilesLock;
@@ -37,6 +37,8 @@ pub async fn take(
     let keys = FilesLock::acquire(layout).and_then(|_lock| read_keys(layout))?;
     let scratch = layout.data_dir.clone();
     let snapshot = snapshot(member, &scratch).await.context("take a snapshot of the store")?;
+    // Otherwise the snapshot could hold a Secret whose key the backup lacks.
+    ensure!(keys == read_keys(layout)?, "the cluster's keys changed during the backup: take it again");
     let packed = tokio::task::spawn_blocking(move || {
         archive::encrypt(archive::write(&manifest, &keys, &snapshot, &scratch)?, &recipients, &scratch)
     });
@@ -52,7 +54,14 @@ pub async fn take(
 
 pub fn read_keys(layout: &Layout) -> Result<Files> {
     let read = |name: &str| Ok((name.to_owned(), presence::read(&layout.data_dir.join(name))?));
-    KEY_FILES.into_iter().map(read).collect()
+    let mut files = KEY_FILES.into_iter().map(read).collect::<Result<Files>>()?;
+    for name in OPTIONAL_FILES {
+        files.extend(
+            presence::read_if_there(&layout.data_dir.join(name))?
+                .map(|text| (name.to_owned(), text.into_bytes())),
+        );
+    }
+    Ok(files)
 }
 
 /// A file that cannot be read back is deleted, so that it is never counted as a backup.

@@ -2,32 +2,36 @@
 //!
 //! ```text
 //!            ca.crt     ca.key   next-cas.json
+//!  prepare   old        old      new
 //!  stage     old, new   old      new
 //!  switch    old, new   new      new
 //!  install   new        new      new
 //!  forget    new        new
 //! ```
 //! Each step can be repeated, and every state between two writes is one that the machine can start with. Only the machine
-//! that leads the replacement has `next-cas.json`.
+//! that leads the replacement has `next-cas.json`. `sa.pub` and `sa.key` go through the same states, and are switched before
+//! the CAs are staged.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use balsa_apiserver::pki::{Authority, CertInfo, CertKey, write_private, write_public};
+use balsa_apiserver::pki::{Authority, CertInfo, CertKey, TokenKey, write_private, write_public};
 use balsa_base::blocking::in_place;
-use balsa_client::{Client, ClientConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::layout::Layout;
 use crate::lock::FilesLock;
-use crate::machine::certificates::read;
+use crate::machine::certificates::{TOKEN_VERIFIERS, read};
 use crate::machine::identity::random_word;
-use crate::machine::leaves::{APISERVER_NAME, Ca, MACHINE};
+use crate::machine::leaves::{Ca, MACHINE};
 use crate::machine::{Role, inventory, protocol};
 use crate::presence::{if_found, read_if_there};
 
-/// Certificates and key of each CA, by its stem.
+/// The stem of the key that signs service account tokens.
+const TOKEN_KEY: &str = "sa";
+
+/// Certificates and key of each CA, by its stem. The optional pair [`TOKEN_KEY`] has public keys in place of certificates.
 #[derive(Serialize, Deserialize)]
 pub struct Authorities(BTreeMap<String, Pair>);
 
@@ -44,7 +48,10 @@ impl Authorities {
         let pair = |stem: &str| {
             Ok(Pair { cert_pem: read(&layout.certificate(stem))?, key_pem: read(&layout.key(stem))? })
         };
-        Self::collect(pair)
+        let mut all = Self::collect(pair)?;
+        let (cert_pem, key_pem) = (read(&layout.pki_file(TOKEN_VERIFIERS))?, read(&layout.key(TOKEN_KEY))?);
+        all.0.insert(TOKEN_KEY.to_owned(), Pair { cert_pem, key_pem });
+        Ok(all)
     }
 
     /// The new CAs, if this machine leads a replacement.
@@ -55,18 +62,43 @@ impl Authorities {
         read_if_there(&path)?.map(|text| serde_json::from_str(&text).with_context(damaged)).transpose()
     }
 
-    /// Adds new CAs to the bundles, or the ones of an earlier call.
-    pub fn stage(layout: &Layout) -> Result<Self> {
+    /// Makes new CAs, or returns the ones of an earlier call.
+    pub fn prepare(layout: &Layout, token_key: Option<TokenKey>) -> Result<Self> {
         let _lock = FilesLock::acquire(layout)?;
-        let next = Self::next(layout)?.map_or_else(|| Self::collect(generate), Ok)?;
-        write_private(&next_file(layout), &serde_json::to_string(&next)?)?;
-        for (stem, new) in next.pairs()? {
-            let bundle = read(&layout.certificate(stem))?;
-            if !bundle.contains(&new.cert_pem) {
-                write_public(&layout.certificate(stem), &format!("{}\n{}", bundle.trim_end(), new.cert_pem))?;
-            }
+        if let Some(next) = Self::next(layout)? {
+            return Ok(next);
         }
+        let mut next = Self::collect(generate)?;
+        let pair = token_key.map(|key| Pair { cert_pem: key.public_pem, key_pem: key.private_pem });
+        next.0.extend(pair.map(|pair| (TOKEN_KEY.to_owned(), pair)));
+        write_private(&next_file(layout), &serde_json::to_string(&next)?)?;
         Ok(next)
+    }
+
+    pub fn token_verifiers(&self) -> Option<&str> {
+        self.0.get(TOKEN_KEY).map(|pair| pair.cert_pem.as_str())
+    }
+
+    pub fn trust_token_key(&self, layout: &Layout) -> Result<()> {
+        let _lock = FilesLock::acquire(layout)?;
+        self.token_verifiers().map_or(Ok(()), |pem| append(&layout.pki_file(TOKEN_VERIFIERS), pem))
+    }
+
+    /// A copy of the old key stays in `pki/replaced/`.
+    pub fn switch_token_key(&self, layout: &Layout) -> Result<()> {
+        let _lock = FilesLock::acquire(layout)?;
+        let old = read(&layout.key(TOKEN_KEY))?;
+        if let Some(new) = self.0.get(TOKEN_KEY).filter(|new| new.key_pem != old) {
+            write_private(&layout.key(&format!("replaced/sa-{}", random_word(6))), &old)?;
+            write_private(&layout.key(TOKEN_KEY), &new.key_pem)?;
+        }
+        Ok(())
+    }
+
+    /// Adds these CAs to the bundles.
+    pub fn stage(&self, layout: &Layout) -> Result<()> {
+        let _lock = FilesLock::acquire(layout)?;
+        self.pairs()?.into_iter().try_for_each(|(stem, new)| append(&layout.certificate(stem), &new.cert_pem))
     }
 
     /// Makes these CAs sign. The old ones may be the operator's own, so a copy of each stays in `pki/replaced/`.
@@ -87,6 +119,11 @@ impl Authorities {
     /// Makes these the only CAs of the machine.
     pub fn install(&self, layout: &Layout) -> Result<()> {
         let _lock = FilesLock::acquire(layout)?;
+        // The token key goes first: a machine that reports the new CAs counts as done.
+        if let Some(pair) = self.0.get(TOKEN_KEY) {
+            write_public(&layout.pki_file(TOKEN_VERIFIERS), &pair.cert_pem)?;
+            write_private(&layout.key(TOKEN_KEY), &pair.key_pem)?;
+        }
         for (stem, pair) in self.pairs()? {
             write_public(&layout.certificate(stem), &pair.cert_pem)?;
             write_private(&layout.key(stem), &pair.key_pem)?;
@@ -103,11 +140,8 @@ impl Authorities {
 
     /// Copies the CAs of the control plane at `source`, which thereby takes over a replacement that began here.
     pub async fn copy_from(layout: &Layout, source: &str) -> Result<()> {
-        let config = ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?;
-        let mut config = config.pinned_to(source);
-        // An order can be edited, and must not make a worker's port the source of CAs.
-        config.tls_server_name = Some(APISERVER_NAME.to_owned());
-        let theirs: Self = protocol::call(&Client::new(config)?, "authorities", &()).await?;
+        let theirs: Self =
+            protocol::call(&protocol::client_of(layout, MACHINE, source)?, "authorities", &()).await?;
         Self::forget(layout)?;
         theirs.install(layout)
     }
@@ -128,6 +162,14 @@ impl Authorities {
             .map(|stem| Ok((stem, self.0.get(stem).with_context(|| format!("the CA {stem} is missing"))?)))
             .collect()
     }
+}
+
+fn append(path: &Path, pem: &str) -> Result<()> {
+    let bundle = read(path)?;
+    if !bundle.contains(pem) {
+        write_public(path, &format!("{}\n{pem}", bundle.trim_end()))?;
+    }
+    Ok(())
 }
 
 /// The subject is unique, because some clients find an issuer by its name alone.

@@ -2,23 +2,28 @@
 //!
 //! A control plane signs its own certificates, also after they have ended. Another machine proves who it is with its
 //! certificate, so after the end it needs a new token. It then refuses to start; if it runs, it goes on serving its pods.
+//!
+//! Certificates that were signed while a clock was ahead are not valid yet once it is corrected, and are renewed too.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_apiserver::pki::{signing_request, write_public};
+use balsa_apiserver::pki::{signing_request, write_private, write_public};
+use balsa_client::{Client, ClientConfig};
 use jiff::{SignedDuration, Timestamp};
 
 use super::authorities::Authorities;
 use crate::duty::DutyContext;
 use crate::layout::Layout;
-use crate::lock::FilesLock;
 use crate::machine::cert_order::{Order, Task};
 use crate::machine::inventory::{self, CaEntry, Inventory};
-use crate::machine::{Role, State, certificates};
+use crate::machine::leaves::{Ca, MACHINE};
+use crate::machine::{Role, State, certificates, rekey};
 
 /// The key of this duty's failures in the report.
 pub const PROBLEM: &str = "certificates";
+/// The name of the kubeconfig with which the machine last renewed its certificates.
+const PREVIOUS: &str = "machine-previous";
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 /// Timers stand still while a machine sleeps, and the clock may be set, so the dates are checked at least this often.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -80,7 +85,10 @@ impl Duty {
     }
 
     async fn renew_if_due(&self) -> Result<()> {
-        let is_due = || !self.inventory().is_ok_and(|held| Timestamp::now() < held.next_renewal());
+        let is_due = || {
+            self.premature_until().is_some()
+                || !self.inventory().is_ok_and(|held| Timestamp::now() < held.next_renewal())
+        };
         if is_due() {
             self.renew().await?;
             ensure!(
@@ -92,13 +100,39 @@ impl Duty {
     }
 
     async fn renew(&self) -> Result<()> {
-        if self.role().is_control_plane() {
+        let renewed = if self.role().is_control_plane() {
             reissue_all(self.layout()).context("the certificates cannot be renewed")?;
-        }
-        let renewed = certificates::renew(self.layout(), &self.context.service).await;
+            certificates::renew(self.layout(), &self.context.service).await
+        } else {
+            self.ask_for_renewal().await
+        };
         renewed.context("the certificates cannot be renewed")?;
         tracing::info!("this machine's certificates are renewed");
         Ok(())
+    }
+
+    /// A certificate that is not valid yet cannot ask for its replacement, so the one before it is kept for that.
+    async fn ask_for_renewal(&self) -> Result<()> {
+        let (layout, service) = (self.layout(), &self.context.service);
+        let previous = layout.component_kubeconfig(PREVIOUS);
+        let Some(start) = self.premature_until() else {
+            let present = certificates::read(&layout.component_kubeconfig(MACHINE))?;
+            certificates::renew(layout, service).await?;
+            return Ok(write_private(&previous, &present)?);
+        };
+        if let Ok(config) = ClientConfig::from_kubeconfig(&previous, "balsa-machine")
+            && certificates::renew(layout, &Client::new(config)?).await.is_ok()
+        {
+            return Ok(());
+        }
+        certificates::renew(layout, service).await.with_context(|| {
+            let command = self.role().token_command();
+            format!("they are not valid before {start} (if the clock is right, join again with the line that {command} prints)")
+        })
+    }
+
+    fn premature_until(&self) -> Option<Timestamp> {
+        self.inventory().ok()?.premature_until(Timestamp::now())
     }
 
     /// Waits for the parts first, so that the end of an order also tells that the machine serves.
@@ -124,7 +158,7 @@ impl Duty {
             let copied = Authorities::copy_from(self.layout(), &source).await;
             copied.with_context(|| format!("the CAs cannot be copied from {source}"))?;
         }
-        certificates::renew(self.layout(), &self.context.service).await?;
+        rekey::run(self.layout(), &self.context.service).await?;
         if inventory::authorities(self.layout(), self.role())? == self.loaded {
             return Ok(());
         }
@@ -164,6 +198,15 @@ impl Duty {
                 "the CAs are half replaced: run balsa certs replace-ca finish on {name}"
             )));
         }
+        // Balsa does not check the dates of a CA, but kubectl and most pods do.
+        let starts = inventory::bundle(self.layout(), Ca::Cluster)?.into_iter().map(|ca| ca.not_before);
+        if let Some(start) =
+            starts.max().filter(|start| *start > Timestamp::now() && self.role().is_control_plane())
+        {
+            return Ok(Some(format!(
+                "ca.crt is not valid before {start}: if the clock is right, run balsa certs replace-ca start"
+            )));
+        }
         let ending = self.loaded.iter().find(|ca| ca.not_after.duration_since(Timestamp::now()) < CA_NOTICE);
         let ending = ending.filter(|_| self.role().is_control_plane());
         Ok(ending
@@ -187,11 +230,11 @@ impl Duty {
 
 /// Signs every leaf of a control plane anew, due or not, so that all of them end together.
 fn reissue_all(layout: &Layout) -> Result<()> {
-    let _lock = FilesLock::acquire(layout)?;
+    let _lock = certificates::lock_leaves(layout)?;
     let state = State::load(layout)?;
     for leaf in certificates::leaves_of(&state) {
         let request = signing_request(&layout.key(leaf.stem))?;
-        let pem = leaf.ca.open(layout, &state.cluster)?.sign(&request, &leaf.usage)?;
+        let pem = leaf.sign(layout, &state.cluster, &request)?;
         write_public(&layout.certificate(leaf.stem), &pem)?;
     }
     Ok(())

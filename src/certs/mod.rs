@@ -8,10 +8,11 @@
 pub mod authorities;
 pub mod duty;
 mod offline;
-mod order;
+pub mod order;
 mod renew;
 mod replace_ca;
 mod show;
+mod token_key;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -46,7 +47,7 @@ enum Verb {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Rotate the cluster's CAs in two steps. Machines restart their components one after another; containers keep running.
+    /// Rotate the cluster's CAs, the service account key and the machines' keys in two steps. Machines restart their components one after another; containers keep running.
     #[command(subcommand)]
     ReplaceCa(Step),
     /// Offline renewal, step 1: print a signing request. Run it on a store-only machine or witness whose certificates expired while the
@@ -76,10 +77,10 @@ enum Step {
 }
 
 #[derive(clap::Args)]
-struct Wait {
+pub struct Wait {
     /// How long to wait for one machine.
     #[arg(long, value_name = "DURATION", default_value = "3m", value_parser = duration::parse)]
-    timeout: Duration,
+    pub timeout: Duration,
 }
 
 pub async fn run(args: Args) -> Result<()> {

@@ -50,7 +50,7 @@ pub fn sign(layout: &Layout, machine: &str) -> Result<()> {
     let mut files = Files::new();
     for leaf in leaves::of(&identity, &place, &own) {
         let request = requests.get(leaf.stem).map_or("", String::as_str);
-        files.insert(format!("{}.crt", leaf.stem), leaf.ca.open(layout, &own)?.sign(request, &leaf.usage)?);
+        files.insert(format!("{}.crt", leaf.stem), leaf.sign(layout, &own, request)?);
     }
     for name in certificates::shared_files(identity.role) {
         files.insert(name.clone(), certificates::read(&layout.pki_file(&name))?);

@@ -1,21 +1,25 @@
-//! `balsa certs replace-ca`: the CAs of the cluster, the store and the front proxy are replaced together.
+//! `balsa certs replace-ca`: the CAs of the cluster, the store and the front proxy are replaced together, and with them
+//! the service account key and the keys of all machines.
 //!
 //! Each phase changes this machine's files, then brings the other machines in line with them, one at a time.
 //! Invariants: a CA signs only after all machines and pods trust it, and it stays trusted until no machine has a leaf of it.
 //! An interrupted step is simply repeated. If the leading machine is lost, `start` on another one adds a further set of CAs.
 
 use anyhow::{Context, Result, bail, ensure};
-use balsa_client::{ListOptions, ObjectRef, Patch};
+use balsa_apiserver::pki::TokenKey;
+use balsa_client::{ListOptions, ObjectKey, ObjectRef, Patch};
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use serde_json::json;
 
 use super::authorities::Authorities;
 use super::order::{AT_ONCE, Dispatcher};
+use super::token_key;
 use crate::cluster_lock::ClusterLock;
 use crate::machine::cert_order::Task;
 use crate::machine::leaves::Ca;
 use crate::machine::{Admin, Record, Role, certificates, inventory};
+use crate::step;
 
 pub async fn start(dispatcher: &Dispatcher) -> Result<()> {
     ClusterLock::hold(&dispatcher.admin.store, "balsa certs replace-ca start", async |lock| {
@@ -37,12 +41,28 @@ pub async fn finish(dispatcher: &Dispatcher, ignore_other_nodes: bool) -> Result
 async fn trust_both(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<()> {
     let Admin { layout, state, .. } = &dispatcher.admin;
     roll_call(dispatcher).await?;
-    let next = Authorities::stage(layout)?;
+    let machines = dispatcher.machines().await?;
+    if let Some(record) = machines.iter().find(|record| record.report.config.is_none()) {
+        bail!(
+            "{} runs an earlier release, which would keep its keys: run balsa upgrade --all first",
+            record.identity.name
+        );
+    }
+    let key = (!token_key::is_foreign(&machines)).then(TokenKey::generate).transpose()?;
+    let next = Authorities::prepare(layout, key)?;
+    step::reached("the new CAs exist");
+    token_key::switch(dispatcher, lock, &next).await?;
+    next.stage(layout)?;
+    step::reached("the new CAs are in the bundles here");
     spread(dispatcher, lock, "trusts the new CAs too").await?;
     dispatcher.until(async || check_trust(dispatcher, &next).await).await?;
+    let secrets = dispatcher.until(async || token_key::old_secrets(&dispatcher.admin, &next).await).await?;
     println!("all machines and pods trust the new CAs; the old ones still sign. Next:");
-    println!("  restart the pods whose programs read ca.crt only at their start");
+    println!("  restart the pods whose programs read ca.crt or their token only at their start");
     println!("  give {} to clients outside the cluster", layout.certificate(Ca::Cluster.stem()).display());
+    for ObjectKey { namespace, name } in secrets.iter().map(ObjectKey::of) {
+        println!("  find the copies of the token in the Secret {namespace}/{name}, which finish replaces");
+    }
     println!("  run balsa certs replace-ca finish on {}", state.identity.name);
     Ok(())
 }
@@ -54,15 +74,20 @@ async fn leave_old(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<()
     )?;
     roll_call(dispatcher).await?;
     check_trust(dispatcher, &next).await?;
+    dispatcher.until(async || token_key::reissue_secrets(&dispatcher.admin, &next).await).await?;
     next.switch(layout)?;
+    step::reached("the new CAs sign here");
     spread(dispatcher, lock, "has certificates of the new CAs").await?;
     next.install(layout)?;
+    step::reached("the old CAs are gone here");
     spread(dispatcher, lock, "trusts only the new CAs").await?;
     dispatcher.until(async || tell_extension_servers(&dispatcher.admin).await).await?;
     Authorities::forget(layout)?;
     // This takes the reminder to finish out of `balsa status`.
     dispatcher.order(&dispatcher.admin.state.identity.name, Task::Report).await?;
-    println!("the CAs are replaced. Earlier join tokens and copies of the kubeconfig are void. Next:");
+    println!(
+        "the CAs are replaced. Earlier join tokens, service account tokens and copies of the kubeconfig are void. Next:"
+    );
     println!("  copy {} to where it is used", layout.kubeconfig().display());
     println!("  make a backup, because earlier ones hold the old CAs");
     Ok(())
@@ -95,6 +120,7 @@ async fn spread(dispatcher: &Dispatcher, lock: &ClusterLock<'_>, outcome: &str) 
             "{name} got other CAs than this machine has: see balsa certs, and repeat this command"
         );
         println!("  {name} {outcome}");
+        step::reached(outcome);
     }
     Ok(())
 }

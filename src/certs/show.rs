@@ -72,6 +72,7 @@ fn table(machines: &Machines, now: Timestamp) -> String {
         for leaf in &held.leaves {
             let renewal = match leaf.renew_at.duration_since(now).as_secs() {
                 _ if leaf.not_after <= now => "ENDED".to_owned(),
+                _ if leaf.not_before > now => "NOT YET VALID".to_owned(),
                 ..=0 => "due".to_owned(),
                 seconds @ 1..120 => format!("in {seconds}s"),
                 seconds @ 120..7200 => format!("in {}m", seconds / 60),

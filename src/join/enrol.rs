@@ -41,15 +41,18 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
         applicant.secret = random_word(SECRET_LETTERS);
     }
     let kept = former.as_ref().filter(|former| keeps_data(former, &invitation));
+    let (mut up, terms) = (args.up.clone(), invitation.terms.clone());
+    up.shared = invitation.config.clone();
     let mut state = enrolled_state(&applicant, invitation, &session.token);
     if let Some(kept) = kept {
         (state.is_voter, state.etcd_files) = (kept.is_voter, kept.etcd_files.clone());
     }
     state.backup = former.as_ref().map(|former| former.backup.clone()).unwrap_or_default();
-    let settings = Settings::new(args.up.clone(), layout.clone(), state)?;
+    let settings = Settings::new(up, layout.clone(), state)?;
     // The second address depends on the families of the cluster.
     applicant.place = settings.state.place.clone();
     check(&settings)?;
+    settings.check_agreement(terms.as_ref())?;
     preflight::check_joining(&settings, clock_ahead)?;
 
     let is_unused = !exists(&layout.pki_dir())? && !exists(&layout.joining_file())?;
@@ -96,6 +99,7 @@ fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&St
         place: settings::place(&args.up, place, address),
         former_cluster,
         former_certificate,
+        follows_config: true,
     })
 }
 
@@ -148,6 +152,7 @@ fn finish(layout: &Layout, mut state: State, response: Response) -> Result<()> {
     state.view = response.view;
     certificates::install(layout, &state, &response.files)?;
     install_etcd_files(layout, &mut state, &response.files)?;
+    response.config.install(layout)?;
     state.save(layout)?;
     std::fs::remove_file(layout.joining_file()).context("remove joining.json")?;
     println!(

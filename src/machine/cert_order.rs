@@ -17,7 +17,7 @@ pub enum Task {
     /// Shows that the machine is up and that its report is current.
     Report,
     Renew,
-    /// The machine takes the present CAs, reissues its leaves, and restarts if it has to trust other CAs than before.
+    /// The machine takes the present CAs, gets new keys and leaves, and restarts if it has to trust other CAs than before.
     /// A control plane copies them from the apiserver at `source`.
     Adopt {
         source: Option<String>,

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{self, Authority, CertInfo, CertKey, Kubeconfig, Pki, Usage};
+use balsa_base::blocking::in_place;
 use balsa_client::Client;
 
 use super::leaves::{self, ADMIN, Ca, Leaf};
@@ -14,6 +15,11 @@ use super::{Role, State, protocol};
 use crate::layout::Layout;
 use crate::lock::FilesLock;
 use crate::presence;
+
+/// The public keys that verify service account tokens. It holds several only while the CAs are replaced.
+pub const TOKEN_VERIFIERS: &str = "sa.pub";
+/// New keys and certificates that may not all be in their files yet, as [`Files`].
+pub const REKEY_JOURNAL: &str = "next-leaves.json";
 
 /// PEM texts by their path below `pki/`.
 pub type Files = BTreeMap<String, String>;
@@ -34,7 +40,7 @@ pub async fn renew(layout: &Layout, service: &Client) -> Result<()> {
 
 /// Issues what is missing or due on a control plane. Only the sole machine of a cluster makes CAs.
 pub fn sign_own(layout: &Layout) -> Result<()> {
-    let _lock = FilesLock::acquire(layout)?;
+    let _lock = lock_leaves(layout)?;
     let state = State::load(layout)?;
     for path in shared_files(state.identity.role).iter().map(|name| layout.pki_file(name)) {
         ensure!(
@@ -47,7 +53,7 @@ pub fn sign_own(layout: &Layout) -> Result<()> {
     Pki::ensure_with_lifetime(&layout.pki_dir(), &options, state.cluster.certificate_lifetime)?;
     Authority::ensure(&layout.certificate(Ca::Store.stem()), &layout.key(Ca::Store.stem()), "etcd-ca")?;
     for leaf in leaves_of(&state) {
-        leaf.ca.open(layout, &state.cluster)?.ensure_leaf(&layout.pki_dir(), leaf.stem, &leaf.usage)?;
+        leaf.authority(layout, &state.cluster)?.ensure_leaf(&layout.pki_dir(), leaf.stem, &leaf.usage)?;
     }
     Ok(())
 }
@@ -65,7 +71,7 @@ pub fn fit_address(layout: &Layout, state: &State) -> bool {
 
 /// Returns a signing request for each leaf, by its stem, and makes the keys that are missing.
 pub fn requests(layout: &Layout, state: &State) -> Result<BTreeMap<String, String>> {
-    let _lock = FilesLock::acquire(layout)?;
+    let _lock = lock_leaves(layout)?;
     let request = |leaf: &Leaf| Ok((leaf.stem.to_owned(), pki::signing_request(&layout.key(leaf.stem))?));
     leaves_of(state).iter().map(request).collect()
 }
@@ -82,21 +88,40 @@ pub fn shared_files(role: Role) -> Vec<String> {
 
 /// Writes the files of the machine's role. The answer of a server never chooses a path.
 pub fn install(layout: &Layout, state: &State, files: &Files) -> Result<()> {
-    let _lock = FilesLock::acquire(layout)?;
+    let _lock = lock_leaves(layout)?;
     let signed = leaves_of(state).into_iter().filter(|leaf| leaf.stem != leaves::INGRESS);
     let signed = signed.map(|leaf| format!("{}.crt", leaf.stem));
     for name in shared_files(state.identity.role).into_iter().chain(signed) {
         let pem =
             files.get(&name).with_context(|| format!("the control plane sent no {name}: upgrade it"))?;
-        let write = if name.ends_with(".key") { pki::write_private } else { pki::write_public };
-        write(&layout.pki_file(&name), pem)?;
+        write(layout, &name, pem)?;
     }
-    Ok(())
+    files.get(TOKEN_VERIFIERS).map_or(Ok(()), |pem| write(layout, TOKEN_VERIFIERS, pem))
+}
+
+/// Takes the lock of the files, and completes a replacement of the keys, so that each key fits its certificate.
+#[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
+pub fn lock_leaves(layout: &Layout) -> Result<FilesLock> {
+    let lock = FilesLock::acquire(layout)?;
+    let journal = layout.pki_file(REKEY_JOURNAL);
+    if let Some(text) = presence::read_if_there(&journal)? {
+        let files: Files = serde_json::from_str(&text)
+            .with_context(|| format!("{} is damaged: remove it", journal.display()))?;
+        files.iter().try_for_each(|(name, pem)| write(layout, name, pem))?;
+        in_place(|| std::fs::remove_file(&journal))
+            .with_context(|| format!("remove {}", journal.display()))?;
+    }
+    Ok(lock)
+}
+
+fn write(layout: &Layout, name: &str, pem: &str) -> Result<()> {
+    let write = if name.ends_with(".key") { pki::write_private } else { pki::write_public };
+    Ok(write(&layout.pki_file(name), pem)?)
 }
 
 /// Builds the kubeconfigs from the certificates and the saved view. The clients follow these files.
 pub fn write_kubeconfigs(layout: &Layout) -> Result<()> {
-    let _lock = FilesLock::acquire(layout)?;
+    let _lock = lock_leaves(layout)?;
     let state = State::load(layout)?;
     let servers = state.apiservers();
     let server = servers.first().context("this machine knows no apiserver: join again with a new token")?;

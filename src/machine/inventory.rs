@@ -36,6 +36,8 @@ pub struct Inventory {
 pub struct LeafEntry {
     /// The path below `pki/`, without `.crt`.
     pub name: String,
+    #[serde(default)]
+    pub not_before: Timestamp,
     pub renew_at: Timestamp,
     pub not_after: Timestamp,
     /// The id of its CA; `None` if the machine does not trust that.
@@ -69,6 +71,11 @@ impl Inventory {
         self.leaves.iter().map(|leaf| leaf.not_after).min()
     }
 
+    /// The time from which all leaves are valid, if that is after `now`: they were signed while a clock was ahead.
+    pub fn premature_until(&self, now: Timestamp) -> Option<Timestamp> {
+        self.leaves.iter().map(|leaf| leaf.not_before).max().filter(|start| *start > now)
+    }
+
     pub fn next_renewal(&self) -> Timestamp {
         let due = |leaf: &LeafEntry| if leaf.signer.is_some() { leaf.renew_at } else { Timestamp::MIN };
         self.leaves.iter().map(due).min().unwrap_or(Timestamp::MIN)
@@ -90,7 +97,7 @@ pub fn id(authority: &CertInfo) -> String {
     authority.key_hash[..ID_DIGITS].to_owned()
 }
 
-fn bundle(layout: &Layout, ca: Ca) -> Result<Vec<CertInfo>> {
+pub fn bundle(layout: &Layout, ca: Ca) -> Result<Vec<CertInfo>> {
     let path = layout.certificate(ca.stem());
     let bundle = CertInfo::read_all(&certificates::read(&path)?);
     ensure!(!bundle.is_empty(), "{} holds no certificate: copy it from a control plane", path.display());
@@ -102,7 +109,13 @@ fn entry(layout: &Layout, leaf: &Leaf) -> Result<LeafEntry> {
     let cert = CertInfo::read(&certificates::read(&path)?);
     let cert = cert.with_context(|| format!("{} holds no certificate", path.display()))?;
     let signer = bundle(layout, leaf.ca)?.iter().find(|ca| cert.is_signed_by(ca)).map(id);
-    Ok(LeafEntry { name: leaf.stem.to_owned(), renew_at: cert.renew_at(), not_after: cert.not_after, signer })
+    Ok(LeafEntry {
+        name: leaf.stem.to_owned(),
+        not_before: cert.not_before,
+        renew_at: cert.renew_at(),
+        not_after: cert.not_after,
+        signer,
+    })
 }
 
 /// Looks at the service account volumes that admission adds, and only while the cluster has several CAs.

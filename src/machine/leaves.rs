@@ -58,6 +58,19 @@ pub struct Leaf {
     pub usage: Usage,
     /// The component whose kubeconfig holds it.
     pub kubeconfig: Option<&'static str>,
+    /// The machine's uid, where the name alone would also fit a later machine.
+    uid: Option<String>,
+}
+
+impl Leaf {
+    /// Works on control planes only.
+    pub fn authority(&self, layout: &Layout, cluster: &ClusterSettings) -> Result<Authority> {
+        Ok(self.ca.open(layout, cluster)?.with_uid(self.uid.clone()))
+    }
+
+    pub fn sign(&self, layout: &Layout, cluster: &ClusterSettings, request: &str) -> Result<String> {
+        Ok(self.authority(layout, cluster)?.sign(request, &self.usage)?)
+    }
 }
 
 pub fn of(identity: &Identity, place: &Place, cluster: &ClusterSettings) -> Vec<Leaf> {
@@ -71,6 +84,7 @@ pub fn of(identity: &Identity, place: &Place, cluster: &ClusterSettings) -> Vec<
         sans.extend(role.is_control_plane().then(|| "127.0.0.1".to_owned()));
         leaves.push(Leaf {
             stem: "kubelet-client",
+            uid: Some(identity.uid.clone()),
             ..component("kubelet", client(&user, Some("system:nodes")))
         });
         leaves.push(leaf("kubelet", Ca::Cluster, Usage::Server { common_name: user, sans }));
@@ -115,7 +129,7 @@ fn control_plane(sans: Vec<String>) -> [Leaf; 8] {
 }
 
 fn leaf(stem: &'static str, ca: Ca, usage: Usage) -> Leaf {
-    Leaf { stem, ca, usage, kubeconfig: None }
+    Leaf { stem, ca, usage, kubeconfig: None, uid: None }
 }
 
 fn component(name: &'static str, usage: Usage) -> Leaf {

@@ -6,7 +6,7 @@ use balsa_client::{self as client, Client, ClientConfig};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::leaves::MACHINE;
+use super::leaves::{APISERVER_NAME, MACHINE};
 use super::{Place, Report, View};
 use crate::layout::Layout;
 
@@ -51,6 +51,15 @@ pub struct Lineage {
 /// Returns a client with the machine's own certificate.
 pub fn client(layout: &Layout) -> anyhow::Result<Client> {
     Ok(Client::new(ClientConfig::from_kubeconfig(&layout.component_kubeconfig(MACHINE), "balsa-machine")?)?)
+}
+
+/// Returns a client of the API server at `url` alone, with the certificate of `component`.
+pub fn client_of(layout: &Layout, component: &str, url: &str) -> anyhow::Result<Client> {
+    let mut config = ClientConfig::from_kubeconfig(&layout.component_kubeconfig(component), "balsa-machine")?
+        .pinned_to(url);
+    // A record can be edited, and must not make a worker's port the source or the receiver of keys.
+    config.tls_server_name = Some(APISERVER_NAME.to_owned());
+    Ok(Client::new(config)?)
 }
 
 pub async fn call<T: DeserializeOwned>(

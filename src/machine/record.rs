@@ -19,6 +19,9 @@ pub struct Record {
     pub orders: Orders,
     /// The record of a removed machine stays, so that the machine's certificates are refused.
     pub is_removed: bool,
+    /// Whether a removed machine had the name before. A node certificate without a uid is then that machine's.
+    #[serde(default)]
+    pub is_successor: bool,
     /// The resourceVersion that it was read at; 0 if it is not stored.
     #[serde(skip)]
     pub revision: u64,
@@ -27,7 +30,7 @@ pub struct Record {
 impl Record {
     pub fn new(identity: Identity, place: Place) -> Self {
         let (report, orders) = (Report::default(), Orders::default());
-        Self { identity, place, report, orders, is_removed: false, revision: 0 }
+        Self { identity, place, report, orders, is_removed: false, is_successor: false, revision: 0 }
     }
 }
 
@@ -44,8 +47,16 @@ pub struct Report {
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
     pub certificates: super::inventory::Inventory,
+    pub config: Option<super::shared_config::Applied>,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
+}
+
+impl Report {
+    /// The value of a setting that must agree among control planes.
+    pub fn term(&self, name: &str) -> Option<&str> {
+        self.config.as_ref()?.terms.get(name).map(String::as_str)
+    }
 }
 
 /// The newest backup that a machine has read back.
@@ -64,6 +75,8 @@ pub struct LastBackup {
 pub struct Orders {
     pub upgrade: Option<super::upgrade_order::Order>,
     pub certificates: Option<super::cert_order::Order>,
+    /// The lowest version of the cluster's settings that the machine should run with.
+    pub config: u64,
     #[serde(flatten)]
     pub unknown: Map<String, Value>,
 }

@@ -11,9 +11,10 @@ use balsa_store::config::parse_urls;
 use balsa_store::snapshot_file::restore::{Options, restore_without};
 
 use super::plan::Plan;
-use crate::backup::KEY_FILES;
+use crate::backup::{KEY_FILES, TOKEN_VERIFIERS};
 use crate::machine::restore_stage::marker;
 use crate::machine::set_aside;
+use crate::machine::shared_config::{self, SharedConfig};
 use crate::settings::Settings;
 use crate::step;
 
@@ -27,6 +28,12 @@ pub fn write(plan: &Plan) -> Result<i64> {
     for name in KEY_FILES {
         let write = if name.ends_with(".key") { write_private } else { write_public };
         write(&layout.data_dir.join(name), str::from_utf8(&plan.keys[name])?)?;
+    }
+    if let Some(pem) = plan.keys.get(TOKEN_VERIFIERS) {
+        write_public(&layout.data_dir.join(TOKEN_VERIFIERS), str::from_utf8(pem)?)?;
+    }
+    if let Some(json) = plan.keys.get(shared_config::FILE) {
+        serde_json::from_slice::<SharedConfig>(json)?.following(&state.cluster).install(layout)?;
     }
     step::reached("keys restored");
     state.save(layout)?;

@@ -105,13 +105,13 @@ fn has_key(backup: &Checked, suffix: &str) -> Result<bool> {
     Ok(is_found)
 }
 
-/// A control plane keeps its own CAs if they are intact, because they may have been replaced since the backup.
+/// A control plane keeps its own CAs and token key if they are intact, because they may have been replaced since the backup.
 fn keys(backup: &Checked, layout: &Layout, former: &Former) -> Result<Files> {
     let own = former.keys.clone();
     if backup.manifest.is_some() {
         let mut keys = backup.files.clone();
         if let (Some(own), Some(_)) = (own, former.membership()) {
-            keys.extend(own.into_iter().filter(|(name, _)| name.contains("ca.")));
+            keys.extend(own.into_iter().filter(|(name, _)| name != crate::machine::shared_config::FILE));
         }
         return Ok(keys);
     }

@@ -13,6 +13,7 @@ use super::plan::Plan;
 use super::sandbox::{Sandbox, with_server};
 use super::{Args, files, read_backup};
 use crate::layout::Layout;
+use crate::machine::shared_config::SharedConfig;
 use crate::machine::{Admin, certificates};
 use crate::settings::{self, Settings};
 use crate::up::flags;
@@ -36,6 +37,12 @@ pub async fn run(args: Args, layout: &Layout) -> Result<()> {
     layout.data_dir.clone_from(&sandbox.dir);
     (state.is_open, state.cluster.exposes_metrics) = (false, false);
     files::write(&plan)?;
+    let mut shared = SharedConfig::load(&plan.settings.layout)?;
+    shared
+        .flags
+        .retain(|name, _| name.strip_prefix("apiserver.").is_some_and(|name| READING_FLAGS.contains(&name)));
+    shared.prepare_start(&plan.settings.layout)?;
+    plan.settings.args.shared = shared;
     let objects = sandbox.run(async || serve_and_read(&plan.settings).await)?;
     println!("the rehearsal passed: {objects} objects were read, and the restored copy is deleted");
     Ok(())

@@ -17,6 +17,7 @@ use crate::machine::identity::uid_of;
 use crate::machine::leaves::Ca;
 use crate::machine::protocol::Lineage;
 use crate::machine::role::choose_role;
+use crate::machine::shared_config::{SharedConfig, Terms};
 use crate::machine::{ClusterSettings, Identity, Place, Record, Role, View};
 use crate::token::stored::StoredToken;
 
@@ -35,6 +36,9 @@ pub struct Applicant {
     pub former_cluster: Option<Lineage>,
     /// The machine's certificate from that time.
     pub former_certificate: Option<String>,
+    /// False from a release without `balsa config`, which also signs no uid into certificates.
+    #[serde(default)]
+    pub follows_config: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -45,6 +49,11 @@ pub struct Invitation {
     pub is_known: bool,
     /// Whether this very machine was removed. It then joins with a new secret, so its old certificate stays void.
     pub was_removed: bool,
+    /// Without the secrets of the keys, because the token is not spent yet.
+    #[serde(default)]
+    pub config: SharedConfig,
+    /// Only for a control plane.
+    pub terms: Option<Terms>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -58,6 +67,8 @@ pub struct Request {
 pub struct Response {
     pub files: Files,
     pub view: View,
+    #[serde(default)]
+    pub config: SharedConfig,
 }
 
 /// An applicant that has passed all checks.
@@ -92,7 +103,10 @@ pub(super) async fn answer(service: &Service, user: &User, request: Request) -> 
     enrol(service, &token, &record).await?;
     tracing::info!(name = record.identity.name, role = %record.identity.role, "a machine joined");
     let view = service.roster.borrow().view(&record, invitation.cluster.epoch);
-    Ok(Response { files, view })
+    // It is read after the record is written: a rollout has either reached this copy, or will find the record.
+    let config =
+        SharedConfig::load(&service.settings.layout).map_err(unavailable)?.for_role(record.identity.role);
+    Ok(Response { files, view, config })
 }
 
 /// Both writes compare and swap, so of two machines with one token, or with one name, only one gets in.
@@ -118,7 +132,8 @@ async fn enrol(service: &Service, token: &StoredToken, record: &Record) -> Resul
 
 async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<Admission, ApiError> {
     let id = user.name.strip_prefix("system:bootstrap:").ok_or_else(|| refused("this call needs a token"))?;
-    let Applicant { name, secret, role, place, former_cluster, former_certificate } = applicant;
+    let Applicant { name, secret, role, place, former_cluster, former_certificate, follows_config } =
+        applicant;
     let cluster = service.settings.state.cluster.clone();
     former_cluster.iter().try_for_each(|former| check_lineage(former, &cluster)).map_err(refused)?;
     claim::check_name(&name).map_err(refused)?;
@@ -149,14 +164,41 @@ async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<A
     };
     match stored {
         Some(stored) if !stored.is_removed => record = keep(stored, record).map_err(refused)?,
-        stored => record.revision = stored.map_or(0, |stored| stored.revision),
+        Some(removed) => {
+            record.revision = removed.revision;
+            record.is_successor = (follows_config || !role.is_control_plane()) && all_sign_uids(service);
+        }
+        None => {}
     }
     // After a restore, a control plane finds its Node without its record.
     let may_have_node = is_known || is_forgotten || (granted.is_privileged() && former_cluster.is_some());
     if !may_have_node {
         check_no_node(service, &record.identity.name).await?;
     }
-    Ok(Admission { token, record, invitation: Invitation { role, cluster, is_known, was_removed } })
+    let mut config = SharedConfig::load(&service.settings.layout).map_err(unavailable)?.for_role(role);
+    config.keyring.erase_secrets();
+    if !follows_config && (config.keyring.is_in_use() || !config.flags.is_empty()) {
+        return Err(refused(
+            "this release would ignore the cluster's encryption keys and settings: join with the release of the other control planes",
+        ));
+    }
+    let settings = service.settings.with_shared(config.clone()).map_err(unavailable)?;
+    let terms = role.is_control_plane().then(|| settings.terms());
+    Ok(Admission {
+        token,
+        record,
+        invitation: Invitation { role, cluster, is_known, was_removed, config, terms },
+    })
+}
+
+/// A control plane of an earlier release would renew a node's certificate without its uid.
+fn all_sign_uids(service: &Service) -> bool {
+    let is_earlier = |record: &Record| {
+        record.identity.role.is_control_plane()
+            && !record.report.version.is_empty()
+            && record.report.config.is_none()
+    };
+    !service.roster.borrow().machines().iter().any(is_earlier)
 }
 
 /// The certificate names the uid, and the applicant has shown the secret behind that. So it is proof even after its expiry.

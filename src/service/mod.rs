@@ -4,6 +4,7 @@
 //! rest itself, starting with [`Service::caller`]. A new route is a file and an arm of `Service::route`.
 
 mod claim;
+mod config;
 pub mod discovery;
 pub mod join;
 mod program;
@@ -35,18 +36,22 @@ use roster::Roster;
 /// Below the 60 s after which a client gives up.
 const CALL_TIMEOUT: Duration = Duration::from_secs(55);
 
+/// Fails if this machine could not start with the settings.
+pub type CheckSettings = fn(&Settings) -> anyhow::Result<()>;
+
 pub struct Service {
     settings: Arc<Settings>,
     /// Goes through this machine's apiserver, with all rights.
     pub records: Records,
     roster: watch::Sender<Roster>,
+    check_settings: CheckSettings,
 }
 
 impl Service {
-    pub fn new(settings: Arc<Settings>) -> anyhow::Result<Arc<Self>> {
+    pub fn new(settings: Arc<Settings>, check_settings: CheckSettings) -> anyhow::Result<Arc<Self>> {
         let config = ClientConfig::from_kubeconfig(&settings.layout.component_kubeconfig(ADMIN), "balsa-up")?;
         let records = Records { api: Client::new(config)? };
-        Ok(Arc::new(Self { settings, records, roster: watch::Sender::default() }))
+        Ok(Arc::new(Self { settings, records, roster: watch::Sender::default(), check_settings }))
     }
 
     async fn route(&self, call: Call) -> Result<Answer, ApiError> {
@@ -58,6 +63,7 @@ impl Service {
                 reply(&crate::monitoring::targets(&self.machines().await, &self.settings.state.cluster))
             }
             "authorities" => reply(&self.authorities(user).await?),
+            "config" => reply(&config::answer(self, user, parse(&call)?).await?),
             "invitation" => reply(&join::invite(self, user, parse(&call)?).await?),
             "join" => reply(&join::answer(self, user, parse(&call)?).await?),
             "program" => program::answer(self, user, parse(&call)?).await,
@@ -115,11 +121,18 @@ impl Extension for Service {
         })
     }
 
-    /// The node of a removed machine must not register again.
+    /// The node of a removed machine must not register again, nor act for a later machine of its name.
     fn admit(&self, user: &User) -> Result<(), ApiError> {
-        match user.name.strip_prefix("system:node:") {
-            Some(name) if self.roster.borrow().is_removed(name) => Err(removed(name)),
-            Some(_) | None => Ok(()),
+        let Some(name) = user.name.strip_prefix("system:node:") else { return Ok(()) };
+        let roster = self.roster.borrow();
+        // This machine's node starts before its record is written.
+        if user.uid == self.settings.state.identity.uid && !roster.is_complete() {
+            return Ok(());
+        }
+        match roster.is_withdrawn(name, user) {
+            Some(true) => Err(removed(name)),
+            Some(false) => Ok(()),
+            None => Err(unavailable("the API server has not read the records of the machines yet")),
         }
     }
 }

@@ -43,11 +43,12 @@ pub(super) fn issue(
     // A machine of another version or with other flags may need fewer leaves.
     for leaf in leaves::of(&record.identity, &record.place, cluster) {
         let Some(request) = requests.get(leaf.stem) else { continue };
-        let signed = leaf.ca.open(layout, cluster).map_err(unavailable)?.sign(request, &leaf.usage);
+        let signed = leaf.authority(layout, cluster).map_err(unavailable)?.sign(request, &leaf.usage);
         let pem = signed.map_err(|error| refused(format!("the request for {}: {error}", leaf.stem)))?;
         files.insert(format!("{}.crt", leaf.stem), pem);
     }
-    for name in certificates::shared_files(record.identity.role) {
+    let verifiers = record.identity.role.is_control_plane().then(|| certificates::TOKEN_VERIFIERS.to_owned());
+    for name in certificates::shared_files(record.identity.role).into_iter().chain(verifiers) {
         let pem = certificates::read(&layout.pki_file(&name)).map_err(unavailable)?;
         files.insert(name, pem);
     }

@@ -2,10 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use balsa_apiserver::request::User;
 use balsa_client::Event;
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use crate::machine::{Record, View, records};
+
+/// An impersonated user lacks this extra.
+const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
 
 #[derive(Default)]
 pub struct Roster {
@@ -55,8 +59,15 @@ impl Roster {
         self.is_synced && has_own && self.store_endpoints.is_some() && !self.apiservers.is_empty()
     }
 
-    pub fn is_removed(&self, name: &str) -> bool {
-        self.records.get(name).is_some_and(|record| record.is_removed)
+    /// Whether `user`, who claims to be the node `name`, is a removed machine. `None` until the records are read.
+    pub fn is_withdrawn(&self, name: &str, user: &User) -> Option<bool> {
+        let Some(record) = self.records.get(name) else { return self.is_synced.then_some(false) };
+        let has_certificate =
+            user.extra.get(CREDENTIAL_ID).is_some_and(|ids| ids.iter().any(|id| id.starts_with("X509")));
+        // Earlier releases and the signers of Kubernetes put no uid into a certificate.
+        let is_other =
+            if user.uid.is_empty() { record.is_successor } else { user.uid != record.identity.uid };
+        Some(record.is_removed || (has_certificate && is_other))
     }
 
     pub fn machines(&self) -> Vec<Record> {
@@ -82,6 +93,35 @@ impl Roster {
             apiservers: self.apiservers(),
             store_endpoints: store_endpoints.unwrap_or_default(),
             orders: self.newest(record).orders.clone(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::State;
+
+    #[test]
+    fn a_node_certificate_counts_only_for_the_machine_that_got_it() {
+        let State { identity, place, .. } = State::first("w1");
+        for (is_successor, uid, credential, is_withdrawn) in [
+            (true, identity.uid.as_str(), "X509SHA256=1", false),
+            (false, "earlier", "X509SHA256=1", true),
+            (true, "", "X509SHA256=1", true),
+            (false, "", "X509SHA256=1", false),
+            (true, "", "", false),
+        ] {
+            let extra = [(CREDENTIAL_ID.to_owned(), vec![credential.to_owned()])].into();
+            let user = User { name: "system:node:w1".into(), uid: uid.into(), groups: Vec::new(), extra };
+            let mut roster = Roster::default();
+            assert_eq!(roster.is_withdrawn("w1", &user), None);
+            roster.insert(Record { is_successor, ..Record::new(identity.clone(), place.clone()) });
+            assert_eq!(
+                roster.is_withdrawn("w1", &user),
+                Some(is_withdrawn),
+                "{is_successor} {uid:?} {credential:?}"
+            );
         }
     }
 }

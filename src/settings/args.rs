@@ -112,6 +112,10 @@ pub struct Args {
 
     #[command(flatten, next_help_heading = "Backups of a control plane (remembered for later starts)")]
     pub backup: crate::machine::backup_policy::Policy,
+
+    /// The settings that the cluster holds, which win over these flags.
+    #[arg(skip)]
+    pub shared: crate::machine::shared_config::SharedConfig,
 }
 
 impl Args {
@@ -129,9 +133,10 @@ impl Args {
         }
     }
 
-    /// Whether `--PART-arg` sets the flag `name`.
+    /// Whether `--PART-arg` or the cluster sets the flag `name`.
     pub fn overrides(&self, part: Part, name: &str) -> bool {
         self.flags_for(part).iter().any(|flag| flag.trim_start_matches('-').split('=').next() == Some(name))
+            || self.shared.flags_of(part).any(|(held, _)| held == name)
     }
 }
 

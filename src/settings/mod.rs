@@ -4,6 +4,7 @@ pub mod address;
 mod args;
 mod cluster_flags;
 mod ranges;
+pub mod shared;
 
 use std::net::IpAddr;
 
@@ -27,7 +28,7 @@ pub struct Settings {
 
 impl Settings {
     /// Reads the data directory, and changes nothing.
-    pub fn resolve(args: Args) -> Result<Self> {
+    pub fn resolve(mut args: Args) -> Result<Self> {
         let layout = Layout::under(&args.data_dir)?;
         let found = State::find(&layout)?;
         let name = machine_name(&args, &layout, found.as_ref())?;
@@ -50,12 +51,14 @@ impl Settings {
         if state.token_id.is_none() && args.tls_san.is_some() {
             state.cluster.tls_sans.clone_from(&state.place.tls_sans);
         }
+        args.shared = crate::machine::shared_config::SharedConfig::load(&layout)?;
         Self::new(args, layout, state)
     }
 
     /// Applies the cluster's flags to `state`, and checks the other flags against its role.
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
         args.cluster.apply(&mut state)?;
+        state.cluster = args.shared.applied_to(&state.cluster)?;
         check_certificate_names(&state)?;
         address::settle_second(&mut state, args.node_ip.and_then(|given| given.secondary))?;
         args.backup.apply(&layout, &mut state)?;

@@ -13,7 +13,7 @@ use super::facts::{Apiserver, Backup, Certificate, Facts, Machine, Node, Store};
 use super::{local_report, members};
 use crate::layout::Layout;
 use crate::machine::leaves::{ADMIN, Ca, MACHINE};
-use crate::machine::{Record, Records, State, StoreClient, certificates};
+use crate::machine::{Record, Records, State, StoreClient, certificates, shared_config};
 use crate::presence;
 use crate::process::Process;
 
@@ -130,7 +130,7 @@ fn machines(
     apiservers: &[Apiserver],
 ) -> BTreeMap<String, Machine> {
     let mut machines = BTreeMap::new();
-    for Record { identity, place, report, .. } in records {
+    for record @ Record { identity, place, report, .. } in records {
         let url = if *identity == state.identity {
             place.on_loopback().apiserver_url()
         } else {
@@ -150,7 +150,12 @@ fn machines(
                 .clone()
                 .map(|last| Backup { time: last.time, location: last.location }),
             upgrade: report.upgrade.clone(),
-            problems: report.problems.values().cloned().collect(),
+            problems: report
+                .problems
+                .values()
+                .cloned()
+                .chain(shared_config::disagreement(record, records))
+                .collect(),
         };
         machines.insert(identity.name.clone(), machine);
     }

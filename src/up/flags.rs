@@ -120,8 +120,7 @@ impl<'a> Line<'a> {
             Part::NodeAgent => line.nodeagent(),
             Part::Keeper => {}
         }
-        let given = settings.args.flags_for(part).iter();
-        line.words.extend(given.map(|flag| format!("--{}", flag.trim_start_matches('-'))));
+        line.words.extend(settings.extra_flags(part).iter().map(|flag| format!("--{flag}")));
         line
     }
 

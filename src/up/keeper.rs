@@ -21,8 +21,11 @@ impl Keeper {
     pub async fn run(self, shutdown: CancellationToken) -> Result<()> {
         let Self { settings, is_up, restart } = self;
         let (publisher, view) = watch::channel(settings.state.view.clone());
-        let report =
-            watch::Sender::new(Report { version: env!("CARGO_PKG_VERSION").to_owned(), ..Report::default() });
+        let report = watch::Sender::new(Report {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            config: Some(Default::default()),
+            ..Report::default()
+        });
         let service = protocol::client(&settings.layout)?;
         let context = DutyContext { settings, view, report, service, is_up, restart };
         let mut duties = spawn_all(&context, publisher);
@@ -44,6 +47,7 @@ fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result
     duties.spawn(crate::after_restore::endpoint::run(context.clone()));
     duties.spawn(crate::after_restore::spare::run(context.clone()));
     duties.spawn(crate::after_restore::others::print_lines(context.clone()));
+    duties.spawn(super::shared_config::run(context.clone()));
     duties.spawn(crate::certs::duty::run(context.clone()));
     duties.spawn(crate::sync::run(context.clone(), view));
     duties

@@ -22,6 +22,7 @@ mod parts;
 pub mod preflight;
 #[cfg(test)]
 mod settings_test;
+mod shared_config;
 mod start;
 
 use std::os::unix::process::CommandExt;
@@ -110,6 +111,7 @@ fn save(settings: Settings) -> Result<Settings> {
     note_process(&settings).context("note what runs for balsa down")?;
     settings.state.save(&settings.layout)?;
     write_public(&settings.layout.node_name_file(), &format!("{}\n", settings.state.identity.name))?;
+    settings.args.shared.prepare_start(&settings.layout)?;
     let manifests = settings.layout.manifests_dir();
     std::fs::create_dir_all(&manifests).with_context(|| format!("create {}", manifests.display()))?;
     Ok(settings)
@@ -141,6 +143,9 @@ fn introduce(settings: &Settings) {
     let Settings { layout, state, args } = settings;
     let (name, role) = (&state.identity.name, state.identity.role);
     println!("balsa {}: {role} {name}, data in {}", env!("CARGO_PKG_VERSION"), layout.data_dir.display());
+    for flag in settings.overruled().unwrap_or_default() {
+        tracing::warn!("{flag} has no effect, because the cluster holds that setting: see balsa config get");
+    }
     // This is no error, so that machines of all roles can share one configuration file.
     for part in Part::ALL.into_iter().filter(|part| !settings.has(*part) && !args.flags_for(*part).is_empty())
     {

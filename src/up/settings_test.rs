@@ -147,3 +147,25 @@ fn a_name_that_no_certificate_can_hold_is_refused_with_its_flag() {
         resolve(folder.path(), &format!("{flag} xn--bro-hoa.example.com")).unwrap();
     }
 }
+
+#[test]
+fn a_control_plane_joins_only_with_the_same_encryption_and_gates() {
+    let folder = tempfile::tempdir().unwrap();
+    let [ours, reworded, other] =
+        [("a", "{k: 1, l: 2}"), ("b", "l: 2 # note\nk: 1"), ("c", "k: 3")].map(|(name, text)| {
+            std::fs::write(folder.path().join(name), text).unwrap();
+            format!("--apiserver-arg encryption-provider-config={}", folder.path().join(name).display())
+        });
+    for (cluster, joiner, expected) in [
+        (ours.as_str(), reworded.as_str(), "Ok"),
+        (&ours, "", "encryption-provider-config is not set on this machine"),
+        (&ours, &other, "but a file with the fingerprint"),
+        ("", &ours, "but not set in the cluster"),
+        ("", "--runtime-config api/beta=true", "runtime-config is api/beta=true"),
+        ("--apiserver-arg api-audiences=a,b", "--apiserver-arg api-audiences=b,a --secure-port 1", "Ok"),
+    ] {
+        let terms = resolve(folder.path(), cluster).unwrap().terms();
+        let said = format!("{:?}", resolve(folder.path(), joiner).unwrap().check_agreement(Some(&terms)));
+        assert!(said.contains(expected), "{joiner}: {said}");
+    }
+}

@@ -99,7 +99,7 @@ async fn run_apiserver(
     ready: oneshot::Sender<()>,
     stop: CancellationToken,
 ) -> Result<()> {
-    let service = Service::new(settings.clone())?;
+    let service = Service::new(settings.clone(), super::shared_config::check)?;
     let mut config = flags::apiserver(&settings)?;
     let (endpoints, followed) = watch::channel(config.etcd.servers.clone());
     config.etcd_servers = (!settings.args.overrides(Part::Apiserver, "etcd-servers")).then_some(followed);

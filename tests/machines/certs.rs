@@ -3,13 +3,17 @@
 use std::fs::{self, File};
 
 use anyhow::{Context, Result, ensure};
-use balsa_apiserver::pki::write_private;
+use balsa_apiserver::pki::{CertInfo, write_private};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::harness::{self, Machine, Site, says, until};
 
 const POD_CA: &str = "exec deploy/hello -- cat /var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
+const POD_TOKEN: &str = "exec deploy/hello -- cat /var/run/secrets/kubernetes.io/serviceaccount/token";
+const SECRET_TOKEN: &str = "get secret robot -o go-template={{.data.token|base64decode}}";
+const TOKEN_SECRET: &str = "{ apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+  metadata: { name: robot, annotations: { kubernetes.io/service-account.name: default } } }";
 
 #[test]
 fn certificates_renew_and_the_cas_are_replaced() -> Result<()> {
@@ -37,7 +41,15 @@ fn certificates_renew_and_the_cas_are_replaced() -> Result<()> {
         let keys = w1.kubectl("--kubeconfig /var/lib/balsa/pki/machine.kubeconfig create --raw /balsa/v1/authorities -f /dev/null");
         says(&keys.err().context("a worker got the keys of the CAs")?.to_string(), "only a control plane")?;
 
+        correct_the_clock(&m1, &w1)?;
+
+        let machines = [&m1, &m2, &w1, &witness];
+        let old_keys = private_keys(&machines)?;
         replace_the_cas(site, &m1, &m2)?;
+        ensure!(
+            !private_keys(&machines)?.iter().any(|key| old_keys.contains(key)),
+            "a private key has stayed"
+        );
         ensure!(w1.containers()? == containers, "the containers of w1 changed");
         m1.power_off()?;
         until("a worker that follows the other control plane", || m2.balsa("certs renew w1"))?;
@@ -82,6 +94,47 @@ fn bring_back(site: &Site, witness: &Machine, m1: &Machine) -> Result<()> {
     witness.start("up")
 }
 
+/// Gives both machines the certificate that a clock in the year 2100 would have left.
+fn correct_the_clock(m1: &Machine, w1: &Machine) -> Result<()> {
+    let read = |machine: &Machine, name: &str| fs::read_to_string(machine.data_dir().join("pki").join(name));
+    let info =
+        |machine: &Machine, name: &str| CertInfo::read(&read(machine, name)?).context("no certificate");
+    ensure!(
+        info(m1, "ca.crt")?.not_before == Timestamp::UNIX_EPOCH,
+        "the start of the CA depends on the clock"
+    );
+    let ca = rcgen::Issuer::from_ca_cert_pem(
+        &read(m1, "ca.crt")?,
+        rcgen::KeyPair::from_pem(&read(m1, "ca.key")?)?,
+    )?;
+    let mut params = rcgen::CertificateParams::default();
+    params.not_before = rcgen::date_time_ymd(2100, 1, 1);
+    w1.stop()?;
+    for (machine, stem) in [(m1, "kube-scheduler"), (w1, "machine")] {
+        let key = rcgen::KeyPair::from_pem(&read(machine, &format!("{stem}.key"))?)?;
+        fs::write(machine.data_dir().join(format!("pki/{stem}.crt")), params.signed_by(&key, &ca)?.pem())?;
+    }
+    says(&w1.balsa("certs")?, "NOT YET VALID")?;
+    w1.start("up")?;
+    // The roll call of this command, which changes nothing, makes m1 look at the dates before its next minute.
+    m1.balsa("config unset apiserver.event-ttl")?;
+    until("valid certificates", || {
+        let start = info(m1, "kube-scheduler.crt")?.not_before.max(info(w1, "machine.crt")?.not_before);
+        (start < Timestamp::now()).then_some(()).context("not yet")
+    })
+}
+
+fn private_keys(machines: &[&Machine]) -> Result<Vec<String>> {
+    let script = "find /var/lib/balsa/pki -name '*.key' ! -path '*/replaced/*' -exec sha256sum {} +";
+    let sums = machines.iter().map(|machine| machine.sh(script)).collect::<Result<Vec<_>>>()?;
+    Ok(sums.iter().flat_map(|text| text.lines()).map(str::to_owned).collect())
+}
+
+fn use_token(machine: &Machine, token: &str) -> Result<String> {
+    let server = "--server=https://127.0.0.1:6443 --certificate-authority=/var/lib/balsa/pki/ca.crt";
+    machine.kubectl(&format!("--kubeconfig=/dev/null {server} --token={token} get --raw /api"))
+}
+
 fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     let old = column(m1, "authorities", "id")?;
     let old_kubeconfig = site.scratch().join("kubeconfig");
@@ -92,7 +145,14 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     write_private(&next, &json!({ "ca": { "cert_pem": stranger, "key_pem": "" } }).to_string())?;
     says(&m1.balsa_fails("certs replace-ca finish")?, "m1 does not trust the new CAs yet")?;
     fs::remove_file(next)?;
-    print!("{}", m1.balsa("certs replace-ca start")?);
+    m1.apply(&format!("---\n{TOKEN_SECRET}"))?;
+    let tokens = || anyhow::Ok([m1.kubectl(POD_TOKEN)?, m1.kubectl(SECRET_TOKEN)?]);
+    let old_tokens = until("tokens", tokens)?;
+    print!("{}", m1.killed_under_lock("certs replace-ca start")?);
+    until("a pod with a new token", || {
+        (m1.kubectl(POD_TOKEN)? != old_tokens[0]).then_some(()).context("not yet")
+    })?;
+    old_tokens.iter().try_for_each(|token| use_token(m2, token).map(drop))?;
     ensure!(count_cas(&until("exec", || m1.kubectl(POD_CA))?) == 2, "a pod does not trust both CAs");
     ensure!(
         column(m1, "certificates", "signer")?.iter().all(|id| old.contains(id)),
@@ -102,7 +162,12 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     let as_before = format!("--kubeconfig {} get --raw /api", old_kubeconfig.display());
     m1.kubectl(&as_before)?;
 
-    print!("{}", m1.balsa("certs replace-ca finish")?);
+    print!("{}", m1.killed_under_lock("certs replace-ca finish")?);
+    let new_tokens = until("tokens", tokens)?;
+    for (machine, (old, new)) in [m1, m2].into_iter().zip(old_tokens.iter().zip(&new_tokens)) {
+        use_token(machine, new)?;
+        ensure!(use_token(machine, old).is_err(), "a token of the old key still works");
+    }
     let used = [column(m2, "authorities", "id")?, column(m2, "certificates", "signer")?].concat();
     ensure!(!used.iter().any(|id| old.contains(id)), "an old CA is still in use");
     ensure!(m1.kubectl(&as_before).is_err(), "a certificate of the old CA still works");

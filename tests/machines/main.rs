@@ -18,6 +18,7 @@ mod node_verbs;
 mod recovery;
 mod replacement;
 mod roles;
+mod shared_config;
 mod tokens;
 mod upgrade;
 mod upgrade_older;

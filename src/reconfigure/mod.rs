@@ -1,0 +1,7 @@
+//! `balsa config` and `balsa secrets-encrypt` change the settings and keys that the cluster holds.
+
+mod census;
+pub mod config;
+mod edit;
+mod rollout;
+pub mod secrets_encrypt;
