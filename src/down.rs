@@ -50,6 +50,7 @@ pub async fn run(args: &Args) -> Result<()> {
     step::reached("stopped");
     // A damaged machine.json must not keep the containers alive.
     let state = State::find(&layout).ok().flatten();
+    crate::vip::remove(state.as_ref()).await?;
     // A store machine has no container runtime to ask.
     if exists(&layout.node_dir())? {
         tear_down_node(&layout, state.as_ref(), args).await?;

@@ -38,6 +38,7 @@ mod table;
 mod token;
 mod up;
 mod upgrade;
+mod vip;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! The settings that the first machine chooses, and that each machine receives when it joins.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
 use std::time::Duration;
 
 use balsa_apiserver::pki::DEFAULT_LIFETIME;
@@ -39,6 +39,8 @@ pub struct ClusterSettings {
     pub applies_manifests: bool,
     pub local_storage: bool,
     pub exposes_metrics: bool,
+    /// The address that floats between the control planes, with the port of their apiservers.
+    pub control_plane_vip: Option<SocketAddrV4>,
 }
 
 impl Default for ClusterSettings {
@@ -64,6 +66,7 @@ impl Default for ClusterSettings {
             applies_manifests: true,
             local_storage: true,
             exposes_metrics: false,
+            control_plane_vip: None,
         }
     }
 }
@@ -94,7 +97,8 @@ impl ClusterSettings {
 
     /// After a restore this may lead to the old cluster. Clients use [`super::State::endpoint_url`].
     pub fn endpoint_url(&self) -> Option<String> {
-        self.control_plane_endpoint.as_ref().map(|endpoint| format!("https://{endpoint}"))
+        let vip = self.control_plane_vip.map(|vip| vip.to_string());
+        self.control_plane_endpoint.clone().or(vip).map(|endpoint| format!("https://{endpoint}"))
     }
 
     pub fn endpoint_host(&self) -> Option<&str> {

@@ -106,6 +106,7 @@ pub fn of(identity: &Identity, place: &Place, cluster: &ClusterSettings) -> Vec<
 pub fn apiserver_options(name: &str, place: &Place, cluster: &ClusterSettings) -> PkiOptions {
     let given = cluster.tls_sans.iter().chain(&place.tls_sans).cloned();
     let given = given.chain(place.second_address.map(|address| address.to_string()));
+    let given = given.chain(cluster.control_plane_vip.map(|vip| vip.ip().to_string()));
     PkiOptions {
         host_name: name.to_owned(),
         advertise_address: place.address,

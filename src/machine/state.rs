@@ -176,6 +176,11 @@ impl State {
         urls
     }
 
+    /// The floating address for which this machine is a candidate.
+    pub fn served_vip(&self) -> Option<std::net::SocketAddrV4> {
+        self.cluster.control_plane_vip.filter(|_| self.identity.role.is_control_plane() && !self.is_removed)
+    }
+
     pub fn removal(&self) -> anyhow::Error {
         Removed(self.identity.clone()).into()
     }

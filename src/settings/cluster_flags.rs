@@ -12,6 +12,7 @@ use balsa_network::pod_network::Mode;
 use ipnet::IpNet;
 
 use super::ranges::{self, Ranges};
+use super::vip::{self, Vip};
 use crate::machine::cluster::parse_endpoint;
 use crate::machine::{ClusterSettings, Role, State};
 
@@ -45,6 +46,11 @@ pub struct ClusterFlags {
     /// clears it.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = endpoint)]
     control_plane_endpoint: Option<String>,
+
+    /// Unused IPv4 address in the control planes' subnet, at which one healthy control plane serves the API. It is used in join
+    /// commands and the admin kubeconfig. An empty value removes it.
+    #[arg(long, value_name = "IP", value_parser = vip::parse)]
+    control_plane_vip: Option<Vip>,
 
     /// How long a certificate is valid [default: 8760h]
     #[arg(long, value_name = "DURATION", value_parser = lifetime)]
@@ -140,6 +146,7 @@ impl ClusterFlags {
         cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
         cluster.exposes_metrics = self.expose_metrics.unwrap_or(cluster.exposes_metrics);
         self.apply_etcd_servers(state)?;
+        vip::apply(self.control_plane_vip, state)?;
         self.apply_etcd_files(state)
     }
 

@@ -5,6 +5,7 @@ mod args;
 mod cluster_flags;
 mod ranges;
 pub mod shared;
+mod vip;
 
 use std::net::IpAddr;
 

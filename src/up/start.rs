@@ -28,6 +28,7 @@ pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: Cancellati
     }
     let serve = async {
         start(&settings, &mut parts).await?;
+        crate::vip::until_it_answers(&settings).await;
         announce(&settings, started);
         up.send_replace(true);
         Err(parts.first_failure().await)

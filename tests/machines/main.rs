@@ -22,4 +22,5 @@ mod shared_config;
 mod tokens;
 mod upgrade;
 mod upgrade_older;
+mod vip;
 mod worker_rights;

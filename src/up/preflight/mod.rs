@@ -13,6 +13,7 @@ mod limits;
 mod ports;
 mod programs;
 mod remains;
+mod vip;
 
 use anyhow::{Result, ensure};
 use jiff::SignedDuration;
@@ -69,6 +70,7 @@ fn examine(settings: &Settings, findings: &mut Findings) {
         findings.fatal(format!("{error:#}"));
     }
     ports::check(settings, findings);
+    vip::check(settings, findings);
     if settings.runs(Part::NodeAgent) {
         programs::check(settings, findings);
         kernel::check(findings);

@@ -155,6 +155,11 @@ impl Machine {
         self.state().machine.switch_on(&self.folder)
     }
 
+    /// The output of `ip address`. It also works while the power is off.
+    pub fn addresses(&self) -> Result<String> {
+        ip(&format!("-n {} address", self.namespace))
+    }
+
     /// Gives the machine another address of the same link.
     pub fn set_address(&self, address: Ipv4Addr) -> Result<()> {
         self.ip("-4 address flush dev eth0")?;

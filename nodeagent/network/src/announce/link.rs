@@ -3,6 +3,7 @@
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
+use std::time::Duration;
 
 use ipnet::Ipv4Net;
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
@@ -14,6 +15,9 @@ use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
 use super::arp::{Arp, ETHER_TYPE, FRAME_BYTES, Mac};
+
+/// Interfaces are listed anew after this time. Each pod has one, so the list is too long for every tick.
+pub const INTERFACES_KEPT: Duration = Duration::from_secs(2);
 
 /// One network of an Ethernet interface that is running.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,6 +53,11 @@ impl Interface {
             .filter(|one| one.network.contains(&address))
             .max_by_key(|one| one.network.prefix_len())
             .copied()
+    }
+
+    /// Whether a host of this network can have the address.
+    pub fn has_host(&self, address: Ipv4Addr) -> bool {
+        self.network.network() < address && address < self.network.broadcast()
     }
 
     pub fn index(&self) -> usize {

@@ -5,11 +5,15 @@
 //!
 //! A node is a candidate while it has a ready pod of the Service and reaches the apiserver (`contact.rs`). The candidates
 //! elect one holder among themselves, on the link (`election.rs`). Not promised: that connections survive a move.
+//!
+//! [`floating`] uses the same election for the address of a server on the machine itself.
 
 mod arp;
 mod contact;
 mod election;
+pub mod floating;
 mod link;
+mod local_address;
 mod run;
 
 pub use self::contact::Contact;

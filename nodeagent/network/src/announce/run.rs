@@ -13,12 +13,10 @@ use tracing::{info, warn};
 use super::arp::Arp;
 use super::contact::Contact;
 use super::election::{Election, TICK};
-use super::link::{ArpSocket, Interface};
+use super::link::{ArpSocket, INTERFACES_KEPT, Interface};
 use crate::proxy::Balanced;
 
 const RETRY: Duration = Duration::from_secs(5);
-/// Interfaces are listed anew after this time. Each pod has one, so the list is too long for every tick.
-const INTERFACES_KEPT: Duration = Duration::from_secs(2);
 
 struct Announcer {
     socket: ArpSocket,

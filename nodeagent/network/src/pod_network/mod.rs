@@ -8,7 +8,7 @@
 //! All that is made can be recognised as ours (file `10-balsa.conflist`, links `balsa0` and `balsa-*`, tables
 //! `balsa-network`, routes of protocol 98), so that a restart replaces and [`remove`] removes exactly that.
 
-mod address;
+pub(crate) mod address;
 mod changes;
 pub mod cni;
 pub mod file;
@@ -16,7 +16,7 @@ mod host;
 mod limits;
 mod mode;
 mod mtu;
-mod netlink;
+pub(crate) mod netlink;
 mod peer;
 mod plan;
 #[cfg(test)]
