@@ -11,6 +11,7 @@ mod cluster_lock;
 mod down;
 mod duty;
 mod environment_file;
+mod image;
 mod join;
 mod layout;
 mod lock;
@@ -79,6 +80,8 @@ enum Verb {
     /// List, drain and remove machines.
     #[command(subcommand)]
     Node(node::Verb),
+    /// Import image archives into this node, and list its images.
+    Image(image::Args),
     /// Upgrade this machine, or all machines one by one, to this binary. Containers keep running.
     Upgrade(upgrade::Args),
     /// Create, list and delete join tokens.
@@ -195,6 +198,7 @@ async fn run(verb: Verb) -> Result<()> {
         Verb::Status(args) => status::run(&args).await,
         Verb::SupportBundle(args) => support_bundle::run(&args).await,
         Verb::Node(verb) => node::run(verb).await,
+        Verb::Image(args) => image::run(args).await,
         Verb::Upgrade(args) => upgrade::run(args).await,
         Verb::Token(args) => {
             logging::init_for_people("warn");

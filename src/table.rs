@@ -11,3 +11,11 @@ pub fn render<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [Strin
     };
     if rows.len() > 1 { rows.iter().map(line).collect() } else { String::new() }
 }
+
+/// A number of bytes, for people.
+pub fn size(bytes: u64) -> String {
+    match bytes.div_ceil(1024) {
+        kibibytes @ ..10_000 => format!("{kibibytes} KiB"),
+        kibibytes => format!("{} MiB", kibibytes / 1024),
+    }
+}

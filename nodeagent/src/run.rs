@@ -46,6 +46,7 @@ use crate::pod::status::NodeSide;
 use crate::runtime::Runtime;
 use crate::runtime::containerd::Containerd;
 use crate::runtime::cri::Cri;
+use crate::runtime::registries::{self, Registries};
 use crate::serve::{self, Context, Server};
 use crate::volume::Volumes;
 use crate::worker::dispatch::{Dispatch, Sources};
@@ -98,11 +99,13 @@ async fn start_runtime(choice: &RuntimeChoice) -> Result<(Option<Containerd>, Ar
         RuntimeChoice::Endpoint(endpoint) => {
             let cri = Cri::new(endpoint);
             cri.version().await.map_err(|source| Error::Runtime { endpoint: endpoint.clone(), source })?;
+            registries::warn_if_present().await;
             Ok((None, Arc::new(cri)))
         }
         RuntimeChoice::Supervised(config) => {
+            let registries = Registries::open(config.clone()).await?;
             let containerd = Containerd::start(config.clone()).await?;
-            let cri = Cri::new(&containerd.socket());
+            let cri = Cri::new(&containerd.socket()).with_registries(registries);
             Ok((Some(containerd), Arc::new(cri)))
         }
     }

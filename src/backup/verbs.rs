@@ -11,6 +11,7 @@ use super::IdentityFile;
 use super::destination::Destination;
 use super::limits::STORE_STATUS;
 use super::take::take;
+use crate::table::size;
 use crate::layout::Layout;
 use crate::machine::backup_policy::{Location, Recipients};
 use crate::machine::{Admin, State, StoreClient};
@@ -127,11 +128,4 @@ async fn check(destination: &Destination, name: &str, identity: &IdentityFile) -
     let checked = destination.read(name, identity.read().await?, &std::env::temp_dir()).await?;
     println!("{destination}{name} is good: {checked}");
     Ok(())
-}
-
-fn size(bytes: u64) -> String {
-    match bytes.div_ceil(1024) {
-        kibibytes @ ..10_000 => format!("{kibibytes} KiB"),
-        kibibytes => format!("{} MiB", kibibytes / 1024),
-    }
 }

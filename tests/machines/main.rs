@@ -16,6 +16,7 @@ mod monitoring;
 mod network;
 mod node_verbs;
 mod recovery;
+mod registries;
 mod replacement;
 mod roles;
 mod shared_config;

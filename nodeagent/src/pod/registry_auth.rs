@@ -57,7 +57,7 @@ fn entries(secret: &Secret) -> Map<String, Value> {
 }
 
 /// `auth` is base64 of `user:password`, padded or not, and wins over the two fields.
-fn auth(entry: &Value) -> Option<AuthConfig> {
+pub(crate) fn auth(entry: &Value) -> Option<AuthConfig> {
     let text = |name: &str| entry.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let (mut username, mut password) = (text("username"), text("password"));
     let coded = text("auth");

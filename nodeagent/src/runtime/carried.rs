@@ -41,13 +41,31 @@ pub fn pause_archive() -> Result<Archive, Error> {
 /// Imports into the containerd behind `socket`.
 pub struct Importer {
     socket: PathBuf,
-    snapshotter: &'static str,
+    snapshotter: String,
     cri: Cri,
 }
 
 impl Importer {
     pub fn new(socket: &Path, snapshotter: &'static str) -> Self {
-        Self { socket: socket.to_path_buf(), snapshotter, cri: Cri::new(socket) }
+        Self { socket: socket.to_path_buf(), snapshotter: snapshotter.to_owned(), cri: Cri::new(socket) }
+    }
+
+    /// Asks a running runtime for its snapshotter. `None` if it is not containerd.
+    pub async fn connect(socket: &Path) -> super::Result<Option<Self>> {
+        let cri = Cri::new(socket);
+        let snapshotter = super::image_mount::snapshotter(&cri.image_filesystems().await?);
+        Ok(snapshotter.map(|snapshotter| Self { socket: socket.to_path_buf(), snapshotter, cri }))
+    }
+
+    /// Imports a plain tar, and returns the names of its images. `path` is only for messages.
+    pub async fn import_archive(&self, tar: File, path: &Path) -> Result<Vec<String>, Error> {
+        let unreadable = |source| Error::Read { path: path.to_owned(), source };
+        let ArchiveFile { file, names, .. } = blocking::run(move || ArchiveFile::read(tar)).await.map_err(unreadable)?;
+        if names.is_empty() {
+            return Err(unreadable(io::Error::other("it names no image: create it with docker save NAME:TAG")));
+        }
+        self.import_named(file, &names).await?;
+        Ok(names)
     }
 
     /// Does nothing when the runtime holds exactly this sandbox image.
@@ -97,10 +115,7 @@ impl Importer {
         if is_known && !missing {
             return Ok(false);
         }
-        self.import(file.into(), &[]).await?;
-        for name in &names {
-            self.wait_visible(name, None).await?;
-        }
+        self.import_named(file, &names).await?;
         if let Err(error) = tokio::fs::write(&marker, stamp).await {
             warn!(marker = %marker.display(), %error, "the archive will be imported again at the next start");
         }
@@ -108,12 +123,20 @@ impl Importer {
         Ok(true)
     }
 
+    async fn import_named(&self, tar: File, names: &[String]) -> Result<(), Error> {
+        self.import(tar.into(), &[]).await?;
+        for name in names {
+            self.wait_visible(name, None).await?;
+        }
+        Ok(())
+    }
+
     /// `ctr` reads the archive from `input`: a file, or a pipe into which `piped` is written.
     async fn import(&self, input: Stdio, piped: &[u8]) -> Result<(), Error> {
         let mut ctr = Command::new("ctr");
         ctr.arg("--address").arg(&self.socket).args(["--namespace", "k8s.io", "images", "import"]);
         ctr.args(imports_by_transfer().await.then_some("--local"));
-        ctr.args(["--snapshotter", self.snapshotter, "-"]);
+        ctr.args(["--snapshotter", &self.snapshotter, "-"]);
         ctr.stdin(input).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
         let mut child = ctr.spawn().map_err(Error::StartCtr)?;
         let written = match child.stdin.take() {
@@ -176,7 +199,11 @@ impl ArchiveFile {
     #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     fn open(path: &Path) -> io::Result<Self> {
         // The operator may link to an archive on another disk.
-        let mut file = regular_file::open(&path.canonicalize()?)?;
+        Self::read(regular_file::open(&path.canonicalize()?)?)
+    }
+
+    fn read(mut file: File) -> io::Result<Self> {
+        file.rewind()?;
         let metadata = file.metadata()?;
         let names = image_names(&file, metadata.len())?;
         file.rewind()?;
@@ -188,8 +215,12 @@ impl ArchiveFile {
 fn image_names(tar: &File, length: u64) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in tar::Archive::new(tar).entries_with_seek()? {
-        let entry = entry?;
-        let path = entry.path()?.to_string_lossy().into_owned();
+        // The library's own message quotes the bytes that it could not parse.
+        let entry = entry.map_err(|error| match error.kind() {
+            io::ErrorKind::Other => io::Error::other("it is not a complete tar archive"),
+            _ => error,
+        })?;
+        let path = entry.path()?.to_string_lossy().trim_start_matches("./").to_owned();
         if entry.raw_file_position().saturating_add(entry.header().entry_size()?) > length {
             return Err(io::Error::other(format!("the file is truncated within {path}")));
         }
@@ -199,7 +230,12 @@ fn image_names(tar: &File, length: u64) -> io::Result<Vec<String>> {
         let index = BufReader::new(entry.take(limits::IMAGE_INDEX_BYTES));
         let document: serde_json::Value = serde_json::from_reader(index)?;
         let manifests = document["manifests"].as_array().into_iter().flatten();
-        let annotated = manifests.filter_map(|m| m["annotations"]["io.containerd.image.name"].as_str());
+        let annotated = manifests.filter_map(|manifest| {
+            let annotation = |key: &str| manifest["annotations"][key].as_str();
+            // Podman writes the full name here, and other tools only the tag.
+            let reference = annotation("org.opencontainers.image.ref.name").filter(|name| name.contains('/'));
+            annotation("io.containerd.image.name").or(reference)
+        });
         names.extend(annotated.map(str::to_owned));
         let images = document.as_array().into_iter().flatten();
         let tags = images.flat_map(|image| image["RepoTags"].as_array().into_iter().flatten());

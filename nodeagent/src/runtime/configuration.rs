@@ -10,10 +10,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
 use super::carried::PAUSE_IMAGE;
 use super::containerd::{Config, Error};
-use super::handlers;
+use super::{handlers, registries};
 use crate::{cgroup, limits};
 
 const CRI: &str = "io.containerd.grpc.v1.cri";
@@ -46,9 +47,15 @@ pub fn text(config: &Config, snapshotter: &str) -> Result<String, Error> {
     }
     let mut all = own(config, snapshotter, additions["version"].as_u64().unwrap_or(2));
     merge(&mut all, additions);
-    let head = format!("# Written by balsa at every start. Put your own settings into {folder:?}.");
+    let head = format!("# Written by balsa at every start. Put your own settings into {folder:?}.\n{}", proxy_line());
     let body = toml::to_string(&all).map_err(io::Error::other);
     Ok(format!("{head}\n{}", body.map_err(|source| Error::Addition { path: folder, source })?))
+}
+
+/// containerd inherits these variables. When they change, so does its file, and a running containerd is replaced.
+fn proxy_line() -> String {
+    let names = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"];
+    format!("# Proxy variables: {:.12x}", Sha256::digest(format!("{:?}", names.map(std::env::var_os))))
 }
 
 fn own(config: &Config, snapshotter: &str, version: u64) -> Value {
@@ -60,7 +67,8 @@ fn own(config: &Config, snapshotter: &str, version: u64) -> Value {
         // The default path may belong to another containerd on this machine.
         "io.containerd.nri.v1.nri": { "socket_path": below("nri.sock") },
     });
-    let hosts = format!("{}:/etc/containerd/certs.d", config.folder.with_file_name("certs.d").display());
+    let certs = config.folder.with_file_name("certs.d");
+    let hosts = format!("{}:{}:/etc/containerd/certs.d", below(registries::HOSTS_DIR), certs.display());
     let registry = json!({ "config_path": hosts });
     let (runtime_plugin, images) = if version == 2 {
         let containerd = json!({ "snapshotter": snapshotter });

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -21,6 +22,7 @@ use tower::service_fn;
 use super::features::Features;
 use super::image_mount::ImageMounts;
 use super::metered::Metered;
+use super::registries::Registries;
 use super::{Error, Result, Runtime, Streams, network_namespace, task_events};
 use crate::cgroup::Driver;
 use crate::limits;
@@ -33,6 +35,7 @@ pub struct Cri {
     channel: Channel,
     runtime: RuntimeServiceClient<Metered>,
     images: ImageServiceClient<Metered>,
+    registries: Option<Arc<Registries>>,
 }
 
 impl Cri {
@@ -45,7 +48,18 @@ impl Cri {
             channel: channel.0.clone(),
             runtime: RuntimeServiceClient::new(channel.clone()).max_decoding_message_size(max),
             images: ImageServiceClient::new(channel).max_decoding_message_size(max),
+            registries: None,
         }
+    }
+
+    pub(crate) fn with_registries(self, registries: Registries) -> Self {
+        Self { registries: Some(Arc::new(registries)), ..self }
+    }
+
+    pub(super) async fn pull_once(&self, image: &str, auth: Option<api::AuthConfig>, sandbox: api::PodSandboxConfig) -> Result<String> {
+        let message = api::PullImageRequest { image: image_spec(image), auth, sandbox_config: Some(sandbox) };
+        let answer = self.images.clone().pull_image(request(message, limits::IMAGE_PULL)).await;
+        answer.map(|a| a.into_inner().image_ref).map_err(failed("PullImage"))
     }
 
     /// `None`: the runtime does not tell.
@@ -60,7 +74,7 @@ impl Cri {
         }
     }
 
-    async fn image_filesystems(&self) -> Result<Vec<api::FilesystemUsage>> {
+    pub(super) async fn image_filesystems(&self) -> Result<Vec<api::FilesystemUsage>> {
         let answer = self.images.clone().image_fs_info(request(api::ImageFsInfoRequest {}, CALL)).await;
         Ok(answer.map_err(failed("ImageFsInfo"))?.into_inner().image_filesystems)
     }
@@ -345,9 +359,10 @@ impl Runtime for Cri {
         auth: Option<api::AuthConfig>,
         sandbox: api::PodSandboxConfig,
     ) -> Result<String> {
-        let message = api::PullImageRequest { image: image_spec(image), auth, sandbox_config: Some(sandbox) };
-        let answer = self.images.clone().pull_image(request(message, limits::IMAGE_PULL)).await;
-        answer.map(|a| a.into_inner().image_ref).map_err(failed("PullImage"))
+        match &self.registries {
+            Some(registries) => registries.pull(self, image, auth, sandbox).await,
+            None => self.pull_once(image, auth, sandbox).await,
+        }
     }
 
     async fn remove_image(&self, image: &str) -> Result<()> {

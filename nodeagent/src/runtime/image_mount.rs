@@ -17,11 +17,8 @@ pub struct ImageMounts<'a> {
 }
 
 impl<'a> ImageMounts<'a> {
-    /// containerd names the folder of its images after the snapshotter that CRI uses.
     pub fn new(socket: &'a Path, image_filesystems: &[FilesystemUsage]) -> Result<Self> {
-        let mut folders = image_filesystems.iter().filter_map(|usage| usage.fs_id.as_ref());
-        let found = folders.find_map(|id| id.mountpoint.rsplit_once("io.containerd.snapshotter.v1."));
-        Ok(Self { socket, snapshotter: found.ok_or_else(unsupported)?.1.to_owned() })
+        Ok(Self { socket, snapshotter: snapshotter(image_filesystems).ok_or_else(unsupported)? })
     }
 
     pub async fn mount(&self, image_id: &str, target: &Path) -> Result<()> {
@@ -44,6 +41,12 @@ impl<'a> ImageMounts<'a> {
             Error::new(VERB, if is_missing { Code::Unimplemented } else { Code::Unknown }, error.to_string())
         })
     }
+}
+
+/// containerd names the folder of its images after the snapshotter that CRI uses.
+pub fn snapshotter(image_filesystems: &[FilesystemUsage]) -> Option<String> {
+    let mut folders = image_filesystems.iter().filter_map(|usage| usage.fs_id.as_ref());
+    folders.find_map(|id| Some(id.mountpoint.rsplit_once("io.containerd.snapshotter.v1.")?.1.to_owned()))
 }
 
 pub fn unsupported() -> Error {

@@ -6,6 +6,7 @@
 //! | [`fake`] | the trait in memory |
 //! | [`containerd`] | containerd as a supervised child, with its own root, state and socket |
 //! | [`configuration`], [`handlers`] | its `config.toml`, and the runtimes that a RuntimeClass can name |
+//! | [`registries`] | mirrors, CAs and credentials from `registries.yaml` |
 //! | [`task_events`] | events of containerd 1.x |
 //! | [`archive`] | image archives made here: one layer, one static program |
 //! | [`network_namespace`] | namespaces that a runtime cannot remove |
@@ -27,6 +28,7 @@ mod image_mount;
 pub mod log_line;
 mod metered;
 mod network_namespace;
+pub(crate) mod registries;
 pub mod shims;
 mod task_events;
 
