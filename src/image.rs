@@ -44,7 +44,9 @@ pub async fn run(args: Args) -> Result<()> {
     let layout = Layout::under(&args.data_dir)?;
     let socket = running_runtime(&layout).await?;
     let Verb::Import { files } = args.verb else { return list(&socket).await };
-    let importer = Importer::connect(&socket).await?.context("this node's runtime is not containerd: import the image with that runtime's own tools")?;
+    let importer = Importer::connect(&socket)
+        .await?
+        .context("this node's runtime is not containerd: import the image with that runtime's own tools")?;
     for path in files {
         let tar = open(&path, &layout).with_context(|| format!("read {}", path.display()))?;
         for name in importer.import_archive(tar, &path).await? {

@@ -48,7 +48,9 @@ pub async fn until_it_answers(settings: &Settings) {
         }
     };
     if timeout(FIRST_ANSWER, connect).await.is_err() {
-        tracing::warn!("--control-plane-vip {vip} does not answer: check that no other host uses the address, and see balsa status");
+        tracing::warn!(
+            "--control-plane-vip {vip} does not answer: check that no other host uses the address, and see balsa status"
+        );
     }
 }
 
@@ -62,7 +64,10 @@ pub async fn remove(state: Option<&State>) -> Result<()> {
 pub fn keep_after_restore(restored: &mut State, former: Option<&State>) {
     let kept = former.and_then(State::served_vip);
     if let (Some(vip), None) = (std::mem::replace(&mut restored.cluster.control_plane_vip, kept), kept) {
-        println!("this machine does not take over the backup's floating address unless it is started with --control-plane-vip {}", vip.ip());
+        println!(
+            "this machine does not take over the backup's floating address unless it is started with --control-plane-vip {}",
+            vip.ip()
+        );
     }
 }
 
@@ -92,7 +97,9 @@ async fn serve(context: &DutyContext, address: Ipv4Addr, stop: &CancellationToke
 async fn check_health(apiserver: &Client, health: &watch::Sender<Option<Instant>>) -> Infallible {
     loop {
         // A ready server answers "ok", which is not JSON.
-        if let Ok(Ok(_) | Err(Error::Decode { .. })) = timeout(LEASE, apiserver.get_path(&["readyz"], &SKIPPED_CHECKS)).await {
+        if let Ok(Ok(_) | Err(Error::Decode { .. })) =
+            timeout(LEASE, apiserver.get_path(&["readyz"], &SKIPPED_CHECKS)).await
+        {
             health.send_replace(Some(Instant::now()));
         }
         sleep(CHECK_PAUSE).await;

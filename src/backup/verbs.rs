@@ -11,11 +11,11 @@ use super::IdentityFile;
 use super::destination::Destination;
 use super::limits::STORE_STATUS;
 use super::take::take;
-use crate::table::size;
 use crate::layout::Layout;
 use crate::machine::backup_policy::{Location, Recipients};
 use crate::machine::{Admin, State, StoreClient};
 use crate::presence;
+use crate::table::size;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -12,9 +12,12 @@ use crate::machine::State;
 pub struct Vip(Option<Ipv4Addr>);
 
 pub fn parse(text: &str) -> Result<Vip, &'static str> {
-    let is_special = |ip: &Ipv4Addr| ip.is_loopback() || ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast();
+    let is_special =
+        |ip: &Ipv4Addr| ip.is_loopback() || ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast();
     match text.parse().ok().filter(|ip| !is_special(ip)) {
-        None if !text.is_empty() => Err("give an unused IPv4 address of the control planes' subnet, without a port or prefix"),
+        None if !text.is_empty() => {
+            Err("give an unused IPv4 address of the control planes' subnet, without a port or prefix")
+        }
         address => Ok(Vip(address)),
     }
 }
@@ -31,7 +34,8 @@ pub fn apply(given: Option<Vip>, state: &mut State) -> Result<()> {
         "--control-plane-vip {address} needs the same port on every control plane: give --secure-port {port}"
     );
     let ip = IpAddr::V4(address);
-    let mut balanced = state.cluster.load_balancer_ranges.iter().flat_map(|range| range.parse::<AddressRange>());
+    let mut balanced =
+        state.cluster.load_balancer_ranges.iter().flat_map(|range| range.parse::<AddressRange>());
     for (is_taken, owner) in [
         (state.place.addresses().iter().any(|own| own == ip), "this machine"),
         (state.cluster.ranges().any(|range| range.contains(&ip)), "the range of pods or Services"),

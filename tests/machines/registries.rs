@@ -50,7 +50,12 @@ fn images_come_from_archives_mirrors_and_through_a_proxy() -> Result<()> {
             node.kubectl_says(&format!("get events --field-selector=involvedObject.name={pod}"), refusal)?;
         }
         fs::write(&file, good)?;
-        for (pod, image) in [("rewritten", "1/old/app:1"), ("direct", "5000/team/app:1"), ("mirrored", "1/team/app:1"), ("wildcard", "2/app:1")] {
+        for (pod, image) in [
+            ("rewritten", "1/old/app:1"),
+            ("direct", "5000/team/app:1"),
+            ("mirrored", "1/team/app:1"),
+            ("wildcard", "2/app:1"),
+        ] {
             run_pod(&node, pod, &format!("{host}:{image}"), "Always")?;
             node.kubectl_says(&format!("logs {pod}"), "started")?;
             says(&node.balsa("image list")?, &format!("{host}:{image}"))?;
@@ -64,10 +69,18 @@ fn import(node: &Machine) -> Result<()> {
     let balsa = harness::program()?.display().to_string();
     node.balsa("image-tar --program /bin/busybox --name balsa.local/app:1 --output /run/app.tar")?;
     node.sh("cd /run; head -c 9000 app.tar >cut.tar; tar cf other.tar cut.tar; printf BZh9 >app.bz2")?;
-    for (file, refusal) in [("cut.tar", "truncated"), ("other.tar", "names no image"), ("app.bz2", "decompress"), ("none", "No such file")] {
+    for (file, refusal) in [
+        ("cut.tar", "truncated"),
+        ("other.tar", "names no image"),
+        ("app.bz2", "decompress"),
+        ("none", "No such file"),
+    ] {
         says(&node.balsa_fails(&format!("image import /run/{file}"))?, refusal)?;
     }
-    says(&node.sh(&format!("gzip -1 </run/app.tar | {balsa} image import -"))?, "imported balsa.local/app:1")?;
+    says(
+        &node.sh(&format!("gzip -1 </run/app.tar | {balsa} image import -"))?,
+        "imported balsa.local/app:1",
+    )?;
     says(&node.balsa("image list")?, "balsa.local/app:1")?;
     says(&node.balsa("image import /run/app.tar")?, "imported balsa.local/app:1")?;
     run_pod(node, "imported", "balsa.local/app:1", "Never")?;
@@ -87,27 +100,40 @@ fn serve_registry(server: &Machine, node: &Machine) -> Result<()> {
     server.start_beside("docker-registry", "serve /etc/balsa/registry.yaml")?;
     let image = format!("{host}:5000/team/app:1");
     node.sh("mkdir /var/lib/balsa/new; cd /var/lib/balsa/new; cp /bin/busybox .; echo >>busybox")?;
-    node.balsa(&format!("image-tar --program /var/lib/balsa/new/busybox --name {image} --output /run/new.tar"))?;
+    node.balsa(&format!(
+        "image-tar --program /var/lib/balsa/new/busybox --name {image} --output /run/new.tar"
+    ))?;
     let local = if node.sh("ctr images push --help")?.contains("--local") { "--local" } else { "" };
     node.sh(&format!("{CTR} images import {local} --no-unpack /run/new.tar"))?;
-    let push = format!("no_proxy='*' NO_PROXY='*' {CTR} images push {local} --tlscacert /etc/balsa/registry.crt --user node:0123 {image}");
+    let push = format!(
+        "no_proxy='*' NO_PROXY='*' {CTR} images push {local} --tlscacert /etc/balsa/registry.crt --user node:0123 {image}"
+    );
     until("the image is pushed", || node.sh(&push))?;
     node.sh(&format!("{CTR} images remove --sync {image}")).map(drop)
 }
 
 /// containerd outlives the kill, and must still get the new environment.
 fn pull_through_proxy(node: &Machine, server: &Machine, image: &str) -> Result<()> {
-    fs::write(server.etc_dir().join("proxy.conf"), "Port 3128\nTimeout 600\nMaxClients 20\nLogFile \"/run/proxy.log\"\n")?;
+    fs::write(
+        server.etc_dir().join("proxy.conf"),
+        "Port 3128\nTimeout 600\nMaxClients 20\nLogFile \"/run/proxy.log\"\n",
+    )?;
     server.start_beside("tinyproxy", "-d -c /etc/balsa/proxy.conf")?;
     node.kill()?;
     node.set_program("env");
-    node.start(&format!("NO_PROXY= no_proxy= HTTPS_PROXY=http://{}:3128 {} up", server.address(), harness::program()?.display()))?;
+    node.start(&format!(
+        "NO_PROXY= no_proxy= HTTPS_PROXY=http://{}:3128 {} up",
+        server.address(),
+        harness::program()?.display()
+    ))?;
     run_pod(node, "proxied", image, "Always")?;
     node.kubectl_says("logs proxied", "started")?;
     says(&server.sh("cat /run/proxy.log")?, &format!("CONNECT {}:5000", server.address()))
 }
 
 fn run_pod(node: &Machine, name: &str, image: &str, policy: &str) -> Result<()> {
-    let line = format!("run {name} --image={image} --image-pull-policy={policy} --restart=Never --command -- echo started");
+    let line = format!(
+        "run {name} --image={image} --image-pull-policy={policy} --restart=Never --command -- echo started"
+    );
     until("the pod is created", || node.kubectl(&line)).map(drop)
 }

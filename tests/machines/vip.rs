@@ -15,7 +15,9 @@ fn the_address_follows_a_healthy_control_plane() -> Result<()> {
     harness::run(|site| {
         let vip = Network::address(HOST);
         let m1 = site.machine("m1")?;
-        for (address, refusal) in [(site.clients().address(), "is in use by"), (Network::address(255), "subnet")] {
+        for (address, refusal) in
+            [(site.clients().address(), "is in use by"), (Network::address(255), "subnet")]
+        {
             says(&m1.balsa_fails(&format!("up --control-plane-vip {address}"))?, refusal)?;
         }
         m1.start(&format!("up --control-plane-vip {vip}"))?;
@@ -69,7 +71,8 @@ fn a_copy_gets_the_address_only_when_it_is_free(site: &Site, live: &Machine) -> 
     let (spare, flag) = (site.machine("spare")?, format!("--no-start --control-plane-vip {vip}"));
     says(&spare.balsa_fails(&format!("restore {file} {flag}"))?, "is in use by")?;
     says(&spare.balsa(&format!("restore {file} --no-start"))?, "does not take over")?;
-    let names_address = || spare.sh(&format!("grep -qF {vip} /var/lib/balsa/kubeconfig /var/lib/balsa/machine.json")).is_ok();
+    let names_address =
+        || spare.sh(&format!("grep -qF {vip} /var/lib/balsa/kubeconfig /var/lib/balsa/machine.json")).is_ok();
     ensure!(!names_address(), "the copy has inherited the address");
     says(&spare.balsa_fails(&format!("up {flag}"))?, "is in use by")?;
 

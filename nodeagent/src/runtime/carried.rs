@@ -60,9 +60,12 @@ impl Importer {
     /// Imports a plain tar, and returns the names of its images. `path` is only for messages.
     pub async fn import_archive(&self, tar: File, path: &Path) -> Result<Vec<String>, Error> {
         let unreadable = |source| Error::Read { path: path.to_owned(), source };
-        let ArchiveFile { file, names, .. } = blocking::run(move || ArchiveFile::read(tar)).await.map_err(unreadable)?;
+        let ArchiveFile { file, names, .. } =
+            blocking::run(move || ArchiveFile::read(tar)).await.map_err(unreadable)?;
         if names.is_empty() {
-            return Err(unreadable(io::Error::other("it names no image: create it with docker save NAME:TAG")));
+            return Err(unreadable(io::Error::other(
+                "it names no image: create it with docker save NAME:TAG",
+            )));
         }
         self.import_named(file, &names).await?;
         Ok(names)

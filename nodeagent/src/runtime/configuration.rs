@@ -47,7 +47,10 @@ pub fn text(config: &Config, snapshotter: &str) -> Result<String, Error> {
     }
     let mut all = own(config, snapshotter, additions["version"].as_u64().unwrap_or(2));
     merge(&mut all, additions);
-    let head = format!("# Written by balsa at every start. Put your own settings into {folder:?}.\n{}", proxy_line());
+    let head = format!(
+        "# Written by balsa at every start. Put your own settings into {folder:?}.\n{}",
+        proxy_line()
+    );
     let body = toml::to_string(&all).map_err(io::Error::other);
     Ok(format!("{head}\n{}", body.map_err(|source| Error::Addition { path: folder, source })?))
 }

@@ -56,7 +56,12 @@ impl Cri {
         Self { registries: Some(Arc::new(registries)), ..self }
     }
 
-    pub(super) async fn pull_once(&self, image: &str, auth: Option<api::AuthConfig>, sandbox: api::PodSandboxConfig) -> Result<String> {
+    pub(super) async fn pull_once(
+        &self,
+        image: &str,
+        auth: Option<api::AuthConfig>,
+        sandbox: api::PodSandboxConfig,
+    ) -> Result<String> {
         let message = api::PullImageRequest { image: image_spec(image), auth, sandbox_config: Some(sandbox) };
         let answer = self.images.clone().pull_image(request(message, limits::IMAGE_PULL)).await;
         answer.map(|a| a.into_inner().image_ref).map_err(failed("PullImage"))

@@ -147,8 +147,11 @@ mod tests {
     /// Lets time pass on one link, whose nodes are ranked by position. Returns those that then answer a client.
     fn after(ticks: usize, nodes: &mut [Election]) -> Vec<u8> {
         for _ in 0..ticks {
-            let mut frames: Vec<_> =
-                nodes.iter_mut().enumerate().filter_map(|(rank, node)| node.tick(if node.is_exclusive { 0 } else { rank })).collect();
+            let mut frames: Vec<_> = nodes
+                .iter_mut()
+                .enumerate()
+                .filter_map(|(rank, node)| node.tick(if node.is_exclusive { 0 } else { rank }))
+                .collect();
             while let Some(frame) = frames.pop() {
                 frames.extend(nodes.iter_mut().filter_map(|node| node.hear(&frame)));
             }

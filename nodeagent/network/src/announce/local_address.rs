@@ -58,7 +58,8 @@ impl LocalAddress {
 /// Fails if another program has given this machine the address.
 pub fn check_not_foreign(address: Ipv4Addr) -> io::Result<()> {
     let mut foreign = getifaddrs()?.filter(|entry| entry.interface_name != LABEL);
-    match foreign.find(|entry| entry.address.and_then(|it| Some(it.as_sockaddr_in()?.ip())) == Some(address)) {
+    match foreign.find(|entry| entry.address.and_then(|it| Some(it.as_sockaddr_in()?.ip())) == Some(address))
+    {
         Some(entry) => Err(io::Error::other(format!(
             "this machine already has it on {}: remove it there, or choose an unused address",
             entry.interface_name

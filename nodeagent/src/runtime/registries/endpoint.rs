@@ -26,8 +26,10 @@ impl Endpoint {
         let uri: Uri = format!("https://{rest}").parse().ok()?;
         let (host, name) = (uri.authority()?.as_str(), uri.host()?);
         let is_plain = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte));
-        let is_valid = is_plain && !host.starts_with(['.', '_', ':']) && (host == name || uri.port().is_some());
-        let is_local = name == "localhost" || name.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        let is_valid =
+            is_plain && !host.starts_with(['.', '_', ':']) && (host == name || uri.port().is_some());
+        let is_local = name == "localhost"
+            || name.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
         let has_tls = match scheme {
             "https" => true,
             "http" => false,
@@ -35,7 +37,11 @@ impl Endpoint {
             _ => return None,
         };
         let path = Some(uri.path().trim_end_matches('/')).filter(|path| !path.is_empty()).unwrap_or(API_ROOT);
-        (is_valid && uri.query().is_none()).then(|| Self { has_tls, host: host.to_owned(), path: path.to_owned() })
+        (is_valid && uri.query().is_none()).then(|| Self {
+            has_tls,
+            host: host.to_owned(),
+            path: path.to_owned(),
+        })
     }
 
     pub fn url(&self) -> String {

@@ -77,7 +77,10 @@ impl File {
         let raw: Option<RawFile> = serde_saphyr::from_str(text)
             .map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?;
         let RawFile { mirrors, configs } = raw.unwrap_or_default();
-        Ok(Self { mirrors: section("mirrors", mirrors, Mirror::new)?, hosts: section("configs", configs, Host::new)? })
+        Ok(Self {
+            mirrors: section("mirrors", mirrors, Mirror::new)?,
+            hosts: section("configs", configs, Host::new)?,
+        })
     }
 
     /// The mirrors in their order, without the registry itself.
@@ -89,7 +92,9 @@ impl File {
     /// The name of a repository on the mirrors, if a rule changes it.
     pub fn rewrite(&self, registry: &str, repository: &str) -> Option<String> {
         let rules = entry(&self.mirrors, registry)?.rewrites.iter();
-        rules.map(|(pattern, new)| pattern.replace_all(repository, new).into_owned()).find(|new| new != repository)
+        rules
+            .map(|(pattern, new)| pattern.replace_all(repository, new).into_owned())
+            .find(|new| new != repository)
     }
 
     pub fn tls(&self, host: &str) -> Option<&Tls> {
@@ -109,7 +114,9 @@ impl Mirror {
     fn new(raw: RawMirror) -> Result<Self, String> {
         let mut mirror = Self { endpoints: Vec::new(), rewrites: Vec::new() };
         for text in raw.endpoint.iter().flatten() {
-            let endpoint = Endpoint::parse(text).ok_or("write each endpoint as https://HOST[:PORT][/PATH], and put credentials under configs")?;
+            let endpoint = Endpoint::parse(text).ok_or(
+                "write each endpoint as https://HOST[:PORT][/PATH], and put credentials under configs",
+            )?;
             // containerd ignores a file that has the same table twice.
             if !mirror.endpoints.contains(&endpoint) {
                 mirror.endpoints.push(endpoint);
@@ -143,11 +150,16 @@ impl Host {
     }
 }
 
-fn section<R: Default, T>(name: &str, raw: Section<R>, check: fn(R) -> Result<T, String>) -> Result<BTreeMap<String, T>, String> {
+fn section<R: Default, T>(
+    name: &str,
+    raw: Section<R>,
+    check: fn(R) -> Result<T, String>,
+) -> Result<BTreeMap<String, T>, String> {
     let checked = raw.into_iter().flatten().map(|(key, value)| {
         let host = if key == ANY { Some(key) } else { Endpoint::parse(&key).map(|endpoint| endpoint.host) };
         let host = host.ok_or_else(|| format!("{name}: each key must be HOST[:PORT] or \"*\""))?;
-        let value = check(value.unwrap_or_default()).map_err(|problem| format!("{name}: {host}: {problem}"))?;
+        let value =
+            check(value.unwrap_or_default()).map_err(|problem| format!("{name}: {host}: {problem}"))?;
         Ok((registry_name(&host).to_owned(), value))
     });
     checked.collect()

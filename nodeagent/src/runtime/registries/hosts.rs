@@ -29,7 +29,8 @@ pub fn plan(file: &File) -> BTreeMap<String, String> {
         }
     }
     for endpoint in file.mirrors.values().filter(|it| !it.rewrites.is_empty()).flat_map(|it| &it.endpoints) {
-        let text = format!("server = {}\n{}{NO_MIRRORS}", Value::from(endpoint.url()), of_endpoint(file, endpoint));
+        let text =
+            format!("server = {}\n{}{NO_MIRRORS}", Value::from(endpoint.url()), of_endpoint(file, endpoint));
         texts.insert(endpoint.alias(), text);
     }
     texts
@@ -59,7 +60,9 @@ pub fn write(folder: &Path, texts: &BTreeMap<String, String>) -> io::Result<()> 
 
 /// Built as text, because containerd tries the mirrors in the order of their tables.
 fn of_registry(file: &File, registry: &str) -> String {
-    let table = |endpoint: &Endpoint| format!("[host.{}]\n{}", Value::from(endpoint.url()), of_endpoint(file, endpoint));
+    let table = |endpoint: &Endpoint| {
+        format!("[host.{}]\n{}", Value::from(endpoint.url()), of_endpoint(file, endpoint))
+    };
     let mirrors: String = file.endpoints(registry).into_iter().map(table).collect();
     of_tls(file.tls(registry)) + if mirrors.is_empty() { NO_MIRRORS } else { &mirrors }
 }

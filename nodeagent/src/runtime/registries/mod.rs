@@ -56,7 +56,13 @@ impl Registries {
         Ok(registries)
     }
 
-    pub async fn pull(&self, cri: &Cri, image: &str, of_pod: Option<AuthConfig>, sandbox: PodSandboxConfig) -> Result<String> {
+    pub async fn pull(
+        &self,
+        cri: &Cri,
+        image: &str,
+        of_pod: Option<AuthConfig>,
+        sandbox: PodSandboxConfig,
+    ) -> Result<String> {
         // A pull without the file would bypass the mirrors. The cause is for the operator, not for the pod's owner.
         let file = self.load().await.map_err(|error| {
             warn!(error = &error as &dyn std::error::Error, "no image can be pulled");
@@ -70,16 +76,33 @@ impl Registries {
             };
             match pulled {
                 // With these codes the image may yet arrive, which the caller must know.
-                Err(error) if !matches!(error.code, Code::DeadlineExceeded | Code::Unavailable | Code::Cancelled) => messages.push((error.code, error.message)),
+                Err(error)
+                    if !matches!(
+                        error.code,
+                        Code::DeadlineExceeded | Code::Unavailable | Code::Cancelled
+                    ) =>
+                {
+                    messages.push((error.code, error.message))
+                }
                 outcome => return outcome,
             }
         }
         messages.dedup();
         let (codes, messages): (Vec<_>, Vec<_>) = messages.into_iter().unzip();
-        Err(Error { code: *codes.last().expect("there is always an attempt"), ..failure(messages.join("; ")) })
+        Err(Error {
+            code: *codes.last().expect("there is always an attempt"),
+            ..failure(messages.join("; "))
+        })
     }
 
-    async fn pull_as(&self, cri: &Cri, image: &str, alias: &str, auth: Option<AuthConfig>, sandbox: PodSandboxConfig) -> Result<String> {
+    async fn pull_as(
+        &self,
+        cri: &Cri,
+        image: &str,
+        alias: &str,
+        auth: Option<AuthConfig>,
+        sandbox: PodSandboxConfig,
+    ) -> Result<String> {
         let _renaming = self.renaming.lock().await;
         let id = cri.pull_once(&format!("{alias}{}", version(image)), auth, sandbox).await?;
         let pulled = cri.image_status(&id).await?.unwrap_or_default();
@@ -95,7 +118,10 @@ impl Registries {
 
     async fn ctr(&self, arguments: &[&str]) -> Result<()> {
         let mut ctr = Command::new("ctr");
-        ctr.arg("--address").arg(self.config.socket()).args(["--namespace", "k8s.io", "images"]).args(arguments);
+        ctr.arg("--address")
+            .arg(self.config.socket())
+            .args(["--namespace", "k8s.io", "images"])
+            .args(arguments);
         command::run(&mut ctr).await.map_err(|error| failure(format!("rename the mirror's image: {error}")))
     }
 
@@ -105,7 +131,8 @@ impl Registries {
             let _writing = writing;
             let path = PathBuf::from(MACHINE_FILE);
             let file = read(&path).map_err(|source| containerd::Error::Addition { path, source })?;
-            hosts::write(&folder, &hosts::plan(&file)).map_err(|source| containerd::Error::Prepare { path: folder, source })?;
+            hosts::write(&folder, &hosts::plan(&file))
+                .map_err(|source| containerd::Error::Prepare { path: folder, source })?;
             Ok(file)
         })
         .await
@@ -115,7 +142,9 @@ impl Registries {
 /// For an agent whose runtime is not its own.
 pub async fn warn_if_present() {
     if matches!(tokio::fs::try_exists(MACHINE_FILE).await, Ok(true)) {
-        warn!("{MACHINE_FILE} has no effect with --container-runtime-endpoint: configure the registries in that runtime");
+        warn!(
+            "{MACHINE_FILE} has no effect with --container-runtime-endpoint: configure the registries in that runtime"
+        );
     }
 }
 
@@ -132,7 +161,8 @@ fn attempts(file: &File, image: &str, of_pod: Option<AuthConfig>) -> Vec<Attempt
         }));
     }
     let hosts = mirrors.iter().map(|mirror| mirror.host.as_str()).chain([default_host(registry)]);
-    let mut auths: Vec<_> = of_pod.into_iter().chain(hosts.filter_map(|host| file.auth(host))).map(Some).collect();
+    let mut auths: Vec<_> =
+        of_pod.into_iter().chain(hosts.filter_map(|host| file.auth(host))).map(Some).collect();
     if auths.is_empty() {
         auths.push(None);
     }
@@ -153,7 +183,8 @@ fn read(path: &Path) -> io::Result<File> {
     if path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
         return Ok(File::default());
     }
-    let text = io::read_to_string(regular_file::open(&path.canonicalize()?)?.take(limits::CONFIG_FILE_BYTES + 1))?;
+    let text =
+        io::read_to_string(regular_file::open(&path.canonicalize()?)?.take(limits::CONFIG_FILE_BYTES + 1))?;
     if text.len() as u64 > limits::CONFIG_FILE_BYTES {
         return Err(io::Error::other(format!("it is larger than {} bytes", limits::CONFIG_FILE_BYTES)));
     }

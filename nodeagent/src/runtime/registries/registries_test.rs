@@ -28,9 +28,42 @@ configs:
 #[test]
 fn mirrors_keep_their_order_and_stale_files_go() {
     let texts = hosts::plan(&File::parse(FILE).unwrap());
-    expect![[""]].assert_eq(&texts.iter().map(|(name, text)| format!("# {name}\n{text}")).collect::<String>());
+    expect![[r##"
+        # _default
+        skip_verify = true
+        [host]
+        # direct.example
+        skip_verify = true
+        [host]
+        # docker.io
+        [host."https://z.example/v2"]
+        capabilities = ["pull", "resolve"]
+        override_path = true
+        ca = '/a"b'
+        client = [["/cert", "/key"]]
+        [host."http://a.example:5000/v2/hub"]
+        capabilities = ["pull", "resolve"]
+        override_path = true
+        # mirror-1ddf34909773.invalid
+        server = "http://localhost:5000/v2"
+        capabilities = ["pull", "resolve"]
+        override_path = true
+        [host]
+        # quay.io
+        skip_verify = true
+        [host."http://localhost:5000/v2"]
+        capabilities = ["pull", "resolve"]
+        override_path = true
+        # z.example
+        ca = '/a"b'
+        client = [["/cert", "/key"]]
+        [host]
+    "##]]
+        .assert_eq(&texts.iter().map(|(name, text)| format!("# {name}\n{text}")).collect::<String>());
     let folder = tempfile::tempdir().unwrap();
-    for without_hosts in ["", "# nothing\n", "\u{feff}mirrors:\r\n", "configs: { a.example: { auth: { username: a } } }"] {
+    for without_hosts in
+        ["", "# nothing\n", "\u{feff}mirrors:\r\n", "configs: { a.example: { auth: { username: a } } }"]
+    {
         hosts::write(folder.path(), &texts).unwrap();
         hosts::write(folder.path(), &hosts::plan(&File::parse(without_hosts).unwrap())).unwrap();
         assert_eq!(folder.path().read_dir().unwrap().count(), 0);
@@ -41,13 +74,27 @@ fn mirrors_keep_their_order_and_stale_files_go() {
 fn each_password_is_bound_to_a_host_that_the_file_names() {
     let (file, mut shown) = (File::parse(FILE).unwrap(), String::new());
     let of_pod = AuthConfig { username: "pod".into(), ..AuthConfig::default() };
-    for (image, of_pod) in [("busybox:1", None), ("unknown.example/a:1", None), ("quay.io/team/a:1", Some(of_pod.clone())), ("z.example/a:1", Some(of_pod))] {
+    for (image, of_pod) in [
+        ("busybox:1", None),
+        ("unknown.example/a:1", None),
+        ("quay.io/team/a:1", Some(of_pod.clone())),
+        ("z.example/a:1", Some(of_pod)),
+    ] {
         for Attempt { alias, auth } in attempts(&file, image, of_pod) {
             let auth = auth.map(|auth| [auth.username, auth.password, auth.server_address]);
             shown += &format!("{} {auth:?}\n", alias.as_deref().unwrap_or(image));
         }
     }
-    expect![[""]].assert_eq(&shown);
+    expect![[r#"
+        busybox:1 Some(["z", "0123", "https://z.example"])
+        busybox:1 Some(["any", "no", "https://a.example:5000"])
+        busybox:1 Some(["hub", "pw", "https://registry-1.docker.io"])
+        unknown.example/a:1 None
+        mirror-1ddf34909773.invalid/copies/a Some(["any", "no", "https://localhost:5000"])
+        quay.io/team/a:1 Some(["pod", "", ""])
+        z.example/a:1 Some(["pod", "", ""])
+        z.example/a:1 Some(["z", "0123", "https://z.example"])
+    "#]].assert_eq(&shown);
 }
 
 #[test]
