@@ -6,11 +6,11 @@ use std::convert::Infallible;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use balsa_client::{Client, ClientConfig, Error};
 use balsa_network::announce::floating::{self, Candidate, LEASE};
 use tokio::net::TcpStream;
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Handle};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -60,14 +60,15 @@ pub async fn remove(state: Option<&State>) -> Result<()> {
     floating::remove(*vip.ip()).await.context("remove the address of --control-plane-vip")
 }
 
-/// A backup never brings its address along, because its cluster may be alive. Only a machine that served the address keeps it.
-pub fn keep_after_restore(restored: &mut State, former: Option<&State>) {
-    let kept = former.and_then(State::served_vip);
-    if let (Some(vip), None) = (std::mem::replace(&mut restored.cluster.control_plane_vip, kept), kept) {
-        println!(
-            "this machine does not take over the backup's floating address unless it is started with --control-plane-vip {}",
-            vip.ip()
-        );
+/// Fails if this machine cannot serve the address, or another host answers for it.
+pub fn check_unused(address: Ipv4Addr) -> Result<()> {
+    let probe = async { Candidate::open(address)?.other_holder().await };
+    let holder = tokio::task::block_in_place(|| Handle::current().block_on(probe));
+    match holder.with_context(|| format!("--control-plane-vip {address}"))? {
+        None => Ok(()),
+        Some(mac) => bail!(
+            "--control-plane-vip {address} is in use by the host {mac}: stop that host, or choose another address"
+        ),
     }
 }
 

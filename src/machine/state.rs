@@ -178,7 +178,9 @@ impl State {
 
     /// The floating address for which this machine is a candidate.
     pub fn served_vip(&self) -> Option<std::net::SocketAddrV4> {
-        self.cluster.control_plane_vip.filter(|_| self.identity.role.is_control_plane() && !self.is_removed)
+        self.cluster
+            .control_plane_vip
+            .filter(|_| self.identity.role.is_control_plane() && !self.cluster.is_spare)
     }
 
     pub fn removal(&self) -> anyhow::Error {

@@ -94,12 +94,21 @@ async fn change(dispatcher: &Dispatcher, edits: &[Edit]) -> Result<()> {
     ClusterLock::hold(&admin.store, "balsa config", async |lock| {
         let mut rollout = Rollout::begin(dispatcher, lock).await?;
         let next = edit::apply(edits, rollout.config.clone(), &admin.state)?;
+        check_new_vip(&rollout.config, &next, &admin.state)?;
         rollout.advance(next).await?;
         rollout.reach_other_machines().await?;
         println!("the settings are in effect");
         Ok(())
     })
     .await
+}
+
+fn check_new_vip(old: &SharedConfig, new: &SharedConfig, state: &State) -> Result<()> {
+    let known = [state.cluster.control_plane_vip, old.applied_to(&state.cluster)?.control_plane_vip];
+    match new.applied_to(&state.cluster)?.control_plane_vip {
+        Some(vip) if !known.contains(&Some(vip)) => crate::vip::check_unused(*vip.ip()),
+        Some(_) | None => Ok(()),
+    }
 }
 
 fn change_here(layout: &Layout, edits: &[Edit]) -> Result<()> {

@@ -60,6 +60,7 @@ impl Settings {
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
         args.cluster.apply(&mut state)?;
         state.cluster = args.shared.applied_to(&state.cluster)?;
+        vip::check(&state)?;
         check_certificate_names(&state)?;
         address::settle_second(&mut state, args.node_ip.and_then(|given| given.secondary))?;
         args.backup.apply(&layout, &mut state)?;

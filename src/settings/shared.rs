@@ -20,6 +20,7 @@ pub const FIELDS: &[(&str, &str)] = &[
     ("apply-manifests", "applies_manifests"),
     ("certificate-lifetime", "certificate_lifetime"),
     ("control-plane-endpoint", "control_plane_endpoint"),
+    ("control-plane-vip", "control_plane_vip"),
     ("expose-metrics", "exposes_metrics"),
     ("feature-gates", "feature_gates"),
     ("ingress", "ingress"),
@@ -69,6 +70,7 @@ impl Settings {
         next.state.cluster = shared.applied_to(&self.state.cluster)?;
         next.args.shared = shared;
         super::check_certificate_names(&next.state)?;
+        super::vip::check(&next.state)?;
         Ok(next)
     }
 

@@ -28,9 +28,14 @@ pub fn apply(given: Option<Vip>, state: &mut State) -> Result<()> {
     // Other control planes serve the address on the port that it has.
     let port = kept.filter(|_| !state.is_sole()).map_or(own_port, |vip| vip.port());
     state.cluster.control_plane_vip = address.map(|address| SocketAddrV4::new(address, port));
-    let Some(address) = address else { return Ok(()) };
+    check(state)
+}
+
+pub fn check(state: &State) -> Result<()> {
+    let Some(vip) = state.cluster.control_plane_vip else { return Ok(()) };
+    let (address, port) = (*vip.ip(), vip.port());
     ensure!(
-        port == own_port || !state.identity.role.is_control_plane(),
+        port == state.place.secure_port || state.served_vip().is_none(),
         "--control-plane-vip {address} needs the same port on every control plane: give --secure-port {port}"
     );
     let ip = IpAddr::V4(address);

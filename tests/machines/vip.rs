@@ -68,18 +68,25 @@ fn a_copy_gets_the_address_only_when_it_is_free(site: &Site, live: &Machine) -> 
     let (vip, folder) = (Network::address(HOST), site.scratch().join("backups"));
     live.balsa(&format!("backup --backup-dir={}", folder.display()))?;
     let file = live.sh(&format!("ls {}/*", folder.display()))?;
-    let (spare, flag) = (site.machine("spare")?, format!("--no-start --control-plane-vip {vip}"));
-    says(&spare.balsa_fails(&format!("restore {file} {flag}"))?, "is in use by")?;
-    says(&spare.balsa(&format!("restore {file} --no-start"))?, "does not take over")?;
-    let names_address =
-        || spare.sh(&format!("grep -qF {vip} /var/lib/balsa/kubeconfig /var/lib/balsa/machine.json")).is_ok();
-    ensure!(!names_address(), "the copy has inherited the address");
-    says(&spare.balsa_fails(&format!("up {flag}"))?, "is in use by")?;
+    let spare = site.machine("spare")?;
+    says(&spare.balsa_fails(&format!("restore {file} --no-start --take-over"))?, "is in use by")?;
+    spare.balsa(&format!("restore {file} --no-start"))?;
+    says(&spare.balsa_fails("up --no-start --take-over")?, "is in use by")?;
 
     live.balsa("down")?;
     ensure!(!holds(live), "balsa down left the address");
+    // A candidate is not up before the address answers.
     spare.start(&format!("up --control-plane-vip {vip}"))?;
-    until("the copy takes over", || connect(site))
+    ensure!(!holds(&spare), "a spare took the address");
+    spare.restart("up --take-over")?;
+    until("the copy takes over", || connect(site))?;
+
+    let (used, next) = (site.clients().address(), Network::address(HOST + 1));
+    says(&spare.balsa_fails(&format!("config set control-plane-vip={used}"))?, "is in use by")?;
+    spare.balsa(&format!("config set control-plane-vip={next}"))?;
+    spare.kubectl_says(&format!("--server=https://{next}:6443 get --raw=/readyz"), "ok")?;
+    ensure!(!holds(&spare), "the former address is left");
+    Ok(())
 }
 
 fn holds(machine: &Machine) -> bool {

@@ -59,7 +59,7 @@ fn mirrors_keep_their_order_and_stale_files_go() {
         client = [["/cert", "/key"]]
         [host]
     "##]]
-        .assert_eq(&texts.iter().map(|(name, text)| format!("# {name}\n{text}")).collect::<String>());
+    .assert_eq(&texts.iter().map(|(name, text)| format!("# {name}\n{text}")).collect::<String>());
     let folder = tempfile::tempdir().unwrap();
     for without_hosts in
         ["", "# nothing\n", "\u{feff}mirrors:\r\n", "configs: { a.example: { auth: { username: a } } }"]
@@ -94,7 +94,8 @@ fn each_password_is_bound_to_a_host_that_the_file_names() {
         quay.io/team/a:1 Some(["pod", "", ""])
         z.example/a:1 Some(["pod", "", ""])
         z.example/a:1 Some(["z", "0123", "https://z.example"])
-    "#]].assert_eq(&shown);
+    "#]]
+    .assert_eq(&shown);
 }
 
 #[test]
