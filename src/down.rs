@@ -86,6 +86,11 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
         removed += of_runtime.context("take the node's containers and network away")?;
     }
     println!("{removed} pods removed");
+    crate::addons::usual_paths::remove(layout)?;
+    // A full disk must not stop a wipe.
+    if let Err(error) = std::fs::write(layout.node_down_file(), "") {
+        eprintln!("cannot record that the node is down: {error}");
+    }
     if args.wipe {
         balsa_nodeagent::teardown::remove_logs(&node);
     }

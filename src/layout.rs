@@ -63,6 +63,11 @@ impl Layout {
         self.data_dir.join("machine.json")
     }
 
+    /// Exists from `balsa down` to the next start of the node, while it has neither pods nor a pod network.
+    pub fn node_down_file(&self) -> PathBuf {
+        self.node_dir().join("is-down")
+    }
+
     pub fn joining_file(&self) -> PathBuf {
         self.data_dir.join("joining.json")
     }

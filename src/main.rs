@@ -2,6 +2,7 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod addons;
 mod after_restore;
 mod age;
 mod backup;

@@ -59,7 +59,7 @@ pub const PRESENT: &[Entry] = &[
     entry(autoscaler::CONTROLLER, &[HorizontalPodAutoscaler, Pod]),
     entry(endpointslice::CONTROLLER, &[Service, EndpointSlice, Node, Pod]),
     entry(endpointslice_mirroring::CONTROLLER, &[Service, Endpoints, EndpointSlice]),
-    entry(endpoints::CONTROLLER, &[Service, Endpoints, Pod]),
+    entry(endpoints::CONTROLLER, &[Service, Endpoints, EndpointSlice, Pod]),
     entry(service_cidr::CONTROLLER, &[ServiceCIDR, Service]),
     entry(serviceaccount::CONTROLLER, &[Namespace, ServiceAccount]),
     entry(token_secret::CONTROLLER, &[Secret, ServiceAccount]),

@@ -118,10 +118,14 @@ impl SharedConfig {
     }
 
     pub fn applied_to(&self, cluster: &ClusterSettings) -> Result<ClusterSettings> {
-        let mut fields = fields_of(cluster);
+        let (mut fields, network) = (fields_of(cluster), cluster.pod_network);
         fields.extend(self.fields.clone());
         let mut cluster: ClusterSettings = serde_json::from_value(fields.into())
             .context("this release cannot read the cluster's settings: upgrade this machine")?;
+        // Each machine switches to or from an external network by itself, while it is down.
+        if cluster.pod_network.is_own() != network.is_own() {
+            cluster.pod_network = network;
+        }
         cluster.has_cloud |= !cluster.load_balancer_ranges.is_empty();
         Ok(cluster)
     }
@@ -184,6 +188,17 @@ fn path(layout: &Layout) -> PathBuf {
 mod tests {
     use super::*;
     use crate::machine::State;
+
+    #[test]
+    fn a_held_backend_does_not_undo_the_switch_to_an_external_network() {
+        use balsa_network::pod_network::Mode;
+        let mut config = SharedConfig::default();
+        config.fields.insert("pod_network".to_owned(), "vxlan".into());
+        for (pod_network, acting) in [(Mode::Auto, Mode::Vxlan), (Mode::External, Mode::External)] {
+            let own = ClusterSettings { pod_network, ..ClusterSettings::default() };
+            assert_eq!(config.applied_to(&own).unwrap().pod_network, acting);
+        }
+    }
 
     #[test]
     fn a_control_plane_that_has_lost_its_keys_does_not_start() {

@@ -20,7 +20,19 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 impl Service {
     /// Runs until it is dropped. The apiserver must be ready.
     pub async fn run(&self) {
-        tokio::join!(self.follow_records(), self.announce());
+        tokio::join!(self.follow_records(), self.announce(), self.serve_addons());
+    }
+
+    async fn serve_addons(&self) {
+        self.until_ready().await;
+        let machines = || self.roster.borrow().machines();
+        crate::addons::run(
+            &self.records.api,
+            &self.settings.state.cluster,
+            self.roster.subscribe(),
+            machines,
+        )
+        .await;
     }
 
     async fn follow_records(&self) {

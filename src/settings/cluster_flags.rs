@@ -38,7 +38,7 @@ pub struct ClusterFlags {
     #[arg(long, value_name = "DOMAIN")]
     cluster_domain: Option<String>,
 
-    /// How pod traffic travels between machines. Cannot change to or from external after the first start [default: auto]
+    /// How pod traffic travels between machines. Run `balsa down` before you change it to or from external [default: auto]
     #[arg(long, value_name = "KIND")]
     pod_network: Option<Mode>,
 
@@ -86,7 +86,8 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     apply_manifests: Option<bool>,
 
-    /// Expose the metrics of the controllers and the scheduler to the network, and the store's on port 2381 without authentication.
+    /// Expose the metrics of the controllers and the scheduler to the network, and without authentication those of the store (port 2381),
+    /// DNS and the service proxy (9153).
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     expose_metrics: Option<bool>,
 
@@ -173,6 +174,21 @@ impl ClusterFlags {
         }
         cluster.load_balancer_ranges = ranges.iter().map(ToString::to_string).collect();
         cluster.has_cloud |= !ranges.is_empty();
+        Ok(())
+    }
+
+    /// Changes to or from an external network, which [`Self::apply`] refuses: running pods cannot move to another plugin.
+    pub fn switch_network(&self, layout: &crate::layout::Layout, state: &mut State) -> Result<()> {
+        let kept = state.cluster.pod_network;
+        let Some(given) = self.pod_network.filter(|given| given.is_own() != kept.is_own()) else {
+            return Ok(());
+        };
+        ensure!(
+            !state.identity.role.has_node() || crate::presence::exists(&layout.node_down_file())?,
+            "the cluster has --pod-network {kept}, which cannot change under running pods: leave the flag out, or run \
+             balsa down on each machine and then start it with --pod-network {given}"
+        );
+        state.cluster.pod_network = given;
         Ok(())
     }
 

@@ -58,6 +58,7 @@ impl Settings {
 
     /// Applies the cluster's flags to `state`, and checks the other flags against its role.
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
+        args.cluster.switch_network(&layout, &mut state)?;
         args.cluster.apply(&mut state)?;
         state.cluster = args.shared.applied_to(&state.cluster)?;
         vip::check(&state)?;

@@ -1,6 +1,6 @@
 //! The Service `kube-dns`: what shows the cluster DNS address to people, and keeps it from everybody else.
 //!
-//! Every node's agent answers on the address itself, so the Service selects no pods and has no endpoints.
+//! Every node's agent answers on the address itself, so the Service selects no pods.
 
 use std::net::IpAddr;
 

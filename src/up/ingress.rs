@@ -7,6 +7,7 @@ use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
 use serde_json::{Value, json};
 
+use crate::addons::default_ingress::YIELDS;
 use crate::machine::leaves::INGRESS_IDENTITY;
 use crate::service::discovery::{apply, binding};
 
@@ -56,7 +57,10 @@ async fn create_class(api: &Client) -> Result<()> {
     }
     let is_default = classes.is_empty() && api.list::<Ingress>("", &all).await?.items.is_empty();
     let class = json!({
-        "metadata": { "name": CLASS, "annotations": { IS_DEFAULT_CLASS: is_default.to_string() } },
+        "metadata": {
+            "name": CLASS,
+            "annotations": { IS_DEFAULT_CLASS: is_default.to_string(), YIELDS: is_default.to_string() },
+        },
         "spec": { "controller": CONTROLLER },
     });
     api.create(&serde_json::from_value::<IngressClass>(class)?).await?;

@@ -50,11 +50,16 @@ async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
     // The container runtime takes as long as the store and the apiserver together, so the node starts first.
     if settings.runs(Part::NodeAgent) {
         let config = flags::nodeagent(settings)?;
+        crate::presence::if_found(tokio::fs::remove_file(settings.layout.node_down_file()).await)?;
+        crate::addons::usual_paths::create(settings);
         if settings.runs(Part::Store) || settings.runs(Part::Apiserver) {
             parts.start(Part::NodeAgent, |ready, token| {
                 node_process::supervise(settings.clone(), ready, token)
             });
         } else {
+            if settings.state.cluster.exposes_metrics {
+                tokio::spawn(balsa_network::metrics_port::serve(place.address));
+            }
             parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(config, ready, token));
         }
     }

@@ -3,6 +3,7 @@
 //! The tests need root, the packages that `./dev test` installs, and the program `lab`. `BALSA_TIMED=1` also asserts
 //! durations, which needs a quiet machine. `BALSA_KEEP=1` keeps the machines' logs and data.
 
+mod addons;
 mod address;
 mod backup;
 mod built_ins;

@@ -174,7 +174,15 @@ fn a_daemon_set_installs_the_network() -> Result<()> {
         w1.sh(&format!(
             "test ! -e /var/lib/cni/networks/theirs/{address}; test -e /etc/cni/net.d/10-theirs.conflist"
         ))?;
-        says(&w1.balsa_fails("up --pod-network=auto")?, "--pod-network external, which cannot change")
+
+        w1.start("up --pod-network=auto")?;
+        m1.kubectl_says("get pod w1 -o=jsonpath={.status.podIP}", "10.244.1.")?;
+        eventually("w1: /etc/cni/net.d/10-theirs.conflist configures another", || m1.balsa_fails("status"))?;
+        w1.stop()?;
+        says(&w1.balsa_fails("up --pod-network=external")?, "run balsa down")?;
+        w1.balsa("down")?;
+        w1.start("up --pod-network=external")?;
+        m1.kubectl_says("get pod w1 -o=jsonpath={.status.podIP}", "10.244.77.")
     })
 }
 

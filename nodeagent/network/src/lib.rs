@@ -8,6 +8,7 @@ pub mod dns;
 pub mod dual_stack;
 mod limits;
 pub mod metrics;
+pub mod metrics_port;
 pub mod pod_network;
 pub mod policy;
 pub mod proxy;

@@ -17,6 +17,8 @@ pub enum Error {
 
 pub(super) async fn set_up(site: &super::Site<'_>, source: &HostPathVolumeSource) -> Result<PathBuf, Error> {
     let path = crate::plugins::stock_path::of_volume(&site.volumes.paths.root_dir, site.pod, &source.path);
+    let path =
+        crate::plugins::stock_path::runtime_socket(&site.volumes.paths.root_dir, &path).await.unwrap_or(path);
     let source = HostPathVolumeSource { path, ..source.clone() };
     site.held.blocking(move || check(&source).map(|()| source.path.into())).await
 }

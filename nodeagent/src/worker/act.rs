@@ -423,6 +423,7 @@ impl Worker {
         config.devices = self.mounted.devices_of(spec).map_err(|error| error.to_string())?;
         let security = config.linux.get_or_insert_default().security_context.get_or_insert_default();
         security.supplemental_groups.extend(&self.mounted.groups);
+        crate::plugins::stock_path::add_real_paths(&shared.paths.root_dir, &mut config.mounts).await;
         shared.devices.equip(&self.pod, spec, &mut config).await?;
         Ok(config)
     }

@@ -27,15 +27,22 @@ pub struct Supervision {
     supervised_log_level: Option<String>,
     #[arg(long, hide = true, requires = "supervised_pid_file")]
     supervised_log_format: Option<Format>,
+    #[arg(long, hide = true, requires = "supervised_pid_file")]
+    supervised_metrics_address: Option<std::net::IpAddr>,
 }
 
 impl Supervision {
-    pub(super) fn words(Settings { layout, args, .. }: &Settings) -> [OsString; 3] {
+    pub(super) fn words(Settings { layout, args, state }: &Settings) -> Vec<OsString> {
         let mut pid_file = OsString::from("--supervised-pid-file=");
         pid_file.push(layout.nodeagent_pid_file());
         let format = args.log_format.to_possible_value().expect("no format is skipped");
         let level = format!("--supervised-log-level={}", args.log_level);
-        [pid_file, level.into(), format!("--supervised-log-format={}", format.get_name()).into()]
+        let mut words =
+            vec![pid_file, level.into(), format!("--supervised-log-format={}", format.get_name()).into()];
+        if state.cluster.exposes_metrics {
+            words.push(format!("--supervised-metrics-address={}", state.place.address).into());
+        }
+        words
     }
 
     pub fn is_on(&self) -> bool {
@@ -65,6 +72,9 @@ impl Supervision {
             lock_with_pid(&path)?.with_context(|| format!("another node agent holds {}", path.display()))?;
         // The kernel releases it with the ports, when the process has ended.
         std::mem::forget(lock);
+        if let Some(address) = self.supervised_metrics_address {
+            tokio::spawn(balsa_network::metrics_port::serve(address));
+        }
         let (ready, is_ready) = oneshot::channel();
         let report = async {
             if is_ready.await.is_ok() {

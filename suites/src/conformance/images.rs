@@ -125,6 +125,27 @@ fn make(suite: &Suite, names: &[String], work: &Path, archive: &Path) -> Result<
     pack(&content, archive)
 }
 
+/// Makes an archive of each folder in `parent`, from its files in `root/` and the name, user and entrypoint in `image.json`.
+pub(crate) fn pack_folders(parent: &Path) -> Result<Vec<PathBuf>> {
+    let mut archives = Vec::new();
+    for entry in std::fs::read_dir(parent).with_context(|| format!("list {}", parent.display()))? {
+        let folder = entry?.path();
+        let (content, archive) = (folder.join("content"), folder.join("image.tar"));
+        let image: Value = serde_json::from_slice(&std::fs::read(folder.join("image.json"))?)?;
+        let name = image["name"].as_str().context("an image has no name")?;
+        let manifest = json!([{ "Config": "config.json", "RepoTags": [name], "Layers": ["root.tar"] }]);
+        root::write(&content.join("manifest.json"), manifest.to_string().as_bytes(), 0o644)?;
+        let layer = layer(&folder.join("root"), &content.join("root.tar"), &folder)?;
+        let mut config = config(&recipe("", &[]), name, &[(String::new(), layer)]);
+        config["config"]["User"] = image["user"].clone();
+        config["config"]["Entrypoint"] = image["entrypoint"].clone();
+        root::write(&content.join("config.json"), config.to_string().as_bytes(), 0o644)?;
+        pack(&content, &archive)?;
+        archives.push(archive);
+    }
+    Ok(archives)
+}
+
 fn is_of(recipe: &Recipe, name: &str) -> bool {
     let last = name.rsplit('/').next().and_then(|last| last.split(':').next());
     name.starts_with(REGISTRY) && last == Some(recipe.name)

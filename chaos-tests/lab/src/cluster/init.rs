@@ -87,16 +87,35 @@ fn mount_folders(data: &Path) -> Result<()> {
         .context("keep the machine's mounts to itself")?;
     leave_other_disks(data)?;
     mount(Some("proc"), "/proc", Some("proc"), MsFlags::empty(), nothing).context("mount /proc")?;
-    for (place, name) in OWN_FOLDERS {
-        bind(&data.join(name), Path::new(place))?;
-    }
     let resolver = std::fs::canonicalize("/etc/resolv.conf");
     // Network namespaces of pods, sockets and locks of the runtime are below /run.
     mount(Some("tmpfs"), "/run", Some("tmpfs"), MsFlags::empty(), Some("mode=755")).context("mount /run")?;
     if let Ok(place) = resolver {
         replace_resolver(&place).with_context(|| format!("replace {}", place.display()))?;
     }
-    bind(data, Path::new(DATA))
+    bind(data, Path::new(DATA))?;
+    hide_real_node().context("give the machine its own /var/lib")?;
+    OWN_FOLDERS.iter().try_for_each(|(place, name)| bind(&Path::new(DATA).join(name), Path::new(place)))
+}
+
+/// `balsa up` links `/var/lib/kubelet` and reads `/etc/cni`. The machine must neither see nor change the real ones.
+/// The rest of `/var/lib` stays, because the checkout or the lab's data may be there.
+fn hide_real_node() -> Result<()> {
+    let cover = |place: &str| mount(Some("tmpfs"), place, Some("tmpfs"), MsFlags::empty(), Some("mode=755"));
+    let (place, real) = (Path::new("/var/lib"), Path::new("/run/real-lib"));
+    bind(place, real)?;
+    cover("/var/lib")?;
+    for entry in std::fs::read_dir(real)? {
+        let entry = entry?;
+        if entry.file_name() != "kubelet" && entry.path().is_dir() {
+            bind(&entry.path(), &place.join(entry.file_name()))?;
+        }
+    }
+    umount2(real, MntFlags::MNT_DETACH)?;
+    if Path::new("/etc/cni").try_exists()? {
+        cover("/etc/cni")?;
+    }
+    Ok(())
 }
 
 /// The lab's network has no name server, so a lookup must fail at once instead of timing out.

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints, Pod, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use super::capacity;
+use super::{capacity, components};
 use crate::limits::ENDPOINTS_ADDRESSES;
 use crate::network::endpoint_ports::{
     ResolvedPort, address_of, families, hostname, is_headless, is_selecting, publishes_not_ready, resolve,
@@ -41,6 +41,7 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
     }
     let labels = labels(&service);
     let mut subsets = subsets(world, &service);
+    subsets.extend(components::subsets(world, key));
     let is_truncated = capacity::truncate(&mut subsets, ENDPOINTS_ADDRESSES);
     let Some(present) = present else {
         return vec![Action::create(capacity::marked(endpoints(key, labels, subsets), is_truncated))];

@@ -107,7 +107,9 @@ impl RequestHandler for Handler {
         request: &Request,
         response: R,
     ) -> ResponseInfo {
+        let began = tokio::time::Instant::now();
         let mut reply = self.0.reply(request).await;
+        crate::metrics::dns_answered(began.elapsed(), reply.code.into());
         shuffle(&mut reply.answers);
         send(request, response, &reply).await
     }

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
-use super::endpoints::Endpoints;
+use super::endpoints::{Endpoints, is_ready};
 use super::feed::{name_of, service_addresses};
 use super::model::{Family, Front, Model, Protocol, Route};
 
@@ -27,7 +27,7 @@ pub struct NodeView {
     pub addresses: Vec<IpAddr>,
     /// `--cluster-cidr`: sources outside of it are masqueraded on their way to a ClusterIP.
     pub cluster_ranges: Vec<IpNet>,
-    /// ClusterIPs that this node answers itself (cluster DNS): they get no rules.
+    /// ClusterIPs that this node answers itself (cluster DNS): they get rules only while another server is ready.
     pub own_service_addresses: Vec<IpAddr>,
 }
 
@@ -39,7 +39,16 @@ pub fn plan<'a>(
 ) -> Model {
     let mut model = Model::default();
     let cluster_ips = service_addresses(service).into_iter();
-    for cluster_ip in cluster_ips.filter(|address| !node.own_service_addresses.contains(address)) {
+    let has_other_server = |own: &IpAddr| {
+        let ready =
+            slices.clone().flat_map(|slice| slice.endpoints.iter().flatten()).filter(|one| is_ready(one));
+        ready
+            .filter_map(|one| address(one.addresses.first()?))
+            .any(|other| other != *own && other.is_ipv4() == own.is_ipv4())
+    };
+    for cluster_ip in
+        cluster_ips.filter(|ip| !node.own_service_addresses.contains(ip) || has_other_server(ip))
+    {
         for port in service.spec.iter().flat_map(|spec| spec.ports.iter().flatten()) {
             let endpoints = Endpoints::of(slices.clone(), port, Family::of(cluster_ip));
             model.merge(&plan_port(service, port, cluster_ip, &endpoints, node).unwrap_or_default());
