@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use crate::duty::DutyContext;
 use crate::layout::Layout;
 use crate::machine::{State, View, certificates, protocol};
+use crate::status::survey;
 
 /// The pause between two calls. It grows by this much with each failure in a row.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -29,7 +30,10 @@ pub async fn run(context: DutyContext, publisher: watch::Sender<View>) -> Result
             _ = reports.changed() => continue,
         };
         match answer {
-            Ok(protocol::SyncResponse { view, digest }) => {
+            Ok(protocol::SyncResponse { mut view, digest }) => {
+                if let Some(known) = last_working(layout, &view.apiservers).await {
+                    view.apiservers = known;
+                }
                 let problem = adopt(layout, &view).err();
                 context.set_problem(
                     "keeper",
@@ -51,6 +55,22 @@ pub async fn run(context: DutyContext, publisher: watch::Sender<View>) -> Result
     }
 }
 
+/// Returns the known API servers if `offered` lacks all of them and none of its own answers, as after a mistyped
+/// `--node-ip` on the only control plane. Every later answer to `sync` is checked again.
+async fn last_working(layout: &Layout, offered: &[String]) -> Option<Vec<String>> {
+    let state = State::load(layout).ok().filter(|state| !state.identity.role.is_control_plane())?;
+    let (offered, known) = (reachable(&state, offered), state.view.apiservers);
+    if known.is_empty() || known.iter().any(|url| offered.contains(url)) {
+        return None;
+    }
+    let probes = offered.iter().map(|url| survey::probe(layout, url.clone(), survey::PATIENCE));
+    if futures::future::join_all(probes).await.iter().any(|server| server.error.is_none()) {
+        return None;
+    }
+    tracing::warn!(?offered, ?known, "the new addresses of the API servers do not answer; keeping the known ones");
+    Some(known)
+}
+
 /// Saves the view and passes its apiservers on to the parts. Unchanged files are not written.
 pub fn adopt(layout: &Layout, view: &View) -> Result<()> {
     State::change(layout, |state| {
@@ -62,7 +82,7 @@ pub fn adopt(layout: &Layout, view: &View) -> Result<()> {
     certificates::write_kubeconfigs(layout)
 }
 
-/// A sole control plane that starts without a network offers its loopback address. Other machines keep the addresses that they know.
+/// A sole control plane of 0.1 that starts without a network offers its loopback address. Other machines keep the addresses that they know.
 fn reachable(state: &State, offered: &[String]) -> Vec<String> {
     let is_loopback = |url: &String| {
         url.trim_start_matches("https://").parse::<SocketAddr>().is_ok_and(|server| server.ip().is_loopback())

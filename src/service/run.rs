@@ -92,7 +92,10 @@ impl Service {
         let record = match stored.clone() {
             None => fresh,
             Some(own) if own.identity.uid == state.identity.uid => {
-                Record { identity: fresh.identity, place: fresh.place, ..own }
+                // Workers keep the address that the machine had before it was started on loopback.
+                let is_offline = fresh.place.address.is_loopback() && !own.place.address.is_loopback();
+                let place = if is_offline { own.place } else { fresh.place };
+                Record { identity: fresh.identity, place, ..own }
             }
             // A restored store holds the record of the machine that the backup came from.
             Some(former) if state.is_sole() => Record { revision: former.revision, ..fresh },

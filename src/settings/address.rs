@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use balsa_network::dual_stack::{OfFamily, PerFamily};
 
 use crate::machine::State;
@@ -13,23 +13,38 @@ const THE_WORLD: PerFamily<IpAddr> = PerFamily {
     secondary: Some(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))),
 };
 
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this machine has lost its address {former} and has no route to its cluster: bring the network up, or give --node-ip{}",
+    if *.is_sole { " (127.0.0.1 to work without a network)" } else { "" }
+)]
+pub struct Lost {
+    former: IpAddr,
+    is_sole: bool,
+}
+
 /// Keeps the remembered address while the machine has it. Otherwise it takes that of the route to the cluster.
+/// Only a machine that never had an address falls back to loopback; any other fails with [`Lost`].
 pub fn find(state: &State) -> Result<IpAddr> {
-    let former = state.place.address;
-    if !former.is_loopback() && is_held(former) {
-        return Ok(former);
-    }
     let urls = state.view.apiservers.iter().chain(&state.view.store_endpoints);
     let known = urls.filter_map(|url| Some(url.strip_prefix("https://")?.parse::<SocketAddr>().ok()?.ip()));
+    // After a start with --node-ip 127.0.0.1, the view still has the published address.
+    let former = std::iter::once(state.place.address).chain(known.clone()).find(|it| !it.is_loopback());
+    if let Some(held) = former.filter(|former| is_held(*former)) {
+        return Ok(held);
+    }
     let world = THE_WORLD.led_by(state.cluster.service_range.primary).iter();
     let world = world.filter(|far| far.is_ipv4() || state.cluster.has_ipv6());
-    let found = known
-        .chain(world)
-        .filter_map(source_towards)
-        .find(|source| source.is_ipv4() || is_usable(state, *source));
-    found.or(state.is_sole().then_some(Ipv4Addr::LOCALHOST.into())).with_context(|| {
-        format!("this machine has lost its address {former} and has no route to its cluster: bring the network up, or give --node-ip")
-    })
+    let found = known.chain(world).filter_map(source_towards).find(|source| match source {
+        // A DHCP client takes a link-local address while it has no lease.
+        IpAddr::V4(v4) => former.is_none() || !v4.is_link_local(),
+        IpAddr::V6(_) => is_usable(state, *source),
+    });
+    match (found, former) {
+        (Some(found), _) => Ok(found),
+        (None, None) => Ok(Ipv4Addr::LOCALHOST.into()),
+        (None, Some(former)) => Err(Lost { former, is_sole: state.is_sole() }.into()),
+    }
 }
 
 /// Sets the address of the other family: the given one, else the remembered one, else one of the same interface.

@@ -85,7 +85,7 @@ pub fn client_at(layout: &Layout, component: &str, url: &str) -> Result<Client> 
     Ok(Client::new(ClientConfig::new(url, config.ca_pem, config.credential, "balsa"))?)
 }
 
-async fn probe(layout: &Layout, url: String, patience: Duration) -> Apiserver {
+pub async fn probe(layout: &Layout, url: String, patience: Duration) -> Apiserver {
     let ask = async {
         match client_at(layout, MACHINE, &url)?.get_path(&["readyz"], &[]).await {
             // A ready server answers "ok", which is not JSON.

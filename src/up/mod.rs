@@ -8,6 +8,7 @@
     reason = "runs before the components start, or after they have stopped"
 )]
 
+mod await_address;
 mod cluster_dns;
 pub mod config;
 pub mod flags;
@@ -33,6 +34,7 @@ use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::write_public;
 use tokio_util::sync::CancellationToken;
 
+use crate::layout::Layout;
 use crate::lock::{DataDirLock, FilesLock};
 use crate::machine::{certificates, protocol};
 use crate::part::Part;
@@ -46,7 +48,8 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
         return print_flags(&Settings::resolve(args)?, part);
     }
     preflight::check_root()?;
-    let settings = Settings::resolve(args)?;
+    let Some(resolved) = shutdown.run_until_cancelled(await_address::resolve(args)).await else { return Ok(()) };
+    let settings = resolved?;
     let _lock = check_and_lock(&settings).await?;
     let Some(prepared) = shutdown.run_until_cancelled(prepare(settings)).await else { return Ok(()) };
     let mut settings = prepared?;
@@ -158,6 +161,10 @@ fn note_process(settings: &Settings) -> std::io::Result<()> {
     if let Some(socket) = settings.runtime_socket() {
         std::fs::write(settings.layout.runtime_endpoint_file(), socket)?;
     }
-    let pid = if settings.args.only.is_empty() { format!("{}\n", std::process::id()) } else { String::new() };
-    std::fs::write(settings.layout.pid_file(), pid)
+    note_pid(&settings.layout, &settings.args)
+}
+
+fn note_pid(layout: &Layout, args: &Args) -> std::io::Result<()> {
+    let pid = if args.only.is_empty() { format!("{}\n", std::process::id()) } else { String::new() };
+    std::fs::write(layout.pid_file(), pid)
 }
