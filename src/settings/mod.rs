@@ -6,6 +6,7 @@ mod cluster_flags;
 mod ranges;
 pub mod shared;
 mod vip;
+mod remembered;
 
 use std::net::IpAddr;
 
@@ -63,6 +64,7 @@ impl Settings {
         state.cluster = args.shared.applied_to(&state.cluster)?;
         vip::check(&state)?;
         check_certificate_names(&state)?;
+        remembered::check(&layout, &state)?;
         address::settle_second(&mut state, args.node_ip.and_then(|given| given.secondary))?;
         args.backup.apply(&layout, &mut state)?;
         let role = state.identity.role;
@@ -116,21 +118,6 @@ impl Settings {
     pub fn store_place(&self) -> Place {
         if self.state.is_open { self.state.place.clone() } else { self.state.place.on_loopback() }
     }
-}
-
-/// Runs before the state is saved: a name that no certificate can hold would make every later start fail too.
-fn check_certificate_names(State { identity, place, cluster, .. }: &State) -> Result<()> {
-    let fixed = [("--node-name", &identity.name), ("--cluster-domain", &cluster.domain)];
-    let endpoint = cluster.control_plane_endpoint.iter().map(|name| ("--control-plane-endpoint", name));
-    // Only an API server's certificate has these.
-    let sans = place.tls_sans.iter().filter(|_| identity.role.is_control_plane());
-    for (flag, name) in sans.map(|name| ("--tls-san", name)).chain(endpoint).chain(fixed) {
-        ensure!(
-            name.is_ascii(),
-            "{flag} {name}: certificates hold only ASCII names: give {flag} the name's Punycode form (xn--...)"
-        );
-    }
-    Ok(())
 }
 
 /// Applies the flags to a remembered place.

@@ -31,8 +31,8 @@ fn a_second_start() {
         ("", "--listen-peer-urls=https://127.0.0.1:2380"),
         ("--service-cidr 10.32.0.0/12", "--cluster-dns=10.32.0.10"),
         (
-            "--etcd-servers https://e:1 --etcd-cafile /ca",
-            "--etcd-servers=https://e:1 --etcd-cafile=/ca --secure-port",
+            "--etcd-servers https://e:1 --etcd-cafile /dev/null",
+            "--etcd-servers=https://e:1 --etcd-cafile=/dev/null --secure-port",
         ),
         ("--service-cidr 10.96.0.0/16", "was made with --service-cidr 10.32.0.0/12"),
         ("--node-name m2", "belongs to the node m1, not to m2"),
@@ -61,7 +61,7 @@ fn an_empty_value_clears_a_remembered_setting() {
         ("--feature-gates", "AllAlpha=false"),
         ("--runtime-config", "api/alpha=false"),
         ("--etcd-servers", "https://e:1"),
-        ("--etcd-servers=https://e:1 --etcd-cafile", "/etcd-ca"),
+        ("--etcd-servers=https://e:1 --etcd-cafile", "/dev/null"),
         ("--backup-dir", "/backups"),
         ("--backup-s3-endpoint", "https://s3.example"),
         ("--backup-recipient", "age130r6fsl8vzhhsk4u2e22ry26ds33f3q9d6ck3ycqgehprfhk6fuskk9y9v"),
@@ -168,4 +168,34 @@ fn a_control_plane_joins_only_with_the_same_encryption_and_gates() {
         let said = format!("{:?}", resolve(folder.path(), joiner).unwrap().check_agreement(Some(&terms)));
         assert!(said.contains(expected), "{joiner}: {said}");
     }
+}
+
+#[test]
+fn a_bad_value_is_refused_with_its_flag_before_it_is_saved() {
+    let folder = tempfile::tempdir().unwrap();
+    for line in [
+        "--node-name=my_host",
+        "--node-name=",
+        "--node-ip=0.0.0.0",
+        "--node-ip=224.0.0.1",
+        "--secure-port=0",
+        "--store-client-port=0",
+        "--store-peer-port=0",
+        "--tls-san=https://api.example",
+        "--tls-san=api.example:6443",
+        "--cluster-domain=",
+        "--cluster-domain=a..b",
+        "--control-plane-endpoint=api.example:0",
+        "--runtime-config=apps/v1=perhaps",
+        "--feature-gates=NoSuch=true",
+        "--etcd-servers=https://",
+        "--etcd-cafile=/no/such --etcd-servers=https://e:1",
+    ] {
+        let error = resolve(folder.path(), line).err().expect(line).to_string();
+        assert!(error.contains(line.split('=').next().unwrap()), "{line}: {error}");
+    }
+    let mut earlier = resolve(folder.path(), "--tls-san=*.a_b.example,fd00::1").unwrap();
+    earlier.state.place.tls_sans.push("api.example:6443".into());
+    earlier.state.save(&earlier.layout).unwrap();
+    resolve(folder.path(), "").expect("a machine that ran with the value still starts");
 }
