@@ -40,6 +40,7 @@ impl Keeper {
 fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
     duties.spawn(crate::upgrade::duty::run(context.clone()));
+    duties.spawn(super::role_label::duty(context.clone()));
     duties.spawn(crate::status::local_report::duty(context.clone()));
     duties.spawn(crate::manifests::run(context.clone()));
     duties.spawn(crate::vip::run(context.clone()));

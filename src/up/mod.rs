@@ -21,6 +21,7 @@ mod metrics_api;
 pub mod node_process;
 mod parts;
 pub mod preflight;
+mod role_label;
 #[cfg(test)]
 mod settings_test;
 mod shared_config;

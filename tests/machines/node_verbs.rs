@@ -10,6 +10,8 @@ fn a_worker_is_drained_and_removed() -> Result<()> {
     harness::run(|site| {
         let m1 = site.up("m1", "")?;
         let w1 = site.join("w1", &m1, "")?;
+        m1.kubectl_says("get node m1", "control-plane")?;
+        says(&m1.kubectl("get node w1")?, "<none>")?;
         says(&m1.balsa_fails("node remove m1")?, "last control plane")?;
         says(&m1.balsa_fails("node drain w9")?, "no node w9")?;
         says(&w1.balsa_fails("node list")?, "on a control plane")?;
