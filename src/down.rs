@@ -2,11 +2,13 @@
 
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
+mod leave;
+
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use balsa_nodeagent::config::{POD_LOGS_DIR, RuntimeChoice};
 use balsa_nodeagent::remove_tree::remove_tree;
 use nix::sys::signal::{Signal, kill};
@@ -34,9 +36,13 @@ pub struct Args {
     #[arg(long, default_value = "/var/lib/balsa")]
     pub data_dir: PathBuf,
 
-    /// Also delete this machine's data: certificates, stored objects, volumes and pod logs.
+    /// Also delete this machine's data: certificates, stored objects, volumes and pod logs. A store member first leaves the store.
     #[arg(long)]
     pub wipe: bool,
+
+    /// Wipe a store member without leaving the store. The other members may lose their majority.
+    #[arg(long, requires = "wipe")]
+    pub force: bool,
 }
 
 pub async fn run(args: &Args) -> Result<()> {
@@ -46,6 +52,9 @@ pub async fn run(args: &Args) -> Result<()> {
     );
     let layout = Layout::under(&args.data_dir)?;
     ensure!(layout.is_ours(), "{} was not made by balsa up: nothing was done", layout.data_dir.display());
+    if args.wipe {
+        begin_wipe(&layout, args).await?;
+    }
     let _lock = stop_and_lock(&layout).await?;
     step::reached("stopped");
     // A damaged machine.json must not keep the containers alive.
@@ -97,8 +106,27 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
     Ok(())
 }
 
-/// Removes what `balsa up` makes in its directory, and the directory if nothing else is in it.
-fn wipe(layout: &Layout) -> Result<()> {
+/// All refusals come before the first change. With the marker, a repeated command needs no certificates.
+async fn begin_wipe(layout: &Layout, args: &Args) -> Result<()> {
+    own_folders(layout)?;
+    if !args.force && !exists(&layout.wiping_file())? {
+        leave::run(layout).await.map_err(|error| {
+            anyhow!(
+                "nothing was deleted, because this machine could not leave the store: {error:#}. \
+                 Start it and the other members, and try again; to give up the whole cluster, add --force"
+            )
+        })?;
+        step::reached("left the store");
+    }
+    // A full disk is a reason to wipe, so it must not prevent it.
+    if let Err(error) = balsa_base::atomic_file::write(&layout.wiping_file(), b"", 0o600) {
+        eprintln!("warning: write {}: {error}", layout.wiping_file().display());
+    }
+    step::reached("marked");
+    Ok(())
+}
+
+fn own_folders(layout: &Layout) -> Result<Vec<PathBuf>> {
     let folders = [
         layout.node_dir(),
         layout.store_dir(),
@@ -113,14 +141,20 @@ fn wipe(layout: &Layout) -> Result<()> {
             link.display()
         );
     }
-    for folder in folders {
+    Ok(folders.into())
+}
+
+/// Removes what `balsa up` makes in its directory, and the directory if nothing else is in it.
+fn wipe(layout: &Layout) -> Result<()> {
+    for folder in own_folders(layout)? {
         remove_tree(&folder).with_context(|| format!("remove {}", folder.display()))?;
         step::reached("folder removed");
     }
     crate::upgrade::Programs::of(layout).wipe().context("remove the kept programs")?;
     // Fails if the folder has files, which are the user's.
     std::fs::remove_dir(layout.apply_dir()).ok();
-    // The pid file last: it says that the directory is ours, should this be broken off.
+    step::reached("programs removed");
+    // The marker last: it says that the directory is ours, should this be broken off.
     let files = [
         layout.kubeconfig(),
         layout.machine_file(),
@@ -135,8 +169,10 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.nodeagent_pid_file(),
         layout.lock_file(),
         layout.pid_file(),
+        layout.wiping_file(),
     ];
     for file in Part::ALL.map(|part| layout.part_lock_file(part)).into_iter().chain(files) {
+        step::reached("before a file");
         if_found(std::fs::remove_file(&file)).with_context(|| format!("remove {}", file.display()))?;
     }
     let data_dir = layout.data_dir.display();

@@ -40,7 +40,7 @@ impl Layout {
     /// Whether `balsa up` has really started here; a refused start leaves no more than a lock.
     #[expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
     pub fn is_ours(&self) -> bool {
-        self.pid_file().exists() || self.joining_file().exists()
+        [self.pid_file(), self.machine_file(), self.joining_file(), self.wiping_file()].iter().any(|file| file.exists())
     }
 
     pub fn pki_dir(&self) -> PathBuf {
@@ -70,6 +70,11 @@ impl Layout {
 
     pub fn joining_file(&self) -> PathBuf {
         self.data_dir.join("joining.json")
+    }
+
+    /// Exists while `balsa down --wipe` is unfinished.
+    pub fn wiping_file(&self) -> PathBuf {
+        self.data_dir.join("wiping")
     }
 
     /// A component's own kubeconfig, with its own identity.

@@ -175,7 +175,7 @@ fn takes_underscores(words: &[OsString]) -> bool {
 
 fn fail(error: &anyhow::Error) -> ExitCode {
     eprintln!("balsa: {error:#}");
-    ExitCode::FAILURE
+    if error.is::<machine::state::Removed>() { ExitCode::from(systemd::NO_RESTART) } else { ExitCode::FAILURE }
 }
 
 async fn run(verb: Verb) -> Result<()> {

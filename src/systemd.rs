@@ -7,6 +7,9 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 use tokio::sync::oneshot;
 
+/// The exit status that `RestartPreventExitStatus` names in `balsa.service`.
+pub const NO_RESTART: u8 = 78;
+
 /// Does nothing outside of such a unit.
 pub fn ready() {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };

@@ -2,7 +2,8 @@
 
 use anyhow::{Result, bail, ensure};
 
-use crate::status::facts::{Facts, Health, Kind, Machine};
+use crate::status::facts::{Facts, Machine};
+use crate::status::voters::check_remaining_voters;
 
 pub fn check(facts: &Facts, name: &str) -> Result<()> {
     ensure!(
@@ -25,22 +26,6 @@ pub fn check(facts: &Facts, name: &str) -> Result<()> {
     ensure!(
         name != facts.seen_from,
         "{name} is this machine, which would stop halfway: run the command on another control plane"
-    );
-    Ok(())
-}
-
-fn check_remaining_voters(facts: &Facts, name: &str) -> Result<()> {
-    let remaining = facts.own_members().iter().filter(|member| member.votes() && member.name != name);
-    let (up, down): (Vec<_>, Vec<_>) = remaining.partition(|member| member.health == Health::Up);
-    let down: Vec<_> = down.iter().map(|member| member.name.as_str()).collect();
-    ensure!(
-        down.is_empty() || up.len() > down.len(),
-        "without {name} the store would lose its majority: first start or remove {}",
-        down.join(", ")
-    );
-    ensure!(
-        up.iter().any(|member| member.kind != Kind::Witness),
-        "{name} is the last member that serves the store: first add one with balsa token create --store-only"
     );
     Ok(())
 }

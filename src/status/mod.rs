@@ -11,6 +11,7 @@ pub mod local_report;
 pub mod members;
 pub mod screen;
 pub mod survey;
+pub mod voters;
 
 use std::io::Write;
 use std::path::PathBuf;
