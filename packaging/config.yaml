@@ -2,6 +2,9 @@
 # After a change: systemctl restart balsa. Containers go on running.
 
 data-dir: /var/lib/balsa
+# To join a cluster at the first start, copy these from `balsa token create`, and chmod 600 this file.
+# server: 192.0.2.1:6443
+# token: TOKEN
 # node-ip: 192.0.2.10
 # tls-san: [api.example.com]
 # apiserver-arg:

@@ -163,6 +163,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         crate::backup::receipt::Receipt::file(layout),
         layout.joining_file(),
         layout.recovered_file(),
+        layout.saved_flags_file(),
         crate::machine::restore_stage::marker(layout),
         layout.node_name_file(),
         layout.runtime_endpoint_file(),

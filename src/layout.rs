@@ -72,6 +72,10 @@ impl Layout {
         self.data_dir.join("joining.json")
     }
 
+    pub fn saved_flags_file(&self) -> PathBuf {
+        self.data_dir.join("saved-flags.json")
+    }
+
     /// Exists while `balsa down --wipe` is unfinished.
     pub fn wiping_file(&self) -> PathBuf {
         self.data_dir.join("wiping")

@@ -24,6 +24,7 @@ use crate::machine::{Identity, Place, State, View, set_aside};
 use crate::presence::{exists, read_if_there};
 use crate::service::join::{Applicant, ETCD_FILES, Invitation, Request, Response};
 use crate::settings::{self, Settings, address};
+use crate::step;
 use crate::token::text::Token;
 use crate::up::preflight;
 
@@ -58,10 +59,12 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     let is_unused = !exists(&layout.pki_dir())? && !exists(&layout.joining_file())?;
     let _lock = DataDirLock::acquire(layout, &[])?;
     write_private(&layout.joining_file(), &serde_json::to_string(&applicant)?)?;
+    step::reached("secret saved");
     if kept.is_none() {
         set_aside::all(layout)?;
     }
     let request = Request { applicant, requests: certificates::requests(layout, &settings.state)? };
+    step::reached("keys made");
     match session.call("join", &request).await {
         Ok(response) => finish(layout, settings.state, response),
         Err(error) => {
@@ -149,11 +152,14 @@ fn check(settings: &Settings) -> Result<()> {
 }
 
 fn finish(layout: &Layout, mut state: State, response: Response) -> Result<()> {
+    step::reached("token spent");
     state.view = response.view;
     certificates::install(layout, &state, &response.files)?;
     install_etcd_files(layout, &mut state, &response.files)?;
     response.config.install(layout)?;
+    step::reached("certificates installed");
     state.save(layout)?;
+    step::reached("enrolled");
     std::fs::remove_file(layout.joining_file()).context("remove joining.json")?;
     println!(
         "{} has joined the cluster as {} at {}",

@@ -1,5 +1,6 @@
 //! `balsa join` enrols this machine in a cluster, and then runs it as `balsa up` does.
 
+mod conceal;
 mod discovery;
 mod enrol;
 mod session;
@@ -11,6 +12,7 @@ use crate::layout::Layout;
 use crate::machine::State;
 use crate::machine::cluster::parse_endpoint;
 use crate::machine::role::RoleFlags;
+use crate::presence::if_found;
 use crate::settings;
 use crate::token::text::Token;
 use crate::up::{self, preflight};
@@ -36,10 +38,17 @@ pub struct Args {
 pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     let token: Token = args.token.parse()?;
     preflight::check_root()?;
+    if let Err(error) = conceal::secret_of(&token) {
+        tracing::warn!("ps shows the token ({error:#}): pass it in BALSA_TOKEN instead");
+    }
     let layout = Layout::under(&args.up.data_dir)?;
     match State::find(&layout)? {
         // The line that enrolled the machine starts it, also after the token has expired.
-        Some(state) if state.token_id.as_ref() == Some(&token.id) => check_role(&args, &state)?,
+        Some(state) if state.token_id.as_ref() == Some(&token.id) => {
+            check_role(&args, &state)?;
+            // A join that was killed at its very end has left this file.
+            if_found(tokio::fs::remove_file(layout.joining_file()).await)?;
+        }
         former => {
             let enrolled = shutdown.run_until_cancelled(enrol::run(&args, &layout, token, former)).await;
             let Some(enrolled) = enrolled else { return Ok(()) };

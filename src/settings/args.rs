@@ -37,7 +37,7 @@ pub struct Args {
     #[arg(long, value_name = "FORMAT", default_value = "auto")]
     pub log_format: crate::logging::Format,
 
-    /// Prepare the data directory and exit. Start later with `balsa up`, repeating any flags that are not saved.
+    /// Prepare the data directory and exit. A later `balsa up` uses the flags of this line, except --only.
     #[arg(long)]
     pub no_start: bool,
 

@@ -93,6 +93,21 @@ pub fn check(settings: &Settings) -> Result<()> {
     Ok(())
 }
 
+/// Also reads the files that the flags name, so the machine's certificates must exist.
+pub fn check_fully(settings: &Settings, part: Part) -> Result<()> {
+    match part {
+        _ if !settings.has(part) => Ok(()),
+        Part::Store => store(settings).map(drop),
+        Part::Apiserver => apiserver(settings).map(drop),
+        Part::Controllers => controllers(settings).map(drop),
+        Part::Cloud => cloud_controllers(settings).map(drop),
+        Part::Scheduler => scheduler(settings).map(drop),
+        Part::Ingress => ingress(settings).map(drop),
+        Part::NodeAgent => nodeagent(settings).map(drop),
+        Part::Keeper => Ok(()),
+    }
+}
+
 /// A restarted part takes its lease back at once. The lock of the data directory keeps the identity unique.
 fn keep_identity(settings: &Settings, election: Option<&mut LeaderElection>) {
     if let Some(election) = election {

@@ -60,6 +60,10 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
         ensure_certificates(&settings).await?;
     }
     if settings.args.no_start {
+        let mut with_flags = Part::ALL.into_iter().filter(|part| !settings.args.flags_for(*part).is_empty());
+        with_flags.try_for_each(|part| flags::check_fully(&settings, part))?;
+        crate::step::reached("prepared");
+        config::saved::write(&settings.layout, &Vec::from_iter(std::env::args_os()))?;
         println!("the machine is prepared; start it with balsa up");
         return Ok(());
     }

@@ -63,6 +63,15 @@ fn each_verb_takes_its_share() {
         m9
         --token=u"#]],
     );
+    check("up", "{data-dir: /srv/b, server: m0, token: t}", expect!["join --data-dir=/srv/b m0 --token=t"]);
+    for half in ["server: m0", "token: t", "---\nkind: JoinConfiguration"] {
+        check(
+            "up",
+            &format!("data-dir: /srv/b\n{half}"),
+            expect!["FILE: to join a cluster, set both server and token, as balsa token create prints them; to create one, remove them and any JoinConfiguration"],
+        );
+    }
+    let text = "{data-dir: /srv/b, node-name: m1, witness: true}";
     check("up", text, expect!["up --data-dir=/srv/b --node-name=m1"]);
     check("down", text, expect!["down --data-dir=/srv/b"]);
     check("token create", text, expect!["token --data-dir=/srv/b create"]);
@@ -75,6 +84,38 @@ fn each_verb_takes_its_share() {
         expect!["up --node-name=m1 --data-dir=/other --config=FILE"],
     );
     check("store", text, expect!["store"]);
+}
+
+#[test]
+fn an_enrolled_machine_starts_with_its_saved_flags_and_does_not_join() {
+    let folder = tempfile::tempdir().unwrap();
+    let layout = crate::layout::Layout::under(folder.path()).unwrap();
+    crate::machine::State::first("m1").save(&layout).unwrap();
+    let line = "balsa join --store-arg a=1 --store-arg=b=1 --store-arg --log-level=x --token t";
+    super::saved::write(&layout, &Vec::from_iter(line.split(' ').map(Into::into))).unwrap();
+    let (file, place) = (folder.path().join("config"), folder.path().display());
+    std::fs::write(&file, format!("{{data-dir: {place}, server: m0, token: t, store-arg: [b=2]}}")).unwrap();
+    let words = super::expand(&crate::command(), vec!["balsa".into(), "up".into()], &file).unwrap();
+    assert_eq!(words[1], "up");
+    assert_eq!(words[3..], ["--store-arg=b=2", "--store-arg=a=1", "--store-arg=--log-level=x"]);
+}
+
+#[test]
+fn the_data_directory_is_found_in_a_line_of_any_version() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "{data-dir: /srv/b, newer-key: 1}").unwrap();
+    for (line, expected) in [
+        ("balsa up --newer-flag --store-arg --data-dir=/s", Some("/srv/b")),
+        ("balsa newer-subcommand", Some("/srv/b")),
+        ("balsa node list --data-dir /other", Some("/other")),
+        ("balsa store --data-dir /other", None),
+        ("balsa nodeagent", None),
+        ("balsa --version", None),
+    ] {
+        let words = Vec::from_iter(line.split(' ').map(Into::into));
+        let found = super::line::machine_of(&crate::command(), &words, file.path());
+        assert_eq!(found, expected.map(Into::into), "{line}");
+    }
 }
 
 #[test]

@@ -2,11 +2,15 @@
 //!
 //! The keys are the flags that clap knows, so a new flag needs no code here. Verbs that run a machine get all settings; other
 //! verbs get only `data-dir`. The command line wins over the plain keys, those over kubeadm's documents, and those over the kubelet's.
+//! The [`saved`] flags are the weakest.
 
 #![expect(clippy::disallowed_methods, reason = "runs before the runtime starts")]
 
+mod joining;
 mod kubeadm;
+pub mod line;
 mod node;
+pub mod saved;
 mod words;
 
 #[cfg(test)]
@@ -15,13 +19,14 @@ mod config_test;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_nodeagent::config_file::{self, Document};
 use balsa_nodeagent::kubelet_config;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 use serde_json::Value;
 
+use crate::layout::Layout;
 use words::Words;
 
 pub const DEFAULT_FILE: &str = "/etc/balsa/config.yaml";
@@ -54,11 +59,33 @@ pub fn declare(command: Command) -> Command {
 /// The command line with the file's settings in it. An error lists all mistakes of the file.
 pub fn expand(command: &Command, mut line: Vec<OsString>, default_file: &Path) -> Result<Vec<OsString>> {
     // The real parse reports the mistakes of the command line, and prints help.
-    let Ok(matches) = command.clone().ignore_errors(true).try_get_matches_from(&line) else {
-        return Ok(line);
-    };
+    let Some(matches) = lenient(command, &line) else { return Ok(line) };
     let Some((verb, given)) = configurable(command, &matches) else { return Ok(line) };
-    let Some((path, documents)) = read(verb, given, default_file)? else { return Ok(line) };
+    let (path, documents) = read(verb, given, default_file)?.unwrap_or_default();
+    let layout = Layout { data_dir: line::data_dir(&line, &documents) };
+    // The preflight refuses a user who may not read the machine's files.
+    let is_denied = std::fs::File::open(layout.machine_file()).is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied);
+    let layout = Some(&layout).filter(|_| runs_machine(verb) && !is_denied);
+    if let Some(layout) = layout.filter(|_| verb.get_name() == "up")
+        && joining::is_wanted(&line, &documents, layout).with_context(|| path.display().to_string())?
+    {
+        line[1] = "join".into();
+    }
+    insert(command, line, (path, documents), layout)
+}
+
+fn lenient(command: &Command, line: &[OsString]) -> Option<ArgMatches> {
+    command.clone().ignore_errors(true).try_get_matches_from(line).ok()
+}
+
+fn insert(
+    command: &Command,
+    mut line: Vec<OsString>,
+    (path, documents): (PathBuf, Vec<Document>),
+    layout: Option<&Layout>,
+) -> Result<Vec<OsString>> {
+    let Some(matches) = lenient(command, &line) else { return Ok(line) };
+    let Some((verb, given)) = configurable(command, &matches) else { return Ok(line) };
     let mut remarks = Remarks::default();
     let layers = match runs_machine(verb) {
         true => layers(&path, &documents, &mut remarks),
@@ -67,6 +94,11 @@ pub fn expand(command: &Command, mut line: Vec<OsString>, default_file: &Path) -
     let mut words = Words::new(command, verb, given);
     layers.into_iter().for_each(|layer| words.add(layer, &mut remarks.mistakes));
     ensure!(remarks.mistakes.is_empty(), "{}:\n  {}", path.display(), remarks.mistakes.join("\n  "));
+    if let Some(layout) = layout {
+        words.add(saved::read(layout)?, &mut remarks.mistakes);
+        let path = layout.saved_flags_file();
+        ensure!(remarks.mistakes.is_empty(), "{}:\n  {}", path.display(), remarks.mistakes.join("\n  "));
+    }
     if !remarks.unused.is_empty() {
         eprintln!("balsa: warning: {}: without effect here: {}", path.display(), remarks.unused.join(", "));
     }
