@@ -17,6 +17,7 @@ pub mod identity;
 pub mod inventory;
 pub mod keyring;
 pub mod leaves;
+mod newer_fields;
 pub mod protocol;
 pub mod record;
 pub mod records;

@@ -105,7 +105,8 @@ impl State {
 
     /// The caller holds the [`FilesLock`], or the whole directory.
     pub fn save(&self, layout: &Layout) -> Result<()> {
-        let text = serde_json::to_string_pretty(self)?;
+        let old = read_if_there(&layout.machine_file())?.unwrap_or_default();
+        let text = super::newer_fields::keep(self, old.as_bytes())?;
         Ok(in_place(|| write_private(&layout.machine_file(), &text))?)
     }
 
