@@ -51,6 +51,7 @@ install_files() {
     install -Dm644 -t /var/lib/balsa/node/runtime/images "$work/$images"
   fi
   [ ! -d /run/systemd/system ] || systemctl daemon-reload
+  /usr/local/bin/balsa upgrade --keep-running || echo "A running service may switch to this version at its next restart."
   echo "Balsa $VERSION is installed in /usr/local."
 }
 

@@ -159,12 +159,25 @@ fn command() -> clap::Command {
 /// Exits with a message that has all that is wrong with the command line. An error is one of the configuration file.
 fn parse() -> Result<Cli> {
     let words = balsa_store::args::with_two_dashes(std::env::args_os());
-    let words = if takes_underscores(&words) { with_dashes(words.into_iter()) } else { words };
+    let mut words = if takes_underscores(&words) { with_dashes(words.into_iter()) } else { words };
     let without_overruled = |store| environment::without_overruled(store, words.iter().cloned());
     let command = command().mut_subcommand("store", without_overruled);
     environment_file::load(&command)?;
+    if let Some(data_dir) = up::config::line::machine_of(&command, &words, Path::new(up::config::DEFAULT_FILE)) {
+        upgrade::launch::hand_over(data_dir, &words)?;
+    }
+    if is_trial() {
+        words.pop();
+    }
     let words = up::config::expand(&command, words, Path::new(up::config::DEFAULT_FILE))?;
     Ok(complaints::parse(command, words).unwrap_or_else(|error| error.exit()))
+}
+
+/// Whether an upgrade asks if this program could start with the line.
+fn is_trial() -> bool {
+    let words = Vec::from_iter(std::env::args_os());
+    std::env::var_os(upgrade::TRIAL).is_some()
+        && matches!(&words[..], [_, verb, .., last] if (verb == "up" || verb == "join") && last == "--help")
 }
 
 /// As the stock components of Kubernetes do.
@@ -181,6 +194,8 @@ fn fail(error: &anyhow::Error) -> ExitCode {
 async fn run(verb: Verb) -> Result<()> {
     let shutdown = CancellationToken::new();
     match &verb {
+        Verb::Up(args) if is_trial() => return up::trial::run(settings::Args::clone(args)),
+        Verb::Join(args) if is_trial() => return up::trial::run(args.up.clone()),
         Verb::Up(args) => upgrade::launch::selected_program(args)?,
         Verb::Join(args) => upgrade::launch::selected_program(&args.up)?,
         _ => {}

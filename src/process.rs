@@ -28,7 +28,7 @@ impl Process {
         let Ok(pid) = std::fs::read_to_string(layout.pid_file()).unwrap_or_default().trim().parse() else {
             ensure!(
                 !lock::is_held(layout),
-                "this machine runs with --only: restart its processes yourself, with the other program"
+                "this machine runs with --only: stop its processes, and use balsa upgrade --offline"
             );
             return Ok(None);
         };

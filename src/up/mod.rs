@@ -26,6 +26,7 @@ mod role_label;
 mod settings_test;
 mod shared_config;
 mod start;
+pub mod trial;
 
 use std::os::unix::process::CommandExt;
 use std::sync::Arc;

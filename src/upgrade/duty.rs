@@ -40,7 +40,13 @@ pub async fn run(context: DutyContext) -> Result<()> {
     let mut duty = Duty { context, programs, progress, prepared: None };
     // The order in the saved view was for an earlier run.
     let mut seen = duty.context.settings.state.view.orders.upgrade.clone();
+    // A developer who rebuilds wants the new build to run.
+    let mut must_keep = env!("BALSA_BUILD") != "development build" || std::env::var_os("BALSA_KEEP_BINARY").is_some();
     loop {
+        // Only a program that has brought the machine up is kept, and the copy does not delay the start.
+        if *is_up.borrow() && std::mem::take(&mut must_keep) {
+            duty.keep_first().await;
+        }
         let order = view.borrow_and_update().orders.upgrade.clone();
         if let Some(order) = order.filter(|order| Some(order) != seen.as_ref()) {
             duty.answer(seen.insert(order)).await;
@@ -65,6 +71,19 @@ pub async fn run(context: DutyContext) -> Result<()> {
 }
 
 impl Duty {
+    async fn keep_first(&self) {
+        let keep = async {
+            if self.programs.selection()?.program().is_none() {
+                let _lock = self.programs.lock()?;
+                steps::keep_first(&self.programs, &Process::own()).await?;
+            }
+            anyhow::Ok(())
+        };
+        if let Err(error) = keep.await {
+            tracing::warn!("a newer package would take effect at the next restart: {error:#}");
+        }
+    }
+
     fn report(&mut self, selection: Selection) {
         let is_held = level_hold::is_held(&self.context.settings.layout.store_dir());
         self.progress.is_up = *self.context.is_up.borrow();

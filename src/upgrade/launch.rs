@@ -1,48 +1,79 @@
-//! Makes each start of a machine run the program that `balsa upgrade` selected, whichever program was started.
+//! Makes every subcommand that acts on a machine run that machine's program, whichever program was called.
+//!
+//! Only `balsa upgrade` runs as called: it brings the next program, and must work when the selected one does not.
 
+#![expect(clippy::disallowed_methods, reason = "runs before the components start")]
+
+use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::programs::{Programs, Selection};
-use super::steps;
+use super::programs::Programs;
+use super::{OWN_PROGRAM, steps};
 use crate::layout::Layout;
+use crate::machine::State;
+use crate::machine::restore_stage::Stage;
 use crate::presence::exists;
 use crate::process::Process;
 
-/// Returns only if this program is the right one.
+/// Returns only if this program is the right one. The line is not parsed yet, so it may have flags of another version.
+pub fn hand_over(data_dir: PathBuf, line: &[OsString]) -> Result<()> {
+    // A trial run ends in --help, and is meant for the program that was called.
+    let runs_as_called = line.get(1).is_some_and(|verb| verb == "upgrade") || line.last().is_some_and(|word| word == "--help");
+    if runs_as_called { Ok(()) } else { execute(&Layout { data_dir }, None) }
+}
+
+/// Does what is left for a start, once its flags are known. Returns only if this program is the right one.
 pub fn selected_program(args: &crate::settings::Args) -> Result<()> {
-    // The preflight refuses other users with a better sentence.
+    // The preflight refuses other users with a better message.
     if !nix::unistd::geteuid().is_root() {
         return Ok(());
     }
     let layout = Layout::under(&args.data_dir)?;
-    let programs = Programs::of(&layout);
-    execute(&programs, args).with_context(|| {
-        format!(
-            "start the selected program (delete {} to run the installed one)",
-            programs.selection_file().display()
-        )
-    })?;
-    // An operator who replaced an earlier release by hand keeps the way back, too.
-    if layout.is_ours() && !exists(&layout.machine_file())? && exists(&layout.member_dir())? {
+    execute(&layout, Some(args))?;
+    // The way back stays open after an earlier release was replaced by hand, and after a restore during an upgrade.
+    let is_replaced = layout.is_ours() && !exists(&layout.machine_file())? && exists(&layout.member_dir())?;
+    let is_restored = Programs::of(&layout).selection()?.previous.is_some()
+        && State::find(&layout)?.is_some_and(|state| matches!(state.restore, Some(Stage::Written { .. })));
+    if is_replaced || is_restored {
         steps::hold_level(&layout)?;
     }
     Ok(())
 }
 
-#[expect(clippy::disallowed_methods, reason = "runs before the components start")]
-fn execute(programs: &Programs, args: &crate::settings::Args) -> Result<()> {
-    let Selection { current: Some(current), earlier, .. } = programs.selection()? else { return Ok(()) };
+fn execute(layout: &Layout, start: Option<&crate::settings::Args>) -> Result<()> {
+    let programs = Programs::of(layout);
+    let executed = command(&programs, start).and_then(|command| {
+        let Some(mut command) = command else { return Ok(()) };
+        Err(command.exec()).with_context(|| format!("execute {}", command.get_program().display()))
+    });
+    executed.with_context(|| {
+        format!("start the selected program (delete {} to run the installed one)", programs.selection_file().display())
+    })
+}
+
+fn command(programs: &Programs, start: Option<&crate::settings::Args>) -> Result<Option<Command>> {
+    // Other users cannot read the machine's files. And root executes nothing that another user has put there.
+    let is_foreign = |path: &Path| path.metadata().is_ok_and(|found| found.uid() != 0);
+    if !nix::unistd::geteuid().is_root() {
+        return Ok(None);
+    }
+    let selection = programs.selection()?;
+    let Some(current) = selection.program().cloned() else { return Ok(None) };
     let path = programs.path(&current);
     if Process::own().runs(&path) {
-        return Ok(());
+        return Ok(None);
     }
-    eprintln!("starting the program {current:.8}, which balsa upgrade selected");
+    ensure!(!path.ancestors().take(3).any(is_foreign), "{} and its folders must belong to root", path.display());
     let mut command = Command::new(&path);
-    match earlier.filter(|earlier| earlier.program == current) {
-        Some(earlier) => {
+    match (selection.earlier.filter(|earlier| earlier.program == current), start) {
+        // The earlier release has none of the other subcommands.
+        (Some(_), None) => return Ok(None),
+        (Some(earlier), Some(args)) => {
             ensure!(
                 args.only.is_empty() && args.print_flags.is_none() && !args.no_start,
                 "the earlier release lacks these flags"
@@ -53,7 +84,12 @@ fn execute(programs: &Programs, args: &crate::settings::Args) -> Result<()> {
                 .args(earlier.arguments)
                 .current_dir(Some(earlier.directory).filter(|dir| dir.exists()).unwrap_or("/".into()))
         }
-        None => command.args(std::env::args_os().skip(1)),
+        (None, _) => command.args(std::env::args_os().skip(1)),
     };
-    Err(command.exec()).with_context(|| format!("execute {}", path.display()))
+    // Usually it is a copy of this program. The length tells that well enough for a notice.
+    let length = |path: &Path| path.metadata().map(|found| found.len()).ok();
+    if length(&path) != length(Path::new(OWN_PROGRAM)) {
+        eprintln!("using this machine's binary {current:.8}; only balsa upgrade changes it");
+    }
+    Ok(Some(command))
 }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  one ──────────────────────────┐                                  ┌─► duty: restarts the process
-//!  all ──signed order──► duty ───┴─► steps ──► programs (selection) ┴─► launch: each start runs the selected program
+//!  all ──signed order──► duty ───┴─► steps ──► programs (selection) ┴─► launch: each subcommand runs the selected program
 //! ```
 //! [`plan`] decides which machine may restart, and [`crate::cluster_lock`] keeps two commands apart.
 
@@ -23,6 +23,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 pub use programs::Programs;
+pub use steps::TRIAL;
 
 use crate::layout::Layout;
 use crate::machine::digest::Digest;
@@ -57,6 +58,14 @@ pub struct Args {
     #[arg(long)]
     finish: bool,
 
+    /// Act on this machine while it is stopped, without checking the cluster or the settings.
+    #[arg(long, conflicts_with_all = ["all", "back"])]
+    offline: bool,
+
+    /// Upgrade nothing, but keep the binary that runs now. The installers use it, because 0.1 does not keep itself.
+    #[arg(long, hide = true, conflicts_with_all = ["all", "back", "finish", "offline"])]
+    keep_running: bool,
+
     /// How long each machine may take to download the binary, or to restart and catch up.
     #[arg(long, default_value = "5m", value_parser = parse_timeout)]
     timeout: Duration,
@@ -78,6 +87,9 @@ pub async fn run(args: Args) -> Result<()> {
         Args { .. } => Goal::Forward,
     };
     let layout = Layout::under(&args.data_dir)?;
+    if args.keep_running {
+        return keep_running(&layout).await;
+    }
     let upgrade = &Upgrade {
         state: State::load(&layout)?,
         programs: Programs::of(&layout),
@@ -85,6 +97,13 @@ pub async fn run(args: Args) -> Result<()> {
         goal,
         timeout: args.timeout,
     };
+    if args.offline {
+        return one::run_offline(upgrade).await;
+    }
+    if goal == Goal::Forward {
+        // An interrupted command may have left the process in the middle of its restart.
+        drop(crate::retry::retry(survey::PATIENCE, async || Process::find(&upgrade.layout)?.context("stopped")).await);
+    }
     let process = Process::find(&upgrade.layout)?;
     match process {
         Some(process) if earlier::is_run_by(&process).await? => earlier::leave(upgrade, &process).await?,
@@ -99,6 +118,17 @@ pub async fn run(args: Args) -> Result<()> {
         println!("to go back: {command} --back; once all is well: {command} --finish");
     }
     Ok(())
+}
+
+async fn keep_running(layout: &Layout) -> Result<()> {
+    // A machine that runs with --only takes no part in upgrades.
+    let Ok(Some(process)) = Process::find(layout) else { return Ok(()) };
+    if earlier::is_run_by(&process).await? {
+        return Ok(());
+    }
+    let programs = Programs::of(layout);
+    let _files = programs.lock_patiently().await?;
+    steps::keep_first(&programs, &process).await
 }
 
 impl Upgrade {

@@ -6,9 +6,10 @@ use super::plan::{self, Goal};
 use super::steps::{self, Switch};
 use super::{OWN_PROGRAM, Upgrade};
 use crate::cluster_lock::ClusterLock;
+use crate::lock::DataDirLock;
 use crate::machine::StoreClient;
 use crate::process::Process;
-use crate::status::survey;
+use crate::status::{local_report, survey};
 
 pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
     let Upgrade { layout, state, programs, goal, .. } = upgrade;
@@ -26,7 +27,7 @@ pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
             return Ok(());
         }
     }
-    let process = process.context("balsa does not run here, so its health is unknown: start it first")?;
+    let process = process.context("balsa does not run here, so its health is unknown: start it first, or add --offline")?;
     if state.identity.role.is_privileged() {
         let store = StoreClient::new(layout, state);
         ClusterLock::hold(&store, "balsa upgrade", async |lock| change(upgrade, process, Some(lock)).await)
@@ -36,10 +37,30 @@ pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
     }
 }
 
+/// For a machine that cannot start with its program, or runs with `--only`. The cluster is not asked.
+pub async fn run_offline(Upgrade { layout, state, programs, goal, .. }: &Upgrade) -> Result<()> {
+    let name = &state.identity.name;
+    let _stopped = DataDirLock::acquire(layout, &[]).context("--offline is for a stopped machine")?;
+    let _files = programs.lock()?;
+    if *goal == Goal::Finish {
+        return steps::finish(layout).map(|()| println!("{name} has finished its upgrade"));
+    }
+    let last_version = local_report::read(layout).version;
+    if !last_version.is_empty() {
+        plan::THIS.check_follows(&last_version)?;
+    }
+    let to = programs.keep(OWN_PROGRAM.as_ref()).await?;
+    steps::check_runs(programs, &to).await?;
+    let from = programs.selection()?.program().unwrap_or(&to).clone();
+    steps::switch(layout, Switch { from, to: to.clone() })?;
+    println!("{name} will run {to:.8}: start it");
+    Ok(())
+}
+
 async fn change(upgrade: &Upgrade, process: &Process, lock: Option<&ClusterLock<'_>>) -> Result<()> {
     let Upgrade { layout, state, programs, goal, .. } = upgrade;
     let name = &state.identity.name;
-    let _files = programs.lock()?;
+    let _files = programs.lock_patiently().await?;
     let clearance = async || {
         let facts = upgrade.require(|facts| plan::check_turn(facts, *goal, name)).await?;
         if let Some(lock) = lock {
@@ -59,6 +80,7 @@ async fn change(upgrade: &Upgrade, process: &Process, lock: Option<&ClusterLock<
                 );
                 return Ok(());
             }
+            crate::step::reached("programs kept");
             steps::try_out(programs, &to, process).await?;
             // The copies may have taken a while.
             clearance().await?;

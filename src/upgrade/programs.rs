@@ -25,8 +25,10 @@ pub struct Programs {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Selection {
-    /// `None` until the first upgrade: the installed program runs.
+    /// `None` until the first upgrade. A change makes the running process restart.
     pub current: Option<Digest>,
+    /// The program that the machine runs until its first upgrade.
+    pub first: Option<Digest>,
     /// The program from before the unfinished upgrade.
     pub previous: Option<Digest>,
     pub earlier: Option<Earlier>,
@@ -41,6 +43,11 @@ pub struct Earlier {
 }
 
 impl Selection {
+    /// The machine's program. Without one, the program that is called runs.
+    pub fn program(&self) -> Option<&Digest> {
+        self.current.as_ref().or(self.first.as_ref())
+    }
+
     pub fn has_earlier_previous(&self) -> bool {
         self.earlier.as_ref().is_some_and(|earlier| Some(&earlier.program) == self.previous.as_ref())
     }
@@ -81,6 +88,16 @@ impl Programs {
             .with_context(|| format!("open {}, which needs root", self.dir.display()))?;
         Flock::lock(folder, FlockArg::LockExclusiveNonblock)
             .map_err(|_| anyhow!("another balsa upgrade is changing this machine: wait for its end"))
+    }
+
+    /// Waits for a machine that has just started and is still copying its program.
+    pub async fn lock_patiently(&self) -> Result<Flock<File>> {
+        crate::retry::retry(super::GRACE, async || self.lock()).await
+    }
+
+    /// Holds a copy of the certificates during a trial run.
+    pub fn trial_dir(&self) -> PathBuf {
+        self.dir.join("trial")
     }
 
     pub fn select(&self, selection: &Selection) -> Result<()> {
@@ -135,6 +152,7 @@ impl Programs {
         if self.dir.is_dir() {
             let files = [self.selection_file(), self.incoming(), self.log_file()];
             files.iter().filter(|file| file.exists()).try_for_each(std::fs::remove_file)?;
+            crate::presence::if_found(std::fs::remove_dir_all(self.trial_dir()))?;
             self.prune(None)?;
             drop(std::fs::remove_dir(&self.dir));
         }

@@ -16,23 +16,50 @@ use crate::machine::digest::Digest;
 use crate::presence::exists;
 use crate::process::Process;
 use crate::status::survey::within;
+use crate::step;
 
 /// A program prints its help at once, unless it must first be read from a slow disk.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Checks that a kept program runs on this machine, and accepts the flags of `process`.
-pub async fn try_out(programs: &Programs, program: &Digest, process: &Process) -> Result<()> {
-    let arguments = [process.arguments()?, vec!["--help".into()]].concat();
-    let output = output(&programs.path(program), &arguments, process).await.with_context(|| {
+/// With this variable, a final `--help` asks for a trial run. A program without trial runs checks its flags and prints help.
+pub const TRIAL: &str = "BALSA_TRIAL";
+
+pub async fn check_runs(programs: &Programs, program: &Digest) -> Result<()> {
+    let run = async {
+        let mut command = tokio::process::Command::new(programs.path(program));
+        let output = command.arg("--version").kill_on_drop(true).output().await?;
+        ensure!(output.status.success(), "{}: {:.300}", output.status, String::from_utf8_lossy(&output.stderr));
+        anyhow::Ok(())
+    };
+    within(TRIAL_TIMEOUT, run).await.with_context(|| {
         format!("the program {program:.8} does not run here: it needs this machine's architecture, and a data directory without noexec")
-    })?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
+    })
+}
+
+/// Checks that a kept program runs on this machine, and accepts all settings that `process` would restart with.
+pub async fn try_out(programs: &Programs, program: &Digest, process: &Process) -> Result<()> {
+    check_runs(programs, program).await?;
+    let mut command = tokio::process::Command::new(programs.path(program));
+    command.args(process.arguments()?).arg("--help").current_dir(process.file("cwd"));
+    command.env_clear().envs(process.environment()?).env(TRIAL, "1").kill_on_drop(true);
+    let output = within(TRIAL_TIMEOUT, command.output()).await?;
     ensure!(
         output.status.success(),
-        "the program {program:.8} fails with this machine's flags ({}): {:.300}",
+        "the program {program:.8} fails with this machine's settings ({}): {:.1000}",
         output.status,
-        complaint.lines().next().unwrap_or_default()
+        String::from_utf8_lossy(&output.stderr).trim()
     );
+    Ok(())
+}
+
+/// Makes the program of `process` the machine's, unless it has one. A newer package then changes nothing by itself.
+pub async fn keep_first(programs: &Programs, process: &Process) -> Result<()> {
+    let old = programs.selection()?;
+    if old.program().is_none() {
+        let first = programs.keep(&process.file("exe")).await?;
+        check_runs(programs, &first).await?;
+        programs.select(&Selection { first: Some(first), ..old })?;
+    }
     Ok(())
 }
 
@@ -56,8 +83,11 @@ pub fn switch(layout: &Layout, Switch { from, to }: Switch) -> Result<()> {
     let programs = Programs::of(layout);
     let old = programs.selection()?;
     hold_level(layout)?;
+    step::reached("level held");
     let previous = Some(old.previous.unwrap_or(from)).filter(|previous| *previous != to);
-    programs.select(&Selection { current: Some(to), previous, earlier: old.earlier })
+    programs.select(&Selection { current: Some(to), first: None, previous, earlier: old.earlier })?;
+    step::reached("selected");
+    Ok(())
 }
 
 /// Selects the previous program. The level stays held, because the newer program runs until the restart.
@@ -67,7 +97,7 @@ pub async fn go_back(layout: &Layout, process: Option<&Process>) -> Result<Diges
     let previous = old.previous.context("this machine has no unfinished upgrade to go back from")?;
     ensure!(
         !exists(&layout.store_dir())? || level_hold::is_held(&layout.store_dir()),
-        "the store was replaced or released since the upgrade, and may have newer formats: go back with a backup from before it"
+        "the store was replaced or released since the upgrade, and may have newer formats: stop balsa, run balsa restore --no-start with a backup from before the upgrade, and then this command again"
     );
     ensure!(
         programs.has(&previous).await,
@@ -77,16 +107,18 @@ pub async fn go_back(layout: &Layout, process: Option<&Process>) -> Result<Diges
     if let Some(process) = process {
         try_out(&programs, &previous, process).await?;
     }
-    programs.select(&Selection { current: Some(previous.clone()), previous: None, earlier: old.earlier })?;
+    programs.select(&Selection { current: Some(previous.clone()), first: None, previous: None, earlier: old.earlier })?;
     Ok(previous)
 }
 
 pub fn finish(layout: &Layout) -> Result<()> {
     let programs = Programs::of(layout);
-    let current = programs.selection()?.current;
-    programs.select(&Selection { current: current.clone(), ..Selection::default() })?;
+    let finished = Selection { previous: None, earlier: None, ..programs.selection()? };
+    programs.select(&finished)?;
+    step::reached("previous forgotten");
     level_hold::release(&layout.store_dir()).context("release the store's level")?;
-    programs.prune(current.as_ref())
+    step::reached("level released");
+    programs.prune(finished.program())
 }
 
 pub fn hold_level(layout: &Layout) -> Result<()> {
