@@ -44,6 +44,9 @@ fn all_machines_go_there_and_back_under_writes() -> Result<()> {
         })?;
 
         one_machine_goes_back_while_stopped(x1, [old, new])?;
+        w1.set_program(new);
+        w1.killed_at_every_step("upgrade")?;
+        runs(w1, new)?;
         m1.balsa("upgrade --all --finish")?;
         ensure!(!all.iter().any(holds_level), "the level is still held");
         ensure!(containers()? == before, "containers changed");
@@ -55,7 +58,7 @@ fn upgrade_with_a_rival(first: &Machine, second: &Machine) -> Result<()> {
     std::thread::scope(|scope| {
         let upgrade = scope.spawn(|| first.balsa("upgrade --all"));
         until("the upgrade has begun", || {
-            ensure!(upgrade.is_finished() || first.data_dir().join("programs").exists());
+            ensure!(upgrade.is_finished() || first.sh("tail -qc5 /var/lib/balsa/programs/*/balsa | grep -qa newer").is_ok());
             Ok(())
         })?;
         let refusal = second.balsa_fails("upgrade");

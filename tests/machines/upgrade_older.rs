@@ -22,7 +22,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Each mix of programs acknowledges at least this many writes.
 const WRITES_PER_STEP: usize = 100;
 
-fn older(site: &Site) -> Result<PathBuf> {
+pub fn older(site: &Site) -> Result<PathBuf> {
     std::env::var_os("BALSA_OLDER").map_or_else(|| build(site, "old"), |path| Ok(path.into()))
 }
 

@@ -52,6 +52,7 @@ impl Machine {
         let machine = Self { name: name.to_owned(), namespace, folder, state: Arc::new(Mutex::new(state)) };
         make_busybox_image(&machine.data_dir().join("node/runtime/images"))?;
         machine.power_on()?;
+        machine.configure("")?;
         Ok(machine)
     }
 
@@ -71,6 +72,12 @@ impl Machine {
     /// The machine's `/etc/balsa`, as the test sees it.
     pub fn etc_dir(&self) -> PathBuf {
         self.folder.join(ETC_DIR)
+    }
+
+    /// Installs the package's `/etc/balsa/config.yaml`, with these lines at its end.
+    pub fn configure(&self, lines: &str) -> Result<()> {
+        let packaged = include_str!("../../../packaging/config.yaml");
+        Ok(std::fs::write(self.etc_dir().join("config.yaml"), format!("{packaged}{lines}\n"))?)
     }
 
     /// Later processes and verbs use this program as `balsa`.
