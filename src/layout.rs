@@ -40,7 +40,9 @@ impl Layout {
     /// Whether `balsa up` has really started here; a refused start leaves no more than a lock.
     #[expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
     pub fn is_ours(&self) -> bool {
-        [self.pid_file(), self.machine_file(), self.joining_file(), self.wiping_file()].iter().any(|file| file.exists())
+        [self.pid_file(), self.machine_file(), self.joining_file(), self.wiping_file()]
+            .iter()
+            .any(|file| file.exists())
     }
 
     pub fn pki_dir(&self) -> PathBuf {

@@ -163,7 +163,9 @@ fn parse() -> Result<Cli> {
     let without_overruled = |store| environment::without_overruled(store, words.iter().cloned());
     let command = command().mut_subcommand("store", without_overruled);
     environment_file::load(&command)?;
-    if let Some(data_dir) = up::config::line::machine_of(&command, &words, Path::new(up::config::DEFAULT_FILE)) {
+    if let Some(data_dir) =
+        up::config::line::machine_of(&command, &words, Path::new(up::config::DEFAULT_FILE))
+    {
         upgrade::launch::hand_over(data_dir, &words)?;
     }
     if is_trial() {
@@ -188,7 +190,11 @@ fn takes_underscores(words: &[OsString]) -> bool {
 
 fn fail(error: &anyhow::Error) -> ExitCode {
     eprintln!("balsa: {error:#}");
-    if error.is::<machine::state::Removed>() { ExitCode::from(systemd::NO_RESTART) } else { ExitCode::FAILURE }
+    if error.is::<machine::state::Removed>() {
+        ExitCode::from(systemd::NO_RESTART)
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 async fn run(verb: Verb) -> Result<()> {

@@ -67,7 +67,11 @@ async fn last_working(layout: &Layout, offered: &[String]) -> Option<Vec<String>
     if futures::future::join_all(probes).await.iter().any(|server| server.error.is_none()) {
         return None;
     }
-    tracing::warn!(?offered, ?known, "the new addresses of the API servers do not answer; keeping the known ones");
+    tracing::warn!(
+        ?offered,
+        ?known,
+        "the new addresses of the API servers do not answer; keeping the known ones"
+    );
     Some(known)
 }
 

@@ -40,8 +40,12 @@ pub async fn run(layout: &Layout) -> Result<()> {
         let (facts, name) = (survey::collect(layout, PATIENCE).await?, &state.identity.name);
         ensure!(!facts.lacks_majority(), "the store has no majority");
         check_remaining_voters(&facts, name)?;
-        let others = facts.own_members().iter().filter(|other| other.name != *name && other.health == Health::Up);
-        let others = StoreClient { endpoints: others.filter_map(|other| other.url.clone()).collect(), ..store.clone() };
+        let others =
+            facts.own_members().iter().filter(|other| other.name != *name && other.health == Health::Up);
+        let others = StoreClient {
+            endpoints: others.filter_map(|other| other.url.clone()).collect(),
+            ..store.clone()
+        };
         lock.confirm().await?;
         retry(REMOVAL_TIMEOUT, async || others.remove_member(id).await).await?;
         println!("{name} has left the store");

@@ -20,7 +20,10 @@ pub fn secret_of(token: &Token) -> Result<()> {
     let field = stat.rsplit_once(") ").and_then(|(_, fields)| fields.split(' ').nth(ARG_START));
     let start: u64 = field.context("/proc/self/stat is too short")?.parse()?;
     for (address, _) in (start..).zip(arguments.windows(secret.len())).filter(|(_, text)| *text == secret) {
-        File::options().write(true).open("/proc/self/mem")?.write_all_at(&vec![b'x'; secret.len()], address)?;
+        File::options()
+            .write(true)
+            .open("/proc/self/mem")?
+            .write_all_at(&vec![b'x'; secret.len()], address)?;
     }
     Ok(())
 }

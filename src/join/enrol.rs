@@ -8,7 +8,7 @@
 #![expect(clippy::disallowed_methods, reason = "runs before the components start")]
 
 use anyhow::{Context, Result, ensure};
-use balsa_apiserver::pki::write_private;
+use balsa_apiserver::pki::{CertInfo, write_private};
 use jiff::Timestamp;
 
 use super::Args;
@@ -60,7 +60,7 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     let _lock = DataDirLock::acquire(layout, &[])?;
     write_private(&layout.joining_file(), &serde_json::to_string(&applicant)?)?;
     step::reached("secret saved");
-    if kept.is_none() {
+    if kept.is_none() && !holds_own_attempt(layout, &applicant, &settings.state)? {
         set_aside::all(layout)?;
     }
     let request = Request { applicant, requests: certificates::requests(layout, &settings.state)? };
@@ -104,6 +104,13 @@ fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&St
         former_certificate,
         follows_config: true,
     })
+}
+
+/// Whether the certificates are from an interrupted run of this first join. Set aside, their keys would outlast a wipe.
+fn holds_own_attempt(layout: &Layout, applicant: &Applicant, state: &State) -> Result<bool> {
+    let held = read_if_there(&layout.certificate(MACHINE))?.and_then(|pem| CertInfo::read(&pem));
+    let is_own = held.is_some_and(|held| held.common_name == state.identity.user_name());
+    Ok(is_own && applicant.former_cluster.is_none() && !exists(&layout.member_dir())?)
 }
 
 /// A machine that the cluster still has needs only new certificates, unless its store is from before a restore.

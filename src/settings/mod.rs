@@ -61,6 +61,10 @@ impl Settings {
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
         args.cluster.switch_network(&layout, &mut state)?;
         ensure!(!exists(&layout.wiping_file())?, "a wipe of this machine was interrupted: run balsa down --wipe again");
+        ensure!(
+            !exists(&layout.wiping_file())?,
+            "a wipe of this machine was interrupted: run balsa down --wipe again"
+        );
         args.cluster.apply(&mut state)?;
         state.cluster = args.shared.applied_to(&state.cluster)?;
         vip::check(&state)?;

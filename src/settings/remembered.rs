@@ -23,9 +23,11 @@ pub fn check(layout: &Layout, state: &State) -> Result<()> {
     }
     let files = &state.etcd_files;
     if state.identity.role.is_control_plane() && saved.is_none_or(|saved| saved.etcd_files != *files) {
-        for (flag, path) in
-            [("--etcd-cafile", &files.ca), ("--etcd-certfile", &files.certificate), ("--etcd-keyfile", &files.key)]
-        {
+        for (flag, path) in [
+            ("--etcd-cafile", &files.ca),
+            ("--etcd-certfile", &files.certificate),
+            ("--etcd-keyfile", &files.key),
+        ] {
             path.as_deref().map(presence::read).transpose().context(flag)?;
         }
     }
@@ -39,11 +41,22 @@ fn mistakes(state: &State) -> Vec<String> {
         found.extend((!holds).then(|| format!("--{flag} {value:?}: {remedy}")));
     };
     let is_name = identity.name.len() <= NAME_BYTES && names::dns_subdomain(&identity.name).is_empty();
-    require(is_name, "node-name", &identity.name, "give a name of at most 63 letters, digits, dashes and dots");
+    require(
+        is_name,
+        "node-name",
+        &identity.name,
+        "give a name of at most 63 letters, digits, dashes and dots",
+    );
     for address in place.addresses().iter() {
-        let is_own = !address.is_unspecified() && !address.is_multicast() && address != IpAddr::from([255_u8; 4]);
+        let is_own =
+            !address.is_unspecified() && !address.is_multicast() && address != IpAddr::from([255_u8; 4]);
         let is_usable = is_own && (state.is_sole() || !address.is_loopback());
-        require(is_usable, "node-ip", &address.to_string(), "give an address at which other machines reach this one");
+        require(
+            is_usable,
+            "node-ip",
+            &address.to_string(),
+            "give an address at which other machines reach this one",
+        );
     }
     for (flag, port) in [
         ("secure-port", place.secure_port),
@@ -56,14 +69,15 @@ fn mistakes(state: &State) -> Vec<String> {
         let is_host = name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(name));
         require(is_host, "tls-san", name, "give a host name or an IP address, without scheme or port");
     }
-    // A machine that joins cannot choose the domain.
-    let is_domain = state.token_id.is_some() || is_dns_name(&cluster.domain);
+    // A join or a restore cannot choose the domain.
+    let is_domain = state.token_id.is_some() || state.restore.is_some() || is_dns_name(&cluster.domain);
     require(is_domain, "cluster-domain", &cluster.domain, "give a DNS name such as cluster.local");
     if let Some(endpoint) = &cluster.control_plane_endpoint {
         require(!endpoint.ends_with(":0"), "control-plane-endpoint", endpoint, "give a port from 1 to 65535");
     }
     for url in &cluster.etcd_servers {
-        let is_url = url.parse::<http::Uri>().is_ok_and(|url| url.host().is_some()) || url.starts_with("unix");
+        let is_url =
+            url.parse::<http::Uri>().is_ok_and(|url| url.host().is_some()) || url.starts_with("unix");
         require(is_url, "etcd-servers", url, "give URLs such as https://etcd.example:2379");
     }
     for setting in cluster.runtime_config.iter().flat_map(|text| text.split(',')) {
@@ -92,4 +106,3 @@ fn check_certificate_names(State { identity, place, cluster, .. }: &State) -> Re
     }
     Ok(())
 }
-

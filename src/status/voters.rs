@@ -19,4 +19,3 @@ pub fn check_remaining_voters(facts: &Facts, name: &str) -> Result<()> {
     );
     Ok(())
 }
-

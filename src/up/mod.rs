@@ -50,7 +50,9 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
         return print_flags(&Settings::resolve(args)?, part);
     }
     preflight::check_root()?;
-    let Some(resolved) = shutdown.run_until_cancelled(await_address::resolve(args)).await else { return Ok(()) };
+    let Some(resolved) = shutdown.run_until_cancelled(await_address::resolve(args)).await else {
+        return Ok(());
+    };
     let settings = resolved?;
     let _lock = check_and_lock(&settings).await?;
     let Some(prepared) = shutdown.run_until_cancelled(prepare(settings)).await else { return Ok(()) };

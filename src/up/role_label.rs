@@ -18,7 +18,9 @@ const LABEL: &str = "node-role.kubernetes.io/control-plane";
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(30) };
 
 pub async fn duty(mut context: DutyContext) -> Result<()> {
-    if !context.settings.state.identity.role.is_control_plane() || context.is_up.wait_for(|is_up| *is_up).await.is_err() {
+    if !context.settings.state.identity.role.is_control_plane()
+        || context.is_up.wait_for(|is_up| *is_up).await.is_err()
+    {
         return Ok(());
     }
     let mut pause = BACKOFF.first;

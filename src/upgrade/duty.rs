@@ -41,7 +41,8 @@ pub async fn run(context: DutyContext) -> Result<()> {
     // The order in the saved view was for an earlier run.
     let mut seen = duty.context.settings.state.view.orders.upgrade.clone();
     // A developer who rebuilds wants the new build to run.
-    let mut must_keep = env!("BALSA_BUILD") != "development build" || std::env::var_os("BALSA_KEEP_BINARY").is_some();
+    let mut must_keep =
+        env!("BALSA_BUILD") != "development build" || std::env::var_os("BALSA_KEEP_BINARY").is_some();
     loop {
         // Only a program that has brought the machine up is kept, and the copy does not delay the start.
         if *is_up.borrow() && std::mem::take(&mut must_keep) {

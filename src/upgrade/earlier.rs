@@ -52,7 +52,11 @@ pub async fn leave(upgrade: &Upgrade, process: &Process) -> Result<()> {
         arguments: process.arguments()?,
         directory: process.file("cwd").read_link()?,
     };
-    programs.select(&Selection { current: Some(from.clone()), earlier: Some(earlier), ..Selection::default() })?;
+    programs.select(&Selection {
+        current: Some(from.clone()),
+        earlier: Some(earlier),
+        ..Selection::default()
+    })?;
     if !process.runs(&programs.path(&from)) {
         replace_file(process).await?;
     }

@@ -5,8 +5,8 @@
 #![expect(clippy::disallowed_methods, reason = "runs before the components start")]
 
 use std::ffi::OsString;
-use std::os::unix::process::CommandExt;
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -23,7 +23,8 @@ use crate::process::Process;
 /// Returns only if this program is the right one. The line is not parsed yet, so it may have flags of another version.
 pub fn hand_over(data_dir: PathBuf, line: &[OsString]) -> Result<()> {
     // A trial run ends in --help, and is meant for the program that was called.
-    let runs_as_called = line.get(1).is_some_and(|verb| verb == "upgrade") || line.last().is_some_and(|word| word == "--help");
+    let runs_as_called =
+        line.get(1).is_some_and(|verb| verb == "upgrade") || line.last().is_some_and(|word| word == "--help");
     if runs_as_called { Ok(()) } else { execute(&Layout { data_dir }, None) }
 }
 
@@ -52,7 +53,10 @@ fn execute(layout: &Layout, start: Option<&crate::settings::Args>) -> Result<()>
         Err(command.exec()).with_context(|| format!("execute {}", command.get_program().display()))
     });
     executed.with_context(|| {
-        format!("start the selected program (delete {} to run the installed one)", programs.selection_file().display())
+        format!(
+            "start the selected program (delete {} to run the installed one)",
+            programs.selection_file().display()
+        )
     })
 }
 
@@ -68,7 +72,11 @@ fn command(programs: &Programs, start: Option<&crate::settings::Args>) -> Result
     if Process::own().runs(&path) {
         return Ok(None);
     }
-    ensure!(!path.ancestors().take(3).any(is_foreign), "{} and its folders must belong to root", path.display());
+    ensure!(
+        !path.ancestors().take(3).any(is_foreign),
+        "{} and its folders must belong to root",
+        path.display()
+    );
     let mut command = Command::new(&path);
     match (selection.earlier.filter(|earlier| earlier.program == current), start) {
         // The earlier release has none of the other subcommands.

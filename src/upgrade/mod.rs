@@ -102,7 +102,12 @@ pub async fn run(args: Args) -> Result<()> {
     }
     if goal == Goal::Forward {
         // An interrupted command may have left the process in the middle of its restart.
-        drop(crate::retry::retry(survey::PATIENCE, async || Process::find(&upgrade.layout)?.context("stopped")).await);
+        drop(
+            crate::retry::retry(survey::PATIENCE, async || {
+                Process::find(&upgrade.layout)?.context("stopped")
+            })
+            .await,
+        );
     }
     let process = Process::find(&upgrade.layout)?;
     match process {

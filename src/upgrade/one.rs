@@ -27,7 +27,8 @@ pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
             return Ok(());
         }
     }
-    let process = process.context("balsa does not run here, so its health is unknown: start it first, or add --offline")?;
+    let process = process
+        .context("balsa does not run here, so its health is unknown: start it first, or add --offline")?;
     if state.identity.role.is_privileged() {
         let store = StoreClient::new(layout, state);
         ClusterLock::hold(&store, "balsa upgrade", async |lock| change(upgrade, process, Some(lock)).await)

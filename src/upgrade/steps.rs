@@ -28,7 +28,12 @@ pub async fn check_runs(programs: &Programs, program: &Digest) -> Result<()> {
     let run = async {
         let mut command = tokio::process::Command::new(programs.path(program));
         let output = command.arg("--version").kill_on_drop(true).output().await?;
-        ensure!(output.status.success(), "{}: {:.300}", output.status, String::from_utf8_lossy(&output.stderr));
+        ensure!(
+            output.status.success(),
+            "{}: {:.300}",
+            output.status,
+            String::from_utf8_lossy(&output.stderr)
+        );
         anyhow::Ok(())
     };
     within(TRIAL_TIMEOUT, run).await.with_context(|| {
@@ -107,7 +112,12 @@ pub async fn go_back(layout: &Layout, process: Option<&Process>) -> Result<Diges
     if let Some(process) = process {
         try_out(&programs, &previous, process).await?;
     }
-    programs.select(&Selection { current: Some(previous.clone()), first: None, previous: None, earlier: old.earlier })?;
+    programs.select(&Selection {
+        current: Some(previous.clone()),
+        first: None,
+        previous: None,
+        earlier: old.earlier,
+    })?;
     Ok(previous)
 }
 

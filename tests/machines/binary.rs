@@ -10,7 +10,8 @@ const HANDED_OVER: &str = "using this machine's binary";
 #[test]
 fn only_an_upgrade_changes_the_binary() -> Result<()> {
     harness::run(|site| {
-        let (old, new, m1) = (&crate::upgrade_older::older(site)?, &build(site, "newer")?, &site.machine("m1")?);
+        let (old, new, m1) =
+            (&crate::upgrade_older::older(site)?, &build(site, "newer")?, &site.machine("m1")?);
         m1.set_program("/usr/bin/env");
         m1.start(&format!("BALSA_KEEP_BINARY=1 {} up", old.display()))?;
         m1.set_program(new);

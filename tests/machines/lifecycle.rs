@@ -24,7 +24,10 @@ fn a_boot_without_an_address_cuts_no_worker_off() -> Result<()> {
         m1.stop()?;
         unplug()?;
         m1.start(&format!("{API_ONLY} --node-ip 127.0.0.1"))?;
-        says(&until("it is published", || m1.kubectl("get configmap -n kube-public cluster-info -o yaml"))?, url)?;
+        says(
+            &until("it is published", || m1.kubectl("get configmap -n kube-public cluster-info -o yaml"))?,
+            url,
+        )?;
 
         m1.stop()?;
         m1.spawn(API_ONLY)?;
@@ -32,7 +35,7 @@ fn a_boot_without_an_address_cuts_no_worker_off() -> Result<()> {
         m1.set_address(m1.address())?;
         m1.wait_for_log(" is up after ")?;
 
-        m1.restart(&format!("{API_ONLY} --node-ip {}", Network::address(99)))?;
+        m1.restart(&format!("{API_ONLY} --node-ip {} --tls-san {}", Network::address(99), m1.address()))?;
         w1.wait_for_log("keeping the known ones")?;
         says(&w1.sh("cat /var/lib/balsa/machine.json")?, url)
     })
@@ -56,8 +59,12 @@ fn members_join_and_are_wiped_beside_another_cluster() -> Result<()> {
         s1.start("up")?;
         says(&until("s1 is well", || s1.balsa("status -o json"))?, "123456789")?;
         s1.restart(&line)?;
-        let (shown, secret) = (s1.sh("cat /proc/$(cat /var/lib/balsa/balsa.pid)/cmdline")?, line.rsplit('.').nth(2));
-        ensure!(shown.contains("--token") && !shown.contains(secret.context("no token")?), "ps shows {shown}");
+        let (shown, secret) =
+            (s1.sh("cat /proc/$(cat /var/lib/balsa/balsa.pid)/cmdline")?, line.rsplit('.').nth(2));
+        ensure!(
+            shown.contains("--token") && !shown.contains(secret.context("no token")?),
+            "ps shows {shown}"
+        );
 
         s1.stop()?;
         says(&s1.balsa_fails("down --wipe")?, "could not leave the store")?;

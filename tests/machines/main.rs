@@ -6,8 +6,8 @@
 mod addons;
 mod address;
 mod backup;
-mod built_ins;
 mod binary;
+mod built_ins;
 mod certs;
 mod dual_stack;
 mod external_etcd;

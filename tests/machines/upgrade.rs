@@ -58,7 +58,10 @@ fn upgrade_with_a_rival(first: &Machine, second: &Machine) -> Result<()> {
     std::thread::scope(|scope| {
         let upgrade = scope.spawn(|| first.balsa("upgrade --all"));
         until("the upgrade has begun", || {
-            ensure!(upgrade.is_finished() || first.sh("tail -qc5 /var/lib/balsa/programs/*/balsa | grep -qa newer").is_ok());
+            ensure!(
+                upgrade.is_finished()
+                    || first.sh("tail -qc5 /var/lib/balsa/programs/*/balsa | grep -qa newer").is_ok()
+            );
             Ok(())
         })?;
         let refusal = second.balsa_fails("upgrade");

@@ -68,7 +68,9 @@ fn each_verb_takes_its_share() {
         check(
             "up",
             &format!("data-dir: /srv/b\n{half}"),
-            expect!["FILE: to join a cluster, set both server and token, as balsa token create prints them; to create one, remove them and any JoinConfiguration"],
+            expect![
+                "FILE: to join a cluster, set both server and token, as balsa token create prints them; to create one, remove them and any JoinConfiguration"
+            ],
         );
     }
     let text = "{data-dir: /srv/b, node-name: m1, witness: true}";

@@ -20,7 +20,9 @@ pub fn values<'a>(line: &'a [OsString], name: &str) -> Vec<&'a OsStr> {
             Some([]) => found.extend(words.next().map(OsString::as_os_str)),
             Some([b'=', value @ ..]) => found.push(OsStr::from_bytes(value)),
             // Its value may look like a flag.
-            _ if word.as_bytes().starts_with(b"--") && word.as_bytes().ends_with(b"-arg") => drop(words.next()),
+            _ if word.as_bytes().starts_with(b"--") && word.as_bytes().ends_with(b"-arg") => {
+                words.next();
+            }
             _ => {}
         }
     }
@@ -38,7 +40,8 @@ pub fn machine_of(command: &Command, line: &[OsString], default_file: &Path) -> 
     if !command.find_subcommand(name).is_none_or(acts_on_machine) {
         return None;
     }
-    let named = values(line, "config").pop().map(OsStr::to_owned).or_else(|| std::env::var_os("BALSA_CONFIG"));
+    let named =
+        values(line, "config").pop().map(OsStr::to_owned).or_else(|| std::env::var_os("BALSA_CONFIG"));
     let path = named.as_deref().map_or(default_file, Path::new);
     if !values(line, DATA_DIR).is_empty() || (named.is_none() && matches!(path.try_exists(), Ok(false))) {
         return Some(data_dir(line, &[]));

@@ -64,7 +64,8 @@ pub fn expand(command: &Command, mut line: Vec<OsString>, default_file: &Path) -
     let (path, documents) = read(verb, given, default_file)?.unwrap_or_default();
     let layout = Layout { data_dir: line::data_dir(&line, &documents) };
     // The preflight refuses a user who may not read the machine's files.
-    let is_denied = std::fs::File::open(layout.machine_file()).is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied);
+    let is_denied = std::fs::File::open(layout.machine_file())
+        .is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied);
     let layout = Some(&layout).filter(|_| runs_machine(verb) && !is_denied);
     if let Some(layout) = layout.filter(|_| verb.get_name() == "up")
         && joining::is_wanted(&line, &documents, layout).with_context(|| path.display().to_string())?

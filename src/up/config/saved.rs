@@ -19,10 +19,14 @@ const SINGLE: [&str; 4] = ["container-runtime-endpoint", "allowed-unsafe-sysctls
 
 /// A flag that the line has replaces all saved values of that flag.
 pub fn write(layout: &Layout, words: &[OsString]) -> Result<()> {
-    let texts = |name: &str| Vec::from_iter(line::values(words, name).into_iter().map(|it| it.to_string_lossy()));
-    let repeated = Part::ALL.map(|part| format!("{part}-arg")).into_iter().chain(["ignore-preflight-errors".into()]);
-    let mut given: Layer =
-        repeated.filter(|name| !texts(name).is_empty()).map(|name| (name.clone(), json!(texts(&name)))).collect();
+    let texts =
+        |name: &str| Vec::from_iter(line::values(words, name).into_iter().map(|it| it.to_string_lossy()));
+    let repeated =
+        Part::ALL.map(|part| format!("{part}-arg")).into_iter().chain(["ignore-preflight-errors".into()]);
+    let mut given: Layer = repeated
+        .filter(|name| !texts(name).is_empty())
+        .map(|name| (name.clone(), json!(texts(&name))))
+        .collect();
     given.extend(SINGLE.into_iter().filter_map(|name| Some((name.to_owned(), json!(texts(name).pop()?)))));
     if !given.is_empty() {
         let all: Document = read(layout)?.into_iter().chain(given).collect();
