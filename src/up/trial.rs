@@ -35,6 +35,7 @@ fn check(settings: &Settings, real: &Layout) -> Result<()> {
     copy_tree(&real.pki_dir(), &layout.pki_dir()).context("copy the certificates")?;
     drop(lock);
     state.save(layout)?;
+    settings.args.shared.prepare_start(layout)?;
     if state.identity.role.is_control_plane() {
         certificates::sign_own(layout)?;
     }
