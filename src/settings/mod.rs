@@ -7,6 +7,7 @@ mod ranges;
 pub mod shared;
 mod vip;
 mod remembered;
+pub mod shared;
 
 use std::net::IpAddr;
 

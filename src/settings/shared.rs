@@ -71,6 +71,7 @@ impl Settings {
         next.args.shared = shared;
         super::check_certificate_names(&next.state)?;
         super::vip::check(&next.state)?;
+        super::remembered::check(&next.layout, &next.state)?;
         Ok(next)
     }
 
