@@ -4,10 +4,9 @@ pub mod address;
 mod args;
 mod cluster_flags;
 mod ranges;
-pub mod shared;
-mod vip;
 mod remembered;
 pub mod shared;
+mod vip;
 
 use std::net::IpAddr;
 
@@ -61,7 +60,6 @@ impl Settings {
     /// Applies the cluster's flags to `state`, and checks the other flags against its role.
     pub fn new(args: Args, layout: Layout, mut state: State) -> Result<Self> {
         args.cluster.switch_network(&layout, &mut state)?;
-        ensure!(!exists(&layout.wiping_file())?, "a wipe of this machine was interrupted: run balsa down --wipe again");
         ensure!(
             !exists(&layout.wiping_file())?,
             "a wipe of this machine was interrupted: run balsa down --wipe again"
@@ -69,7 +67,6 @@ impl Settings {
         args.cluster.apply(&mut state)?;
         state.cluster = args.shared.applied_to(&state.cluster)?;
         vip::check(&state)?;
-        check_certificate_names(&state)?;
         remembered::check(&layout, &state)?;
         address::settle_second(&mut state, args.node_ip.and_then(|given| given.secondary))?;
         args.backup.apply(&layout, &mut state)?;

@@ -69,7 +69,6 @@ impl Settings {
         let mut next = self.clone();
         next.state.cluster = shared.applied_to(&self.state.cluster)?;
         next.args.shared = shared;
-        super::check_certificate_names(&next.state)?;
         super::vip::check(&next.state)?;
         super::remembered::check(&next.layout, &next.state)?;
         Ok(next)
