@@ -242,7 +242,9 @@ async fn run(verb: Verb) -> Result<()> {
             restore::run(*args).await
         }
         Verb::Recover(args) => {
-            logging::init_machine(&args.up.log_level, args.up.log_format);
+            // While the copy of the member replays its log, raft reports harmless refusals of outdated membership changes.
+            let level = format!("{},openraft::raft::api::management=off", args.up.log_level);
+            logging::init_machine(&level, args.up.log_format);
             restore::recover::run(*args).await
         }
         Verb::Store(args) => {

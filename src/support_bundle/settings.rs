@@ -11,7 +11,7 @@ use crate::layout::Layout;
 use crate::{environment_file, presence};
 
 /// A field that is added to `machine.json` stays out of bundles until it is listed here.
-const MACHINE_FIELDS: &str = "identity place is_open is_voter is_removed restore backup view/epoch view/apiservers \
+const MACHINE_FIELDS: &str = "identity place is_open is_voter is_removed restore confirmed_endpoint cluster/is_spare backup view/epoch view/apiservers \
     view/store_endpoints cluster/id cluster/epoch cluster/pod_range cluster/service_range cluster/domain \
     cluster/control_plane_endpoint cluster/control_plane_vip cluster/tls_sans cluster/certificate_lifetime cluster/etcd_servers cluster/feature_gates \
     cluster/runtime_config cluster/load_balancer_ranges cluster/pod_network cluster/ingress cluster/local_storage \

@@ -126,3 +126,16 @@ fn a_survivor_goes_on_with_all_of_its_writes() -> Result<()> {
         printed_line(&x1, "m2").map(drop).context("the lost machine can return")
     })
 }
+
+#[test]
+fn a_survivor_that_is_behind_names_the_better_one() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--only=store,apiserver,keeper")?;
+        let join = |name| site.join(name, &m1, "--store-only");
+        let (s1, s2, s3) = (join("s1")?, join("s2")?, join("s3")?);
+        s1.stop()?;
+        m1.write("newer")?;
+        s2.kill().and(s3.kill())?;
+        says(&s1.balsa_fails("recover")?, &format!("{}:2379 has revision", m1.address()))
+    })
+}
