@@ -8,6 +8,7 @@ mod driver;
 mod limit;
 pub(crate) mod root;
 pub(crate) mod settings;
+pub(crate) mod swap;
 mod systemd;
 mod tree;
 

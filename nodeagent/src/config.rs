@@ -151,6 +151,14 @@ impl Config {
         }
     }
 
+    /// Turns graceful shutdown on where systemd runs, unless the configuration file decides.
+    pub fn with_graceful_shutdown(mut self) -> Self {
+        if cgroup::Driver::Systemd.is_available() {
+            self.resources.shutdown.enable_by_default();
+        }
+        self
+    }
+
     pub(crate) fn paths(&self) -> Paths {
         Paths { root_dir: self.root_dir.clone(), pod_logs_dir: self.pod_logs_dir.clone() }
     }

@@ -42,6 +42,9 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
     if let Err(error) = unmount(config) {
         warn!(%error, "a volume could not be unmounted");
     }
+    if let RuntimeChoice::Supervised(containerd) = &config.runtime {
+        containerd.state_dir().discard().await;
+    }
     crate::resources::remove(config).await;
     Ok(removed)
 }

@@ -61,6 +61,7 @@ pub fn nodeagent(settings: &Settings) -> Result<balsa_nodeagent::Config> {
     Line::of(settings, Part::NodeAgent)
         .parse::<balsa_nodeagent::Args>()?
         .into_config()
+        .map(balsa_nodeagent::Config::with_graceful_shutdown)
         .context("settings of the node agent")
 }
 

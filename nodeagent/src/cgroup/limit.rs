@@ -3,6 +3,7 @@
 use balsa_machinery::quota::{self, Side};
 use k8s_openapi::api::core::v1::Pod;
 
+use super::swap::{self, Behavior};
 use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, Settings, weight_of_shares};
 use crate::host::huge_pages::PageSize;
 use crate::pod::resources::with_overhead;
@@ -14,6 +15,7 @@ pub enum Limit {
     CpuQuotaMicros(Option<u64>),
     MemoryBytes(Option<u64>),
     Pids(Option<u64>),
+    Swap(Behavior),
     HugePageBytes(PageSize, u64),
 }
 
@@ -31,7 +33,7 @@ impl Limit {
     pub(super) fn controller(self) -> &'static str {
         match self {
             Self::CpuShares(_) | Self::CpuQuotaMicros(_) => "cpu",
-            Self::MemoryBytes(_) => "memory",
+            Self::MemoryBytes(_) | Self::Swap(_) => "memory",
             Self::Pids(_) => "pids",
             Self::HugePageBytes(..) => "hugetlb",
         }
@@ -41,7 +43,11 @@ impl Limit {
     pub(super) fn is_optional(self) -> bool {
         matches!(
             self,
-            Self::CpuQuotaMicros(None) | Self::MemoryBytes(None) | Self::Pids(None) | Self::HugePageBytes(..)
+            Self::CpuQuotaMicros(None)
+                | Self::MemoryBytes(None)
+                | Self::Pids(None)
+                | Self::Swap(_)
+                | Self::HugePageBytes(..)
         )
     }
 
@@ -57,6 +63,9 @@ impl Limit {
             Self::CpuQuotaMicros(quota) => ("cpu.max", format!("{} {CPU_PERIOD_MICROS}", or(quota, "max"))),
             Self::MemoryBytes(bytes) if is_v1 => ("memory.limit_in_bytes", or(bytes, "-1")),
             Self::MemoryBytes(bytes) => ("memory.max", or(bytes, "max")),
+            // Version 1 cannot limit swap alone. The groups of containers inherit this value.
+            Self::Swap(_) if is_v1 => ("memory.swappiness", "0".to_owned()),
+            Self::Swap(behavior) => (swap::FILE, or((behavior == Behavior::NoSwap).then_some(0), "max")),
             Self::Pids(count) => ("pids.max", or(count, "max")),
             Self::HugePageBytes(size, bytes) => {
                 let ending = if is_v1 { "limit_in_bytes" } else { "max" };
@@ -73,7 +82,7 @@ pub(crate) fn fixed_limits(pod: &Pod, settings: &Settings, pools: &[(PageSize, i
         let requested = quota::amount_of(&with_overhead(pod, Side::Requests), &size.resource());
         Limit::HugePageBytes(*size, requested.value().cast_unsigned())
     });
-    huge_pages.chain([Limit::Pids(settings.pod_pids)]).collect()
+    huge_pages.chain([Limit::Pids(settings.pod_pids), Limit::Swap(settings.swap)]).collect()
 }
 
 #[cfg(test)]
@@ -89,6 +98,7 @@ mod tests {
             (Limit::CpuQuotaMicros(None), "cpu.cfs_quota_us -1", "cpu.max max 100000"),
             (Limit::MemoryBytes(Some(4096)), "memory.limit_in_bytes 4096", "memory.max 4096"),
             (Limit::MemoryBytes(None), "memory.limit_in_bytes -1", "memory.max max"),
+            (Limit::Swap(Behavior::NoSwap), "memory.swappiness 0", "memory.swap.max 0"),
             (Limit::Pids(None), "pids.max max", "pids.max max"),
             (Limit::HugePageBytes(PageSize(2 << 20), 0), "hugetlb.2MB.limit_in_bytes 0", "hugetlb.2MB.max 0"),
         ] {

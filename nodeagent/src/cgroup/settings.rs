@@ -15,6 +15,7 @@ pub struct Settings {
     pub(crate) root: String,
     pub(crate) pod_pids: Option<u64>,
     pub(crate) limits_pods: bool,
+    pub(crate) swap: super::swap::Behavior,
     pub(crate) kube: Reservation,
     pub(crate) system: Reservation,
 }
@@ -37,8 +38,8 @@ pub(crate) enum Enforced {
 
 impl Default for Settings {
     fn default() -> Self {
-        let (kube, system) = Default::default();
-        Self { root: String::new(), pod_pids: None, limits_pods: true, kube, system }
+        let (kube, system, swap) = Default::default();
+        Self { root: String::new(), pod_pids: None, limits_pods: true, swap, kube, system }
     }
 }
 

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use tokio::process::Command;
 
+use super::swap::Behavior;
 use super::{CPU_PERIOD_MICROS, Hierarchy, Limit, weight_of_shares};
 use crate::command;
 
@@ -64,7 +65,9 @@ pub fn property(hierarchy: Hierarchy, limit: Limit) -> Option<(&'static str, u64
             (if is_v1 { "MemoryLimit" } else { "MemoryMax" }, bytes.unwrap_or(u64::MAX))
         }
         Limit::Pids(count) => ("TasksMax", count.unwrap_or(u64::MAX)),
-        Limit::HugePageBytes(..) => return None,
+        Limit::Swap(Behavior::NoSwap) if !is_v1 => ("MemorySwapMax", 0),
+        Limit::Swap(Behavior::LimitedSwap) if !is_v1 => ("MemorySwapMax", u64::MAX),
+        Limit::Swap(_) | Limit::HugePageBytes(..) => return None,
     })
 }
 

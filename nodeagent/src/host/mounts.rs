@@ -19,9 +19,11 @@ pub fn tmpfs(path: &Path, size_bytes: Option<i64>) -> io::Result<()> {
     if is_mount_point(path)? {
         return Ok(());
     }
-    let options = size_bytes.map(|size| format!("size={size}"));
+    let size = size_bytes.map(|size| format!("size={size},")).unwrap_or_default();
     let flags = MsFlags::MS_NODEV | MsFlags::MS_NOSUID;
-    Ok(mount(Some("tmpfs"), path, Some("tmpfs"), flags, options.as_deref())?)
+    let with = |options: &str| mount(Some("tmpfs"), path, Some("tmpfs"), flags, Some(options));
+    // Secrets must not reach the swap space. Kernels before 6.4 refuse the option.
+    Ok(with(&format!("{size}noswap")).or_else(|_| with(size.trim_end_matches(',')))?)
 }
 
 /// One file system: what is mounted below `source` stays there.
@@ -56,6 +58,11 @@ fn resolved(folder: &Path) -> io::Result<Option<PathBuf>> {
         }
         found => found.map(Some),
     }
+}
+
+pub(crate) fn has_mounts_below(folder: &Path) -> io::Result<bool> {
+    let Some(folder) = &resolved(folder)? else { return Ok(false) };
+    Ok(mount_points()?.iter().any(|point| point != folder && point.starts_with(folder)))
 }
 
 /// Everything that is mounted inside of `folder`; the folder itself may be somebody's own mount.

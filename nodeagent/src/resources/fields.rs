@@ -14,6 +14,7 @@ use crate::image_gc::Policy;
 /// Returns whether the field is one of these. An error does not name the field.
 pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<bool, String> {
     let ResourceSettings { eviction, image_gc, cgroups, shutdown } = &mut config.resources;
+    shutdown.is_configured |= name.starts_with("shutdownGracePeriod");
     match name {
         "evictionSoft" => eviction.soft = Thresholds::from_signals(&read(value)?)?,
         "evictionSoftGracePeriod" => eviction.set_soft_grace(&read(value)?)?,
@@ -32,6 +33,9 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<boo
         "enforceNodeAllocatable" => cgroups.enforce(&read::<Vec<_>>(value)?)?,
         "cgroupRoot" => cgroups.set_root(&read::<String>(value)?)?,
         "podPidsLimit" => cgroups.set_pod_pids(read(value)?),
+        "memorySwap" if !crate::config_file::is_default(value) => {
+            cgroups.swap = read(&value["swapBehavior"])?
+        }
         "cgroupsPerQOS" if value == true => {}
         "localStorageCapacityIsolation" => eviction.enforces_storage_limits = read(value)?,
         "shutdownGracePeriod" => shutdown.total = period(value)?.unwrap_or_default(),

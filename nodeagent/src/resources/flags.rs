@@ -141,6 +141,15 @@ mod tests {
     }
 
     #[test]
+    fn the_default_shutdown_period_yields_to_the_file() {
+        for (file, seconds) in [("", 45), ("shutdownGracePeriod: 0s", 0), ("shutdownGracePeriod: 5s", 5)] {
+            let mut shutdown = configured(file, "").unwrap().resources.shutdown;
+            shutdown.enable_by_default();
+            assert_eq!(shutdown.period().as_secs(), seconds);
+        }
+    }
+
+    #[test]
     fn mistakes_are_named() {
         for (file, line, words) in [
             ("evictionSoft: {pid.available: 9%}", "", "pid.available needs an entry"),

@@ -28,6 +28,7 @@ use tracing::{info, warn};
 
 use super::carried::Importer;
 use super::cri::Cri;
+use super::state_dir::StateDir;
 use super::{Runtime, configuration};
 pub use crate::error::runtime::ContainerdError as Error;
 use crate::host::mounts;
@@ -64,6 +65,10 @@ impl Config {
     /// Where containerd mounts file systems of containers and images.
     pub fn mount_dirs(&self) -> [PathBuf; 2] {
         [self.folder.join("state"), self.folder.join("root/tmpmounts")]
+    }
+
+    pub(crate) fn state_dir(&self) -> StateDir {
+        StateDir { path: self.folder.join("state"), socket: self.socket() }
     }
 
     fn config_file(&self) -> PathBuf {
@@ -173,6 +178,7 @@ impl Containerd {
         }
         // The next start finds no pid file and need not ask whether it may adopt.
         tokio::fs::remove_file(self.config.pid_file()).await.ok();
+        self.config.state_dir().release().await;
     }
 }
 
@@ -292,6 +298,7 @@ async fn spawn(config: &Config) -> Result<Child, Error> {
     if crate::host::spare::is_full(&config.folder) {
         return Err(Error::DiskFull { folder: config.folder.clone() });
     }
+    config.state_dir().attach().await;
     let owned = config.clone();
     let log = blocking::run(move || log_file(&owned)).await?;
     let errors = log.try_clone().map_err(|source| Error::Prepare { path: config.log_file(), source })?;

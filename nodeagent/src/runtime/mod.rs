@@ -30,6 +30,7 @@ mod metered;
 mod network_namespace;
 pub(crate) mod registries;
 pub mod shims;
+pub(crate) mod state_dir;
 mod task_events;
 
 use std::path::{Path, PathBuf};

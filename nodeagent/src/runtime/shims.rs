@@ -28,6 +28,11 @@ pub fn end_idle(socket: &Path) {
     }
 }
 
+pub(super) fn any_runs(socket: &Path) -> std::io::Result<bool> {
+    let mut processes = all_processes().map_err(std::io::Error::other)?.flatten();
+    Ok(processes.any(|process| process.cmdline().is_ok_and(|words| is_shim_of(&words, socket.as_os_str()))))
+}
+
 fn is_shim_of(command: &[String], socket: &OsStr) -> bool {
     let program = command.first().and_then(|path| Path::new(path).file_name());
     program.is_some_and(|name| name.as_encoded_bytes().starts_with(b"containerd-shim"))

@@ -14,6 +14,8 @@ pub struct Settings {
     pub total: Duration,
     pub critical: Duration,
     pub by_priority: Vec<Stage>,
+    /// Whether the file has one of the fields, even with the value zero.
+    pub(crate) is_configured: bool,
 }
 
 /// Takes the pods from this priority up to that of the next stage.
@@ -27,6 +29,13 @@ pub struct Stage {
 }
 
 impl Settings {
+    /// Ordinary pods get the 30 s that they have by default. systemd would wait 90 s for each container.
+    pub(crate) fn enable_by_default(&mut self) {
+        if !self.is_configured {
+            (self.total, self.critical) = (Duration::from_secs(45), Duration::from_secs(15));
+        }
+    }
+
     pub fn check(&self) -> Result<(), String> {
         let mistake = if self.critical > self.total {
             "shutdownGracePeriod includes shutdownGracePeriodCriticalPods and must be at least as long"

@@ -424,6 +424,8 @@ impl Worker {
         let security = config.linux.get_or_insert_default().security_context.get_or_insert_default();
         security.supplemental_groups.extend(&self.mounted.groups);
         crate::plugins::stock_path::add_real_paths(&shared.paths.root_dir, &mut config.mounts).await;
+        let limits = config.linux.get_or_insert_default().resources.get_or_insert_default();
+        shared.cgroup_settings.swap.limit(&shared.cgroup_tree(), &self.pod, spec, limits).await;
         shared.devices.equip(&self.pod, spec, &mut config).await?;
         Ok(config)
     }

@@ -82,7 +82,9 @@ impl Supervision {
             }
             anyhow::Ok(())
         };
-        let run = async { anyhow::Ok(balsa_nodeagent::run(args.into_config()?, ready, stop).await?) };
+        let run = async {
+            anyhow::Ok(balsa_nodeagent::run(args.into_config()?.with_graceful_shutdown(), ready, stop).await?)
+        };
         tokio::try_join!(run, report).map(drop)
     }
 }
