@@ -45,6 +45,7 @@ fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result
     duties.spawn(crate::manifests::run(context.clone()));
     duties.spawn(crate::vip::run(context.clone()));
     duties.spawn(crate::addons::foreign_cni::duty(context.clone()));
+    duties.spawn(super::preflight::firewall::duty(context.clone()));
     duties.spawn(crate::backup_schedule::run(context.clone()));
     duties.spawn(crate::after_restore::fence::run(context.clone()));
     duties.spawn(crate::after_restore::endpoint::run(context.clone()));

@@ -154,6 +154,50 @@ fn pods_meet_across_a_router() -> Result<()> {
 }
 
 #[test]
+fn pods_work_beside_firewalls() -> Result<()> {
+    run(|site| {
+        let w1 = site.machine("w1")?;
+        w1.sh("iptables -A INPUT -i lo -j ACCEPT; iptables -P INPUT DROP")?;
+        w1.start("up")?;
+        says(&w1.log(), "-I INPUT -p tcp --dport 6443 -j ACCEPT")?;
+        start_pod(&w1, "w1")?;
+        w1.apply(SERVICE)?;
+        let by_name =
+            || w1.kubectl_says(&format!("exec w1 -- {}", fetch("w1.default.svc.cluster.local")), "\n3000");
+        let outside = || stdout_of(site.clients().command("sh").args(["-ec", &fetch("10.214.0.1:30080")]));
+        for change in ["iptables -P FORWARD DROP", "iptables -F FORWARD; iptables -F BALSA-PODS-INPUT"] {
+            w1.sh(change)?;
+            by_name().and_then(|()| eventually("\n3000", outside))?;
+        }
+
+        w1.sh("nft 'add table inet own; add chain inet own pass { type filter hook forward priority 0; policy drop; }'")?;
+        let status = || w1.sh(&format!("{} status || true", crate::harness::program()?.display()));
+        eventually("inet own drops pod traffic", status)?;
+        let advice = status()?;
+        w1.sh(advice
+            .lines()
+            .filter_map(|line| line.split_once("these rules: "))
+            .next_back()
+            .unwrap_or_default()
+            .1)?;
+        by_name().and_then(|()| until("status is content", || w1.balsa("status")))?;
+
+        w1.apply("apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: deny}\nspec: {podSelector: {}}")?;
+        until("the policy holds", || {
+            ensure!(outside().is_err());
+            Ok(())
+        })?;
+        let cgroup = |file| w1.kubectl(&format!("exec w1 -- cat /sys/fs/cgroup/{file}"));
+        ensure!(cgroup("memory.swap.max").or_else(|_| cgroup("memory/memory.swappiness"))?.trim() == "0");
+        w1.sh("ls /run/balsa-containerd-*/io.containerd.runtime.v2.task/k8s.io/*")?;
+        w1.balsa("down")?;
+        let left = w1.sh("iptables -S; ls /run")?;
+        ensure!(!left.contains("BALSA") && !left.contains("balsa-containerd"), "{left}");
+        Ok(())
+    })
+}
+
+#[test]
 fn a_daemon_set_installs_the_network() -> Result<()> {
     run(|site| {
         let (m1, w1) = (site.machine("m1")?, site.machine("w1")?);

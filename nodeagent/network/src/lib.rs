@@ -6,6 +6,7 @@ pub mod announce;
 mod args;
 pub mod dns;
 pub mod dual_stack;
+pub mod firewall;
 mod limits;
 pub mod metrics;
 pub mod metrics_port;

@@ -88,6 +88,9 @@ pub fn remove(config: &Config) -> BoxFuture<'_, ()> {
         if let Err(error) = pod_network::remove(&network_config(config)).await {
             warn!(error = &error as &dyn std::error::Error, "the pod network was not removed whole");
         }
+        if let Err(error) = crate::firewall::remove().await {
+            warn!(%error, "the host's firewall still has rules for pods");
+        }
         if let Err(error) = proxy::remove().await {
             warn!(error = &error as &dyn std::error::Error, "the service rules were not removed");
         }

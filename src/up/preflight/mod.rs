@@ -8,6 +8,7 @@ mod clock;
 mod disk;
 mod families;
 mod findings;
+pub(super) mod firewall;
 mod kernel;
 mod limits;
 mod ports;
@@ -77,6 +78,7 @@ fn examine(settings: &Settings, findings: &mut Findings) {
         families::check(settings, findings);
         remains::check(settings, findings);
     }
+    firewall::check(settings, findings);
     limits::check(settings, findings);
     clock::against_files(settings, findings);
     disk::check(settings, findings);

@@ -8,6 +8,8 @@ use balsa_controllers::cloud;
 use super::{Check, Findings, Part, Settings, flags};
 use crate::settings::KUBELET_PORT;
 
+const STORE_METRICS: &str = "the store's metrics";
+
 /// An address, its purpose, and the flag that changes it.
 type Listener = (SocketAddr, &'static str, &'static str);
 
@@ -51,6 +53,16 @@ pub fn own_ports(settings: &Settings) -> Vec<String> {
     ports
 }
 
+/// The ports that the cluster's other machines connect to.
+pub fn between_machines(settings: &Settings) -> Vec<u16> {
+    let parts =
+        [Part::Apiserver, Part::Store, Part::NodeAgent].into_iter().filter(|part| settings.has(*part));
+    let all = parts.flat_map(|part| listeners(part, &flags::words(settings, part)));
+    all.filter(|(address, purpose, _)| !address.ip().is_loopback() && *purpose != STORE_METRICS)
+        .map(|(address, ..)| address.port())
+        .collect()
+}
+
 fn listeners(part: Part, words: &[String]) -> Vec<Listener> {
     let value = |name: &str| words.iter().rev().find_map(|word| word.strip_prefix(&format!("--{name}=")));
     let port = |name, default: u16| value(name).and_then(|port| port.parse().ok()).unwrap_or(default);
@@ -63,7 +75,7 @@ fn listeners(part: Part, words: &[String]) -> Vec<Listener> {
     match part {
         Part::Store => urls("listen-client-urls", "the store", "--store-client-port")
             .chain(urls("listen-peer-urls", "the store's peers", "--store-peer-port"))
-            .chain(urls("listen-metrics-urls", "the store's metrics", "--store-arg listen-metrics-urls=URL"))
+            .chain(urls("listen-metrics-urls", STORE_METRICS, "--store-arg listen-metrics-urls=URL"))
             .collect(),
         Part::Apiserver => vec![(secure(0), "the API server", "--secure-port")],
         Part::Controllers => {

@@ -9,7 +9,7 @@ use crate::part::Part;
 
 /// Folders where CNI plugins are installed: Debian's packages, and everyone else.
 const CNI_FOLDERS: [&str; 2] = ["/usr/lib/cni", "/opt/cni/bin"];
-const CNI_PLUGINS: [&str; 4] = ["bridge", "host-local", "portmap", "loopback"];
+const CNI_PLUGINS: [&str; 5] = ["bridge", "ptp", "host-local", "portmap", "loopback"];
 
 pub fn check(settings: &Settings, findings: &mut Findings) {
     let mut error = |text: String| findings.error(Check::Programs, text);

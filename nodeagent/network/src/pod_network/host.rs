@@ -11,13 +11,15 @@ use tracing::info;
 
 use super::address::LOOPBACK_INDEX;
 use super::cni::conflist::{self, Wiring};
-use super::netlink::{Netlink, mtu_of, unless};
+use super::cni::wiring;
+use super::netlink::{Netlink, index_of, mtu_of, unless};
 use super::peer::{Offer, Peer};
 use super::plan::{ETHERNET_MTU, Path, Plan, Tunnel, gateway};
 use super::routes::{self, Hop, RouteTable};
 use super::rules::{Family, IPV4, IPV6};
 use super::wireguard::WireGuard;
-use super::{BRIDGE, Error, Mode, NetworkConfig, file, limits, mtu, sysctl, vxlan};
+use super::{BRIDGE, Error, Mode, NetworkConfig, file, limits, mtu, sysctl, vxlan, wireguard};
+use crate::firewall::Openings;
 use crate::proxy::{RulesetWatch, apply_rules, tool};
 
 pub struct Host {
@@ -30,6 +32,7 @@ pub struct Host {
     /// As last written.
     rules: String,
     conflist: String,
+    wiring: Option<Wiring>,
     /// The families whose table has a chain `postrouting`.
     tables: Vec<&'static str>,
     ruleset: RulesetWatch,
@@ -48,6 +51,7 @@ impl Host {
             tunnels: BTreeMap::new(),
             rules: String::new(),
             conflist: String::new(),
+            wiring: None,
             tables: Vec::new(),
             ruleset: RulesetWatch::open().map_err(Error::Netlink)?,
             adjusts_until: None,
@@ -106,6 +110,15 @@ impl Host {
         result.and(self.adjust_pods(plan.mtu).await)
     }
 
+    pub fn openings(&self, plan: &Plan) -> Openings {
+        Openings {
+            own: plan.own.ranges.clone(),
+            pods: plan.pod_ranges(&self.config.cluster_ranges),
+            nodes: plan.paths.values().flat_map(|(peer, _)| &peer.addresses).copied().collect(),
+            tunnel_port: tunnel_port(self.config.mode).unwrap_or(vxlan::PORT),
+        }
+    }
+
     pub fn is_configured(&self) -> bool {
         !self.conflist.is_empty()
     }
@@ -158,15 +171,20 @@ impl Host {
 
     async fn write_conflist(&mut self, plan: &Plan<'_>) -> Result<(), Error> {
         let ranges = &plan.own.ranges;
-        let text = conflist::text(Wiring::of_this_host(), ranges, plan.mtu, &self.config.cni_state_directory);
+        let path = self.config.cni_config_directory.join(conflist::FILE_NAME);
+        let wiring = match self.wiring {
+            Some(wiring) => wiring,
+            None => wiring::choose(&path).await?,
+        };
+        self.wiring = Some(wiring);
+        let text = conflist::text(wiring, ranges, plan.mtu, &self.config.cni_state_directory);
         if text == self.conflist {
             return Ok(());
         }
         if ranges.iter().any(|range| range.addr().is_ipv6()) {
             self.prepare_ipv6().await?;
         }
-        let is_changed =
-            file::replace(&self.config.cni_config_directory.join(conflist::FILE_NAME), &text, 0o644).await?;
+        let is_changed = file::replace(&path, &text, 0o644).await?;
         info!(?ranges, mtu = plan.mtu, "pod network configured");
         // A sandbox that is being made still gets the old MTU.
         let under_way = if is_changed { crate::limits::CRI_SANDBOX } else { Duration::ZERO };
@@ -178,7 +196,7 @@ impl Host {
     /// the gateway address is unusable for the first pod's first two seconds.
     async fn prepare_ipv6(&self) -> Result<(), Error> {
         sysctl::forward_ipv6()?;
-        if Wiring::of_this_host() == Wiring::Bridge {
+        if self.wiring == Some(Wiring::Bridge) {
             let added =
                 self.netlink.handle.link().add(LinkBridge::new(BRIDGE).down().build()).execute().await;
             unless(added, Errno::EEXIST).map_err(Error::link("create", BRIDGE))?;
@@ -225,6 +243,16 @@ impl Host {
             self.adjusts_until = (Instant::now() < end).then_some(end);
         }
         Ok(())
+    }
+}
+
+/// The UDP port on which this node receives tunnelled packets now, if it does.
+pub fn tunnel_port(mode: Mode) -> Option<u16> {
+    let has_vxlan = [Tunnel::Vxlan, Tunnel::Vxlan6].iter().any(|tunnel| index_of(tunnel.name()).is_some());
+    if mode == Mode::Wireguard {
+        Some(wireguard::PORT)
+    } else {
+        (mode == Mode::Vxlan || has_vxlan).then_some(vxlan::PORT)
     }
 }
 

@@ -38,7 +38,7 @@ use ipnet::IpNet;
 
 pub use self::address::ensure_local_address;
 pub use self::cni::conflist::BRIDGE;
-pub use self::host::remove;
+pub use self::host::{remove, tunnel_port};
 pub use self::mode::Mode;
 pub use self::run::Network;
 pub(crate) use self::run::start;

@@ -75,6 +75,14 @@ impl Plan<'_> {
         })
     }
 
+    /// The pod ranges of all nodes, merged.
+    pub fn pod_ranges(&self, cluster_ranges: &[IpNet]) -> Vec<IpNet> {
+        // With a cluster range that holds the machines too, the WireGuard guard would cut them off.
+        let cluster =
+            cluster_ranges.iter().filter(|range| !self.own.addresses.iter().any(|one| range.contains(one)));
+        IpNet::aggregate(&cluster.chain(&self.own.ranges).chain(self.paths.keys()).copied().collect())
+    }
+
     pub fn needs(&self, tunnel: Tunnel) -> bool {
         match tunnel {
             Tunnel::Vxlan | Tunnel::Vxlan6 => self.through(tunnel).next().is_some(),

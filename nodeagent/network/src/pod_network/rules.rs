@@ -39,6 +39,9 @@ impl Family {
         if let Some(own) = plan.own.ranges.iter().find(|range| (self.has)(&range.addr())) {
             body += &self.pods(plan, cluster_ranges);
             body += &self.masquerading(*own);
+            if !plan.own.addresses.iter().any(|address| own.contains(address)) {
+                body += &self.source_guard(*own);
+            }
             if plan.needs(Tunnel::WireGuard) {
                 body += &self.wireguard_guard(*own);
             }
@@ -57,11 +60,7 @@ impl Family {
     }
 
     fn pods(&self, plan: &Plan, cluster_ranges: &[IpNet]) -> String {
-        // With a cluster range that holds the machines too, the WireGuard guard would cut them off.
-        let cluster =
-            cluster_ranges.iter().filter(|range| !plan.own.addresses.iter().any(|one| range.contains(one)));
-        let all = cluster.chain(&plan.own.ranges).chain(plan.paths.keys()).copied();
-        let merged = IpNet::aggregate(&all.filter(|range| (self.has)(&range.addr())).collect());
+        let merged = plan.pod_ranges(cluster_ranges).into_iter().filter(|range| (self.has)(&range.addr()));
         format!(
             "set pods {{ type {}; flags interval; elements = {{ {} }}; }}\n",
             self.address_type,
@@ -78,6 +77,15 @@ impl Family {
             "chain postrouting {{ type nat hook postrouting priority 100;\n\
              {ip} saddr {own} {ip} daddr != @pods {ip} daddr != {multicast} oifname != \"{BRIDGE}\" masquerade fully-random\n\
              {ip} saddr != {own} oifname {{ {tunnels} }} masquerade fully-random\n}}\n"
+        )
+    }
+
+    /// The host's firewall admits this node's pods by their addresses, so no other sender may use one.
+    fn source_guard(&self, own: IpNet) -> String {
+        format!(
+            "chain sources {{ type filter hook prerouting priority 0;\n\
+             {} saddr {own} iifname != \"{BRIDGE}\" iifname != \"veth*\" iifname != \"lo\" drop\n}}\n",
+            self.ip
         )
     }
 

@@ -16,10 +16,12 @@ use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use super::changes::Changes;
+use super::cni::{conflist, wiring};
 use super::host::Host;
 use super::peer::{ANNOTATION, Peer};
 use super::plan::plan;
 use super::{Error, Mode, NetworkConfig, limits, sysctl};
+use crate::firewall::{Opener, Openings};
 
 pub struct Network {
     host: Host,
@@ -30,6 +32,7 @@ pub struct Network {
     changes: Changes,
     /// True once pods can get addresses.
     ready: watch::Sender<bool>,
+    openings: watch::Sender<Openings>,
 }
 
 /// Starts what `--pod-network` asks for.
@@ -47,6 +50,7 @@ pub(crate) async fn start(
         }
     }
     if config.mode.is_own() {
+        wiring::prepare(&config.cni_config_directory.join(conflist::FILE_NAME)).await?;
         let mut nodes = Reflector::<Node>::new(client.clone(), Scope::default());
         let mut network = Network { client: Some(client.clone()), ..Network::open(config, &mut nodes)? };
         network.host.prepare_encryption().await?;
@@ -66,6 +70,7 @@ impl Network {
             events: nodes.subscribe(),
             changes: Changes::open()?,
             ready: watch::Sender::new(false),
+            openings: watch::Sender::default(),
         })
     }
 
@@ -76,7 +81,8 @@ impl Network {
 
     /// Leaves everything in place at shutdown: running pods need it.
     pub async fn run(mut self, shutdown: CancellationToken) {
-        shutdown.run_until_cancelled(self.follow()).await;
+        let firewalls = Opener::default().run(self.openings.subscribe());
+        shutdown.run_until_cancelled(futures::future::join(self.follow(), firewalls)).await;
     }
 
     async fn follow(&mut self) {
@@ -139,6 +145,10 @@ impl Network {
             let plan = plan(&own, &others);
             *complaints = plan.complaints();
             applied = self.host.apply(&plan).await;
+            let openings = self.host.openings(&plan);
+            if *self.openings.borrow() != openings {
+                self.openings.send_replace(openings);
+            }
             self.ready.send_replace(self.host.is_configured());
         }
         match &self.client {

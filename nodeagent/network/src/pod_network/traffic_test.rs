@@ -20,6 +20,7 @@ use super::peer::Peer;
 use super::plan::plan;
 use super::plan_test::peer;
 use super::{Error, Mode, NetworkConfig, vxlan};
+use crate::firewall::{self, Opener};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -130,17 +131,23 @@ impl Node {
         self.host.block_on(async move {
             let mut host = Host::open(config)?;
             host.prepare_encryption().await?;
-            host.apply(&plan(&own, &others)).await
+            let plan = plan(&own, &others);
+            Opener::default().sync(&host.openings(&plan)).await.unwrap();
+            host.apply(&plan).await
         })
     }
 
     fn start_pod(&self) {
+        self.attach(&self.pod, "pod");
+    }
+
+    fn attach(&self, pod: &Namespace, id: &str) {
         let list: Value = serde_json::from_str(&self.host.sh(&format!("cat /run/cni/{FILE_NAME}"))).unwrap();
         let mut plugin = list["plugins"][0].clone();
         (plugin["name"], plugin["cniVersion"]) = (list["name"].clone(), list["cniVersion"].clone());
-        let (bin, pod, kind) = (cni_bin_dir(), self.pod.path(), &plugin["type"]);
+        let (bin, pod, kind) = (cni_bin_dir(), pod.path(), &plugin["type"]);
         self.host.sh(&format!(
-            "echo '{plugin}' | CNI_COMMAND=ADD CNI_CONTAINERID=pod CNI_IFNAME=eth0 CNI_NETNS={pod} CNI_PATH={bin} {bin}/{kind}"
+            "echo '{plugin}' | CNI_COMMAND=ADD CNI_CONTAINERID={id} CNI_IFNAME=eth0 CNI_NETNS={pod} CNI_PATH={bin} {bin}/{kind}"
         ));
     }
 
@@ -158,6 +165,11 @@ impl Drop for Node {
 }
 
 fn site() -> (Namespace, [Node; 3]) {
+    site_after("")
+}
+
+/// Runs `script` on each node before its agent starts.
+fn site_after(script: &str) -> (Namespace, [Node; 3]) {
     let router = Namespace::new();
     router.sh("for n in 1 2; do
              ip link add br$n up type bridge mcast_snooping 0
@@ -165,6 +177,7 @@ fn site() -> (Namespace, [Node; 3]) {
          done
          cd /proc/sys/net; echo 1 > ipv4/ip_forward; echo 1 > ipv6/conf/all/forwarding");
     let mut nodes = [(1, 1), (2, 1), (3, 2)].map(|(number, link)| Node::new(&router, number, link));
+    nodes.iter().for_each(|node| drop(node.host.sh(script)));
     sync(&mut nodes);
     nodes.iter().for_each(Node::start_pod);
     (router, nodes)
@@ -270,5 +283,63 @@ fn peers_that_leave_or_fail_leave_nothing_behind() {
         assert_eq!(node.host.sh("ip route show table all proto 98; nft list tables; ls /run/cni"), "");
         let addresses = node.host.sh("ip address");
         assert!(!addresses.contains("balsa") && !addresses.contains("fd96"), "{addresses}");
+    }
+}
+
+#[test]
+fn the_wiring_stays_when_bridge_netfilter_comes_or_goes() {
+    let hide = "mount -n -t tmpfs none /proc/sys/net/bridge";
+    for (before, after, plugin) in [(hide, "umount -n /proc/sys/net/bridge", "ptp"), ("", hide, "bridge")] {
+        let (_router, mut nodes) = site_after(before);
+        nodes[0].host.sh(after);
+        sync(&mut nodes);
+        nodes[0].host.sh(&format!("grep 'type.*{plugin}' /run/cni/{FILE_NAME}"));
+        let later = Namespace::new();
+        nodes[0].attach(&later, "later");
+        assert_eq!(later.seen_by(&nodes[0].pod, "10.244.1.2"), "10.244.1.3");
+        check_traffic(&nodes, ["eth0", "balsa-vxlan"]);
+    }
+}
+
+#[test]
+fn a_firewall_admits_the_cluster_and_no_stranger() {
+    for (backend, default) in [("nft", "-P $chain DROP"), ("legacy", "-A $chain -j REJECT")] {
+        let (router, mut nodes) = site();
+        let each =
+            |line: &str| format!("for tool in iptables-{backend} ip6tables-{backend}; do {line}; done");
+        nodes[0].host.sh(&each(&format!(
+            "for chain in INPUT FORWARD OUTPUT; do
+               $tool -A $chain -p ipv6-icmp -j ACCEPT; $tool -A $chain -p udp --sport 999 -j DROP; $tool {default}
+             done"
+        )));
+        let before = nodes[0].host.sh(&each("$tool -S"));
+        sync(&mut nodes);
+        sync(&mut nodes);
+        check_traffic(&nodes, ["eth0", "balsa-vxlan"]);
+        let [n1, n2, n3] = &nodes;
+        for client in [&n2.pod, &n2.host, &n3.pod, &n3.host] {
+            client.seen_by(&n1.pod, "10.244.1.2");
+            client.seen_by(&n1.pod, "fd44:0:0:1::2");
+        }
+
+        // Neither a stranger, nor one with a pod's address, nor a packet that the operator denies arrives first.
+        router.sh("ip route add 10.244.1.0/24 via 10.0.1.1; ip addr add 10.244.1.77/32 dev lo");
+        n1.host.sh("cd /proc/sys/net/ipv4/conf; echo 0 | tee all/rp_filter eth0/rp_filter");
+        for (server, address, friend) in
+            [(&n1.host, "10.0.1.1:53", &n1.pod), (&n1.pod, "10.244.1.2:53", &n2.pod)]
+        {
+            let server = server.socket(address);
+            for (sender, source) in [
+                (&router, "0.0.0.0:1"),
+                (&router, "10.244.1.77:2"),
+                (friend, "0.0.0.0:999"),
+                (friend, "0.0.0.0:3"),
+            ] {
+                sender.socket(source).send_to(b"x", address).unwrap();
+            }
+            assert_eq!(server.recv_from(&mut [0]).unwrap().1.port(), 3, "{backend} {address}");
+        }
+        n1.host.block_on(firewall::remove()).unwrap();
+        assert_eq!(n1.host.sh(&each("$tool -S")), before);
     }
 }

@@ -16,7 +16,7 @@ use super::plan::{Plan, Tunnel};
 use super::{Error, file, program};
 
 /// A VPN of the machine often has WireGuard's usual port, 51820.
-const PORT: u16 = 51871;
+pub const PORT: u16 = 51871;
 
 pub struct WireGuard {
     private_key: String,

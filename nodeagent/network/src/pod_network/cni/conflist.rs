@@ -1,15 +1,9 @@
 //! The network configuration that the container runtime hands to the CNI plugins.
-//!
-//! `bridge` where the kernel shows bridged packets to netfilter. Where it does not, a reply from a pod to its
-//! neighbour would cross the bridge without its service address being put back, so `ptp` is used: then every
-//! packet is routed.
 
 use std::path::Path;
 
 use ipnet::IpNet;
 use serde_json::{Value, json};
-
-use crate::pod_network::sysctl;
 
 pub const BRIDGE: &str = "balsa0";
 pub const NETWORK_NAME: &str = "balsa";
@@ -21,13 +15,6 @@ const CNI_VERSION: &str = "0.4.0";
 pub enum Wiring {
     Bridge,
     PointToPoint,
-}
-
-impl Wiring {
-    #[expect(clippy::disallowed_methods, reason = "it uses files of the kernel, which are in memory")]
-    pub fn of_this_host() -> Self {
-        if Path::new(sysctl::BRIDGE_NETFILTER).exists() { Self::Bridge } else { Self::PointToPoint }
-    }
 }
 
 pub fn text(wiring: Wiring, ranges: &[IpNet], mtu: u32, state_directory: &Path) -> String {

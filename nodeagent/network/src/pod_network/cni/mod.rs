@@ -9,3 +9,4 @@ pub mod collect;
 pub(super) mod conflist;
 pub mod folders;
 pub(super) mod lease;
+pub(super) mod wiring;
