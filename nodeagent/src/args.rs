@@ -153,7 +153,10 @@ impl Args {
         for taint in &self.register_with_taints {
             config.taints.push(parse_taint(taint)?);
         }
-        config.cloud = self.cloud.clone();
+        let of_file = std::mem::replace(&mut config.cloud, self.cloud.clone());
+        if config.cloud.provider_id.is_empty() {
+            config.cloud.provider_id = of_file.provider_id;
+        }
         config.register_node &= self.register_node;
         config.max_pods = self.max_pods.unwrap_or(config.max_pods);
         config.thresholds = self.eviction_hard.unwrap_or(config.thresholds);

@@ -16,6 +16,7 @@ use crate::node::info;
 use crate::pod::paths::Paths;
 use crate::pod::sysctls;
 use crate::rotation::Rotation;
+use crate::rotation::serving::Serving;
 use crate::runtime::containerd;
 use crate::serve::rotate;
 use crate::{cgroup, limits};
@@ -90,6 +91,17 @@ pub struct ResourceSettings {
     pub(crate) image_gc: image_gc::Policy,
     pub(crate) cgroups: cgroup::Settings,
     pub(crate) shutdown: shutdown::Settings,
+    /// They are here because the released `Config` cannot gain a field.
+    pub(crate) exposure: Exposure,
+}
+
+/// How the agent's ports are offered and protected.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Exposure {
+    pub tls: balsa_base::tls_choice::TlsChoice,
+    pub requests_certificate: bool,
+    pub makes_util_chains: bool,
+    pub proxy_metrics: Option<SocketAddr>,
 }
 
 impl ResourceSettings {
@@ -190,6 +202,17 @@ impl Config {
     pub(crate) fn parallel_pulls(&self) -> usize {
         let most = self.max_parallel_pulls.map_or(limits::PARALLEL_PULLS, |count| count.get().into());
         if self.serializes_pulls { 1 } else { most }
+    }
+
+    /// A certificate that is given wins. `balsa up` gives one that the cluster signs and renews.
+    pub(crate) fn serving_rotation(&self) -> Option<Serving> {
+        let is_wanted = self.resources.exposure.requests_certificate && self.serving_files.is_none();
+        Some(Serving {
+            file: self.root_dir.join("pki/kubelet-server-current.pem"),
+            client: self.client.clone().filter(|_| is_wanted)?,
+            node_name: self.node_name.clone(),
+            addresses: self.node_ips.clone(),
+        })
     }
 
     pub(crate) fn rotation(&self) -> Option<Rotation> {

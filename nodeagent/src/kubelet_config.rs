@@ -10,11 +10,12 @@ use balsa_base::flags::duration;
 use serde_json::Value;
 
 use crate::config::{Config, RuntimeChoice};
-use crate::config_file::{self, Document, is_default, read, typed, unsupported};
+use crate::config_file::{self, Document, is_default, read, typed};
 use crate::error::Error;
 use crate::host::thresholds::Thresholds;
 use crate::pod::sysctls;
-use crate::proxy_config;
+use crate::serve::tls_policy;
+use crate::{fixed_fields, proxy_config};
 
 /// The kinds of documents that the node agent reads.
 pub const KINDS: [&str; 2] = ["KubeletConfiguration", "KubeProxyConfiguration"];
@@ -93,16 +94,41 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         _ if config.placement.apply_field(name, value)? => {}
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
-        "failSwapOn" if value == false => {}
+        // Released agents start with these.
+        "enableServer" | "enableDebuggingHandlers" | "enableControllerAttachDetach" | "cgroupsPerQOS"
+            if value == false =>
+        {
+            config.notes.push(format!("{name} cannot be turned off, and stays true"))
+        }
         _ if is_default(value) => {}
         "healthzBindAddress" => config.healthz.set_ip(typed(name, value)?),
+        "providerID" => config.cloud.provider_id = typed(name, value)?,
         "cgroupDriver" => config.cgroup_driver = typed(name, value)?,
         "maxParallelImagePulls" => config.max_parallel_pulls = typed(name, value)?,
         "evictionPressureTransitionPeriod" => {
             let period = duration::parse(&typed::<String>(name, value)?);
             config.pressure_transition = period.map_err(|error| format!("field {name}: {error}"))?;
         }
-        _ => return Err(unsupported(name)),
+        _ => apply_hardening(name, value, config)?,
+    }
+    Ok(())
+}
+
+/// `value` is not a zero value.
+fn apply_hardening(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
+    let exposure = &mut config.resources.exposure;
+    match name {
+        "tlsCipherSuites" => exposure.tls.suites = tls_policy::suites(typed(name, value)?)?,
+        "tlsMinVersion" => exposure.tls.min = tls_policy::min_version(&typed::<String>(name, value)?)?,
+        "serverTLSBootstrap" => exposure.requests_certificate = typed(name, value)?,
+        "makeIPTablesUtilChains" => exposure.makes_util_chains = typed(name, value)?,
+        "protectKernelDefaults" | "failSwapOn" | "failCgroupV1" if typed::<bool>(name, value)? => {
+            crate::host::demands::check(name, Path::new("/"))?
+        }
+        "streamingConnectionIdleTimeout" => config
+            .notes
+            .push(format!("{name} has no effect, as upstream: set the runtime's stream_idle_timeout")),
+        _ => fixed_fields::check(fixed_fields::KUBELET, name, value)?,
     }
     Ok(())
 }
@@ -137,6 +163,23 @@ fn apply_authorization(value: &Value) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fixed_field_passes_with_its_default_and_is_otherwise_explained() {
+        for (field, words) in [
+            ("syncFrequency: 1m0s, logging: {format: text, verbosity: 0}, providerID: x", ""),
+            ("syncFrequency: 2m", "period is fixed"),
+            ("featureGates: {Other: true}", "no feature gates"),
+            ("tlsCipherSuites: [TLS_RSA_WITH_RC4_128_SHA]", "at least one"),
+            ("tlsMinVersion: VersionTLS10", "use VersionTLS12"),
+            ("memorySwap: {swapBehavior: UnlimitedSwap}", "`LimitedSwap`"),
+        ] {
+            let document =
+                serde_saphyr::from_str(&format!("{{kind: KubeletConfiguration, {field}}}")).unwrap();
+            let said = apply_document(&document, &mut Config::in_data_dir(Path::new("/nowhere"))).concat();
+            assert!(said.contains(words) && said.is_empty() == words.is_empty(), "{field}: {said}");
+        }
+    }
 
     #[test]
     fn known_fields_act_defaults_pass_and_the_rest_is_named() {

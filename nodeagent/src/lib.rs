@@ -10,6 +10,7 @@ mod compat;
 pub mod config;
 pub mod config_file;
 pub mod error;
+mod fixed_fields;
 pub mod kubelet_config;
 pub mod limits;
 mod proxy_config;

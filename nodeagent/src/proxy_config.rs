@@ -10,7 +10,9 @@ use serde_json::Value;
 
 use crate::config::Config;
 use crate::config_file::{Document, is_default, typed, unsupported};
+use crate::fixed_fields;
 
+const METRICS_PORT: u16 = 10249;
 const USER_AGENT: &str = concat!("kube-proxy/balsa-", env!("CARGO_PKG_VERSION"));
 /// kubeadm prints this path, which exists only inside of kube-proxy's pod.
 const KUBEADM_KUBECONFIG: &str = "/var/lib/kube-proxy/kubeconfig.conf";
@@ -41,7 +43,12 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(),
         "clientConnection" => apply_connection(&typed(name, value)?, config)?,
         "bindAddress" if value == "0.0.0.0" || value == "::" => {}
         "detectLocalMode" if value == "ClusterCIDR" => {}
-        _ => return Err(unsupported(name)),
+        "metricsBindAddress" => {
+            let with_default_port =
+                |_| typed(name, value).map(|ip| std::net::SocketAddr::new(ip, METRICS_PORT));
+            config.resources.exposure.proxy_metrics = Some(typed(name, value).or_else(with_default_port)?);
+        }
+        _ => fixed_fields::check(fixed_fields::PROXY, name, value)?,
     }
     Ok(())
 }

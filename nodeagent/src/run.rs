@@ -160,9 +160,10 @@ async fn run_on(
     let pressure = evictor.pressure();
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(evictor.run()));
     start_optional(&config, &tasks, &shutdown).await?;
-    let server = Server::bind(
+    let server = Server::bind_with(
         config.listen,
         identity(&config)?,
+        &config.resources.exposure.tls,
         Context {
             runtime: runtime.clone(),
             link: config.client.is_some().then(|| link.clone()),
@@ -174,6 +175,9 @@ async fn run_on(
         },
     )
     .await?;
+    if let Some(serving) = config.serving_rotation() {
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serving.run()));
+    }
     tasks.spawn(server.run(shutdown.clone()));
     tasks.spawn(dispatch.run(shutdown.clone()));
     tasks.spawn(relist.run(shutdown.clone()));
@@ -256,7 +260,18 @@ async fn start_optional(
     if address.port() != 0 {
         let listener =
             TcpListener::bind(address).await.map_err(|source| Error::Healthz { address, source })?;
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener)));
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, false)));
+    }
+    if let Some(address) = config.resources.exposure.proxy_metrics {
+        let listener = TcpListener::bind(address).await.map_err(|error| {
+            Error::Flag(format!("metricsBindAddress {address} cannot be used ({error}): choose another"))
+        })?;
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, true)));
+    }
+    if config.resources.exposure.makes_util_chains
+        && let Err(error) = balsa_network::firewall::util_chains::ensure().await
+    {
+        warn!(%error, "the chains of makeIPTablesUtilChains are not complete");
     }
     if let Some(rotation) = config.rotation() {
         tasks.spawn(shutdown.clone().run_until_cancelled_owned(rotation.run()));
@@ -368,8 +383,14 @@ fn identity(config: &Config) -> Result<serve::tls::Identity, serve::Error> {
         Some(pair) => pair.clone(),
         None => {
             let folder = config.root_dir.join("pki");
-            serve::tls::self_signed(&folder, &config.node_name, &config.node_ips)?;
-            serve::tls::own_files(&folder)
+            let pair = serve::tls::self_signed(&folder, &config.node_name, &config.node_ips)?;
+            match config.serving_rotation() {
+                Some(serving) => {
+                    serve::tls::seed(&serving.file, pair)?;
+                    (serving.file.clone(), serving.file)
+                }
+                None => serve::tls::own_files(&folder),
+            }
         }
     };
     Ok(serve::tls::Identity { files, client_ca_pem: config.client_ca_pem.clone() })

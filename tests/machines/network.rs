@@ -153,11 +153,52 @@ fn pods_meet_across_a_router() -> Result<()> {
     })
 }
 
+/// The settings of the CIS benchmark, but for `protectKernelDefaults`, which depends on the real host.
+const HARDENED: &str = "
+kind: KubeletConfiguration
+authentication: { anonymous: { enabled: false } }
+authorization: { mode: Webhook }
+readOnlyPort: 0
+streamingConnectionIdleTimeout: 5m
+makeIPTablesUtilChains: true
+eventRecordQPS: 0
+serverTLSBootstrap: true
+featureGates: { RotateKubeletServerCertificate: true }
+tlsCipherSuites: [TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305, TLS_RSA_WITH_AES_256_GCM_SHA384]
+memorySwap: { swapBehavior: NoSwap }
+---
+kind: KubeProxyConfiguration
+metricsBindAddress: 127.0.0.1
+";
+
+#[test]
+fn a_hardened_node_gets_its_serving_certificate() -> Result<()> {
+    run(|site| {
+        let m1 = site.machine("m1")?;
+        m1.start("up --only store,apiserver,controllers")?;
+        std::fs::write(m1.etc_dir().join("node.yaml"), HARDENED)?;
+        let flags = m1.balsa("up --print-flags nodeagent")?;
+        let flags: Vec<_> = flags.lines().filter(|flag| !flag.starts_with("--tls-")).collect();
+        m1.start_beside(
+            crate::harness::program()?,
+            &format!("nodeagent --config /etc/balsa/node.yaml {}", flags.join(" ")),
+        )?;
+        m1.kubectl_says("get csr", "kubelet-serving")?;
+        m1.kubectl(&format!("certificate approve {}", m1.kubectl("get csr -o name")?))?;
+        let connect = "openssl s_client -connect 127.0.0.1:10250 -tls1_2 </dev/null 2>&1";
+        eventually("system:node:m1", || m1.sh(connect))?;
+        m1.sh(&format!("! {connect} -cipher AESGCM"))?;
+        says(&m1.sh("busybox wget -Y off -qO- http://127.0.0.1:10249/metrics")?, "kubeproxy_sync")?;
+        says(&m1.sh("iptables -t mangle -S")?, "KUBE-IPTABLES-HINT")
+    })
+}
+
 #[test]
 fn pods_work_beside_firewalls() -> Result<()> {
     run(|site| {
         let w1 = site.machine("w1")?;
         w1.sh("iptables -A INPUT -i lo -j ACCEPT; iptables -P INPUT DROP")?;
+        std::fs::write(w1.etc_dir().join("config.yaml"), HARDENED)?;
         w1.start("up")?;
         says(&w1.log(), "-I INPUT -p tcp --dport 6443 -j ACCEPT")?;
         start_pod(&w1, "w1")?;
@@ -191,8 +232,11 @@ fn pods_work_beside_firewalls() -> Result<()> {
         ensure!(cgroup("memory.swap.max").or_else(|_| cgroup("memory/memory.swappiness"))?.trim() == "0");
         w1.sh("ls /run/balsa-containerd-*/io.containerd.runtime.v2.task/k8s.io/*")?;
         w1.balsa("down")?;
-        let left = w1.sh("iptables -S; ls /run")?;
-        ensure!(!left.contains("BALSA") && !left.contains("balsa-containerd"), "{left}");
+        let left = w1.sh("iptables-save; ls /run")?;
+        ensure!(
+            !left.contains("BALSA") && !left.contains("KUBE") && !left.contains("balsa-containerd"),
+            "{left}"
+        );
         Ok(())
     })
 }

@@ -13,7 +13,7 @@ use crate::image_gc::Policy;
 
 /// Returns whether the field is one of these. An error does not name the field.
 pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<bool, String> {
-    let ResourceSettings { eviction, image_gc, cgroups, shutdown } = &mut config.resources;
+    let ResourceSettings { eviction, image_gc, cgroups, shutdown, .. } = &mut config.resources;
     shutdown.is_configured |= name.starts_with("shutdownGracePeriod");
     match name {
         "evictionSoft" => eviction.soft = Thresholds::from_signals(&read(value)?)?,

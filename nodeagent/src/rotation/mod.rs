@@ -5,6 +5,7 @@
 
 mod request;
 mod save;
+pub(crate) mod serving;
 
 use std::path::PathBuf;
 
@@ -63,7 +64,7 @@ impl Rotation {
         if now.as_second() < due_second(cert_pem).ok_or(Error::NoCertificate)? {
             return Ok(());
         }
-        let pem = request::signed(Client::new(config)?, &self.node_name).await?;
+        let pem = request::signed(Client::new(config)?, &self.node_name, &[]).await?;
         let rotation = self.clone();
         blocking::run(move || save::credential(&rotation, &pem)).await?;
         info!("the client certificate was renewed");

@@ -12,12 +12,16 @@ use crate::limits;
 const UNANSWERED: &str = "was not approved in time: bind the group system:nodes to the ClusterRole \
                           system:certificates.k8s.io:certificatesigningrequests:selfnodeclient";
 
-/// A new certificate and its key, in one PEM.
-pub async fn signed(client: Client, node_name: &str) -> Result<Vec<u8>, Error> {
+/// A new certificate and its key, in one PEM. With `hosts` it is for a server, and otherwise for a client.
+pub async fn signed(client: Client, node_name: &str, hosts: &[String]) -> Result<Vec<u8>, Error> {
     let key = KeyPair::generate()?;
-    let name = client.create(&request(&key, node_name)?).await?.metadata.name.unwrap_or_default();
+    let name = client.create(&request(&key, node_name, hosts)?).await?.metadata.name.unwrap_or_default();
     let answer = tokio::time::timeout(limits::ROTATION_APPROVAL, answer(client, &name)).await;
-    match answer.unwrap_or(Err(UNANSWERED)) {
+    match answer.unwrap_or(Err(if hosts.is_empty() {
+        UNANSWERED
+    } else {
+        "was not approved in time: run kubectl certificate approve for the next one"
+    })) {
         Ok(pem) if certifies(&pem, &key) => {
             Ok([pem.trim_ascii_end(), key.serialize_pem().as_bytes()].join(&b'\n'))
         }
@@ -28,15 +32,20 @@ pub async fn signed(client: Client, node_name: &str) -> Result<Vec<u8>, Error> {
     }
 }
 
-fn request(key: &KeyPair, node_name: &str) -> Result<Csr, rcgen::Error> {
-    let mut params = CertificateParams::default();
+fn request(key: &KeyPair, node_name: &str, hosts: &[String]) -> Result<Csr, rcgen::Error> {
+    let mut params = CertificateParams::new(hosts.to_vec())?;
+    let (signer, usage) = if hosts.is_empty() {
+        ("kubernetes.io/kube-apiserver-client-kubelet", "client auth")
+    } else {
+        ("kubernetes.io/kubelet-serving", "server auth")
+    };
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::OrganizationName, "system:nodes");
     params.distinguished_name.push(DnType::CommonName, format!("system:node:{node_name}"));
     let spec = CertificateSigningRequestSpec {
         request: ByteString(params.serialize_request(key)?.pem()?.into_bytes()),
-        signer_name: "kubernetes.io/kube-apiserver-client-kubelet".to_owned(),
-        usages: Some(vec!["digital signature".to_owned(), "client auth".to_owned()]),
+        signer_name: signer.to_owned(),
+        usages: Some(vec!["digital signature".to_owned(), usage.to_owned()]),
         ..CertificateSigningRequestSpec::default()
     };
     let mut csr = Csr { spec, ..Csr::default() };

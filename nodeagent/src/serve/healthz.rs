@@ -1,4 +1,4 @@
-//! `healthzPort`: `/healthz` in plain HTTP, for watchdogs on the machine.
+//! `healthzPort`: `/healthz` in plain HTTP, for watchdogs on the machine. `metricsBindAddress` adds the proxy's `/metrics`.
 
 use balsa_base::listener::{Connections, Limits};
 use http::{Request, Response};
@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use crate::limits;
 
 /// Serves until it is dropped.
-pub async fn run(listener: TcpListener) {
+pub async fn run(listener: TcpListener, has_metrics: bool) {
     let connections =
         Connections::new(Limits { anonymous: limits::HEALTHZ_CONNECTIONS, ..Limits::FEW_CLIENTS });
     let mut tasks = JoinSet::new();
@@ -19,14 +19,22 @@ pub async fn run(listener: TcpListener) {
         // A connection carries one request, so the deadline for the first request stays in force.
         let stream = connections.accept(&listener).await.stream;
         while tasks.try_join_next().is_some() {}
-        let respond = service_fn(|request| std::future::ready(response(&request)));
+        let respond = service_fn(move |request| std::future::ready(response(&request, has_metrics)));
         tasks.spawn(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond));
     }
 }
 
-fn response<B>(request: &Request<B>) -> http::Result<Response<String>> {
+fn response<B>(request: &Request<B>, has_metrics: bool) -> http::Result<Response<String>> {
+    let mut text = String::new();
     let (status, body) = match request.uri().path() {
         "/healthz" | "/healthz/ping" => (200, "ok"),
+        "/metrics" if has_metrics => {
+            let mut registry = prometheus_client::registry::Registry::default();
+            balsa_network::metrics::register(&mut registry);
+            prometheus_client::encoding::text::encode(&mut text, &registry)
+                .expect("writing to a string cannot fail");
+            (200, text.as_str())
+        }
         _ => (404, "404 page not found\n"),
     };
     Response::builder()

@@ -20,12 +20,14 @@ pub mod rotate;
 pub mod route;
 pub mod stream;
 pub mod tls;
+pub(crate) mod tls_policy;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_base::client_cert::log_failed_handshake;
 use balsa_base::listener::{Accepted, Connections, Limits};
+use balsa_base::tls_choice::TlsChoice;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use tokio::net::TcpListener;
@@ -63,8 +65,17 @@ pub struct Server {
 impl Server {
     /// Binds now, so that a taken port is told at start.
     pub async fn bind(address: SocketAddr, identity: tls::Identity, context: Context) -> Result<Self, Error> {
+        Self::bind_with(address, identity, &TlsChoice::default(), context).await
+    }
+
+    pub(crate) async fn bind_with(
+        address: SocketAddr,
+        identity: tls::Identity,
+        policy: &TlsChoice,
+        context: Context,
+    ) -> Result<Self, Error> {
         let listener = TcpListener::bind(address).await.map_err(|source| Error::Bind { address, source })?;
-        let config = tls::server_config(&identity)?;
+        let config = tls::restricted_config(&identity, policy)?;
         info!(%address, "node agent API listens");
         Ok(Self {
             listener,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use balsa_base::client_cert::Authority;
 use balsa_base::reloading_cert::ReloadingCert;
+use balsa_base::tls_choice::TlsChoice;
 use rcgen::{CertificateParams, DnType, KeyPair, SanType};
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
@@ -55,6 +56,14 @@ pub fn own_files(folder: &Path) -> (PathBuf, PathBuf) {
     (folder.join("kubelet.crt"), folder.join("kubelet.key"))
 }
 
+/// Writes certificate and key into `file`, unless it exists.
+pub(crate) fn seed(file: &Path, (cert, key): (Vec<u8>, Vec<u8>)) -> Result<(), Error> {
+    if read_if_there(file)?.is_some_and(|pem| !pem.is_empty()) {
+        return Ok(());
+    }
+    write(file.parent().unwrap_or(file), file, &[cert, key].concat())
+}
+
 fn pair_of(path: &Path, pem: &[u8]) -> Result<KeyPair, Error> {
     let broken = || Error::Key { path: path.to_path_buf() };
     let key = PrivateKeyDer::from_pem_slice(pem).map_err(|_| broken())?;
@@ -82,10 +91,17 @@ fn write(folder: &Path, path: &Path, content: &[u8]) -> Result<(), Error> {
 }
 
 pub fn server_config(identity: &Identity) -> Result<rustls::ServerConfig, Error> {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    restricted_config(identity, &TlsChoice::default())
+}
+
+pub(super) fn restricted_config(
+    identity: &Identity,
+    policy: &TlsChoice,
+) -> Result<rustls::ServerConfig, Error> {
     let used = |error: &dyn std::fmt::Display| Error::Use(error.to_string());
+    let provider = policy.provider().map_err(|error| used(&error))?;
     let builder = rustls::ServerConfig::builder_with_provider(provider.clone());
-    let builder = builder.with_safe_default_protocol_versions().map_err(|error| used(&error))?;
+    let builder = builder.with_protocol_versions(policy.versions()).map_err(|error| used(&error))?;
     let (cert, key) = identity.files.clone();
     let shown = ReloadingCert::open(cert, key, provider.clone())?;
     let builder = match &identity.client_ca_pem {

@@ -132,7 +132,7 @@ fn all_mistakes_are_listed() {
         FILE:
           kind Pod is none of ClusterConfiguration, InitConfiguration, JoinConfiguration, KubeletConfiguration, KubeProxyConfiguration
           KubeletConfiguration: field evictionHard: memory.available<lots: give a quantity or a whole percentage
-          KubeletConfiguration: field podsPerCore is not supported by this node agent; remove it or set it to its zero value
+          KubeletConfiguration: field podsPerCore cannot be 1, because maxPods limits the pods: remove it
           ClusterConfiguration: field etcd.local.dataDir: the store is kept in store/ below data-dir; set that key
           ClusterConfiguration: field networking.podSubnets: it is not supported; remove it
           document 5 is of the same kind as an earlier one: merge them

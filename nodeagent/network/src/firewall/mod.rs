@@ -12,6 +12,7 @@ mod openings;
 mod rule;
 mod run;
 mod survey;
+pub mod util_chains;
 
 pub use self::advice::{Traffic, obstacles};
 pub(crate) use self::openings::Openings;

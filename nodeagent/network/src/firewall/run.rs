@@ -68,7 +68,7 @@ impl Opener {
 }
 
 pub async fn remove() -> Result<(), Error> {
-    let (found, mut result) = (firewalls().await?, Ok(()));
+    let (found, mut result) = (firewalls().await?, super::util_chains::remove().await);
     for firewall in &found {
         if let Kind::Iptables(tools) = firewall.kind {
             result = result.and(load(tools, &iptables::removal(&firewall.filter)).await);
