@@ -6,7 +6,7 @@ use super::rule::{Probe, Sender};
 use super::survey::{Firewall, Kind, firewalls};
 use crate::proxy::Error;
 
-/// What a machine must receive.
+/// Inbound traffic that the firewall must allow.
 pub struct Traffic {
     /// Empty on a machine without a node.
     pub pod_ranges: Vec<IpNet>,

@@ -17,7 +17,7 @@ pub struct Chain {
     pub rules: Vec<Rule>,
 }
 
-/// What may happen to a packet in a chain, apart from a drop.
+/// The possible verdicts of a chain on a packet, apart from a drop.
 #[derive(Clone, Copy, Default)]
 struct Outcomes {
     accepted: bool,
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
     use crate::firewall::rule::Sender;
 
-    /// Who passes: the DNS query of a pod, and another machine on port 6443.
+    /// Probes the rules with a DNS query from a pod, and a connection from another machine to port 6443.
     fn passing(filter: &Filter) -> [bool; 2] {
         [(Sender::Pod, "udp", 53), (Sender::Machine, "tcp", 6443)].map(|(sender, protocol, port)| {
             let probe = Probe { sender, pods: "10.244.0.0/16".parse().unwrap(), protocol, port };
