@@ -84,7 +84,7 @@ async fn a_request_leaves_an_event_for_each_stage() {
         audit.answers(pod.to_string().as_bytes(), "application/json");
         audit.reach(Stage::ResponseComplete).await;
         drop(audit);
-        // Nobody waits for the answer to this one.
+        // The client of this request disconnects before the response.
         drop(auditor.begin(None, &creation(), &arrival()));
     };
     let mut events = logged(ALL, &[], requests).await;

@@ -1,4 +1,4 @@
-//! What an administrator sets up for a test. Admission and authorization see each object when its method returns.
+//! Creates the objects that a test needs. Each method waits until admission and authorization see its object.
 
 use serde_json::{Value, json};
 
