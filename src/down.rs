@@ -52,7 +52,8 @@ pub async fn run(args: &Args) -> Result<()> {
     );
     let layout = Layout::under(&args.data_dir)?;
     ensure!(layout.is_ours(), "{} was not made by balsa up: nothing was done", layout.data_dir.display());
-    if args.wipe {
+    // With a linked folder, the wipe is refused only after the pods have stopped: without the link, nothing finds them.
+    if args.wipe && own_folders(&layout).is_ok() {
         begin_wipe(&layout, args).await?;
     }
     let _lock = stop_and_lock(&layout).await?;
@@ -106,9 +107,8 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
     Ok(())
 }
 
-/// All refusals come before the first change. With the marker, a repeated command needs no certificates.
+/// Leaves the store, or refuses before the first change. With the marker, a repeated command needs no certificates.
 async fn begin_wipe(layout: &Layout, args: &Args) -> Result<()> {
-    own_folders(layout)?;
     if !args.force && !exists(&layout.wiping_file())? {
         leave::run(layout).await.map_err(|error| {
             anyhow!(
