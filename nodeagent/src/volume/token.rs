@@ -33,7 +33,8 @@ type Key = (String, String, String);
 
 pub struct Tokens {
     link: Arc<dyn ApiLink>,
-    held: Mutex<HashMap<Key, Token>>,
+    /// With the time of the request.
+    held: Mutex<HashMap<Key, (Token, Timestamp)>>,
 }
 
 impl Tokens {
@@ -52,13 +53,14 @@ impl Tokens {
         let held = self.held.lock().get(&key).cloned();
         let now = Timestamp::now();
         match held {
-            Some(token) if token.renew_at > now => Ok(token),
+            // After the clock was set back, the token is not yet valid.
+            Some((token, requested_at)) if (requested_at..token.renew_at).contains(&now) => Ok(token),
             old => match (self.request(pod, source).await, old) {
                 (Ok(token), _) => {
-                    self.held.lock().insert(key, token.clone());
+                    self.held.lock().insert(key, (token.clone(), now));
                     Ok(token)
                 }
-                (Err(_), Some(old)) if old.expires_at > now => {
+                (Err(_), Some((old, _))) if old.expires_at > now => {
                     let pause = SignedDuration::try_from(limits::VOLUME_BACKOFF.longest).unwrap_or_default();
                     Ok(Token { renew_at: now + pause, ..old })
                 }

@@ -304,6 +304,7 @@ impl Worker {
             let left = std::time::Duration::try_from(left).unwrap_or_default();
             left.clamp(limits::LEAST_PAUSE, limits::RESYNC)
         });
+        let before = clock::now();
         tokio::select! {
             Ok(()) = self.desired.changed() => {}
             () = self.shared.devices.health_changed(&self.pod, &self.status) => {}
@@ -315,6 +316,10 @@ impl Worker {
             Ok(()) = self.network.changed() => {}
             () = self.ticket.preempted.cancelled(), if !self.memory.is_preempted => {}
             () = tokio::time::sleep(pause) => {}
+        }
+        // The clock was set back, so the pod's tokens may not be valid yet.
+        if clock::now() < before {
+            self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
         }
         while let Ok(signal) = self.inbox.try_recv() {
             self.take(signal);

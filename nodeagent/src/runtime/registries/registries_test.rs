@@ -1,4 +1,4 @@
-//! What a `registries.yaml` makes containerd read, and which credentials go to which host.
+//! Tests how `registries.yaml` becomes containerd's configuration and the node's credentials.
 
 use expect_test::expect;
 
