@@ -1,6 +1,6 @@
 //! Makes every subcommand that acts on a machine run that machine's program, whichever program was called.
 //!
-//! Only `balsa upgrade` runs as called: it brings the next program, and must work when the selected one does not.
+//! Only `balsa upgrade` and `balsa support-bundle` run as called: they must work when the selected program does not.
 
 #![expect(clippy::disallowed_methods, reason = "runs before the components start")]
 
@@ -23,8 +23,8 @@ use crate::process::Process;
 /// Returns only if this program is the right one. The line is not parsed yet, so it may have flags of another version.
 pub fn hand_over(data_dir: PathBuf, line: &[OsString]) -> Result<()> {
     // A trial run ends in --help, and is meant for the program that was called.
-    let runs_as_called =
-        line.get(1).is_some_and(|verb| verb == "upgrade") || line.last().is_some_and(|word| word == "--help");
+    let runs_as_called = line.get(1).is_some_and(|verb| verb == "upgrade" || verb == "support-bundle")
+        || line.last().is_some_and(|word| word == "--help");
     if runs_as_called { Ok(()) } else { execute(&Layout { data_dir }, None) }
 }
 
