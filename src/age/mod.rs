@@ -1,56 +1,75 @@
-//! Encrypts and decrypts files in the binary format of `age`, with X25519 keys.
-//!
-//! A random file key encrypts the [`payload`]. The [`header`] holds that key once for each recipient.
-//! The `age` crate would add a second cryptography library and about 70 crates, so this frames aws-lc's primitives instead.
-//! Passphrases, SSH keys, plugins and ASCII armor are not supported. Format: age-encryption.org/v1.
+//! Encrypts and decrypts files with `age`, to X25519 keys.
 
 #[cfg(test)]
 mod age_test;
-mod file_key;
-mod header;
-mod keys;
-mod payload;
 
 use std::io::{BufRead, Write};
+use std::str::FromStr;
 
-use anyhow::{Context, Result};
+use age::armor::ArmoredReader;
+use age::{DecryptError, Decryptor, Encryptor, x25519};
+use anyhow::{Context, Result, anyhow, ensure};
 
-pub use file_key::FileKey;
-use header::Header;
-pub use keys::{Identity, Recipient};
+/// A public key, `age1...`.
+pub struct Recipient(x25519::Recipient);
 
-/// The secret that decrypts a file.
+/// The private keys that may decrypt a file.
 #[derive(Clone)]
-pub enum Secret {
-    Identities(Vec<Identity>),
-    /// Lets the writer of a file verify it without a private key.
-    FileKey(FileKey),
+pub struct Secret(Vec<x25519::Identity>);
+
+impl FromStr for Recipient {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        text.parse().ok().map(Self).context("give a public X25519 key (age1...), as age-keygen -y prints it")
+    }
+}
+
+impl FromStr for Secret {
+    type Err = anyhow::Error;
+
+    /// Parses an identity file. Errors do not quote it.
+    fn from_str(text: &str) -> Result<Self> {
+        let lines = text.lines().map(str::trim).zip(1..);
+        let parsed =
+            lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).map(|(line, number)| {
+                line.parse().ok().with_context(|| {
+                    format!(
+                        "line {number} is not an AGE-SECRET-KEY-1... key: give the file that age-keygen wrote"
+                    )
+                })
+            });
+        let identities: Vec<_> = parsed.collect::<Result<_>>()?;
+        ensure!(!identities.is_empty(), "it holds no key: give the file that age-keygen wrote");
+        Ok(Self(identities))
+    }
 }
 
 pub fn is_encrypted(start: &[u8]) -> bool {
     start.starts_with(b"age-encryption.org/") || start.starts_with(b"-----BEGIN AGE ")
 }
 
-pub fn encrypt(recipients: &[Recipient], plain: impl BufRead, mut out: impl Write) -> Result<Secret> {
-    let key = FileKey(rand::random());
-    let stanzas: Vec<_> = recipients.iter().map(|recipient| recipient.wrap(&key)).collect::<Result<_>>()?;
-    out.write_all(header::render(&stanzas, &key).as_bytes())?;
-    payload::seal(&key, plain, out)?;
-    Ok(Secret::FileKey(key))
+/// Also encrypts to a new key, which it returns, so that the writer can verify the file without a recipient's private key.
+pub fn encrypt(recipients: &[Recipient], mut plain: impl BufRead, out: impl Write) -> Result<Secret> {
+    let own = x25519::Identity::generate();
+    let public = own.to_public();
+    let keys = recipients.iter().map(|recipient| &recipient.0).chain([&public]);
+    let mut sealed = Encryptor::with_recipients(keys.map(|key| key as _))?.wrap_output(out)?;
+    std::io::copy(&mut plain, &mut sealed)?;
+    sealed.finish()?;
+    Ok(Secret(vec![own]))
 }
 
 /// After an error, `out` may hold a part of the plaintext.
-pub fn decrypt(secret: &Secret, mut sealed: impl BufRead, out: impl Write) -> Result<()> {
-    let header = Header::read(&mut sealed)?;
-    let key = match secret {
-        Secret::FileKey(key) => key.clone(),
-        Secret::Identities(identities) => identities
-            .iter()
-            .find_map(|identity| header.stanzas.iter().find_map(|stanza| identity.open(stanza)))
-            .context(
-                "it is encrypted to none of the keys in the identity file: give another with --identity",
-            )?,
-    };
-    header.verify(&key)?;
-    payload::open(&key, sealed, out)
+pub fn decrypt(secret: &Secret, sealed: impl BufRead, mut out: impl Write) -> Result<()> {
+    let opened = Decryptor::new_buffered(ArmoredReader::new(sealed))
+        .and_then(|file| file.decrypt(secret.0.iter().map(|key| key as _)));
+    let mut plain = opened.map_err(|error| match error {
+        DecryptError::NoMatchingKeys => {
+            anyhow!("it is encrypted to none of the keys in the identity file: give another with --identity")
+        }
+        other => anyhow!("its age header is damaged: {other}"),
+    })?;
+    std::io::copy(&mut plain, &mut out).context("decrypt it")?;
+    Ok(())
 }

@@ -99,7 +99,7 @@ pub fn write(manifest: &Manifest, files: &Files, snapshot: &Spool, scratch: &Pat
     Ok(archive)
 }
 
-/// Also returns the key of this one file, with which the caller can read it back.
+/// Also returns a key for this one file, with which the caller can read it back.
 pub fn encrypt(archive: Spool, recipients: &[Recipient], scratch: &Path) -> Result<(Spool, Option<Secret>)> {
     if recipients.is_empty() {
         return Ok((archive, None));

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use tokio::io::AsyncReadExt;
 
 use super::limits::SMALL_FILE_BYTES;
-use crate::age::{Identity, Secret};
+use crate::age::Secret;
 
 #[derive(Debug, clap::Args)]
 pub struct IdentityFile {
@@ -21,10 +21,8 @@ impl IdentityFile {
         let identities = async {
             let mut text = Vec::new();
             tokio::fs::File::open(path).await?.take(SMALL_FILE_BYTES).read_to_end(&mut text).await?;
-            Identity::parse_all(&String::from_utf8_lossy(&text))
+            String::from_utf8_lossy(&text).parse::<Secret>()
         };
-        Ok(Some(Secret::Identities(
-            identities.await.with_context(|| format!("--identity {}", path.display()))?,
-        )))
+        Ok(Some(identities.await.with_context(|| format!("--identity {}", path.display()))?))
     }
 }
