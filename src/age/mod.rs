@@ -1,5 +1,7 @@
 //! Encrypts and decrypts files with `age`, to X25519 keys.
 
+#![expect(deprecated, reason = "the age program of Debian and Ubuntu has no post-quantum keys")]
+
 #[cfg(test)]
 mod age_test;
 
