@@ -1,12 +1,7 @@
 #!/usr/bin/env bash
 # Helm installs, upgrades, rolls back and uninstalls a chart with hooks.
 
-build() {
-  module helm.sh/helm/v4@v4.2.4
-  program helm helm.sh/helm/v4/cmd/helm
-}
-
-helm() { on m1 "$WORK/bin/helm" "$@" --wait; }
+build() { build_helm; }
 
 # released WORD HOOK
 released() {

@@ -11,6 +11,7 @@ on() {
 }
 
 kubectl() { on m1 "$WORK/bin/kubectl" "$@"; }
+helm() { on m1 "$WORK/bin/helm" "$@" --wait; }
 
 # says TEXT COMMAND...: waits until the command prints the text.
 says() {

@@ -20,6 +20,22 @@ module() {
     xargs go mod edit -require="$1"
 }
 
+# pin PATH@VERSION...: uses these versions, whichever the add-on asks for.
+pin() {
+  local library
+  for library; do go mod edit -replace "${library%@*}=$library"; done
+}
+
+# reuse_cache PACKAGE...: saves minutes if the packages ask for newer shared libraries. Go's cache key has the version that
+# was asked for, even of a replaced module, so this excludes the other versions.
+reuse_cache() {
+  go list -mod=mod -deps "$@" >/dev/null
+  go mod graph | awk '
+    NR == FNR { if ($1 !~ /^k8s.io/ || $2 !~ /^v0\.(0\.0$|3)/) { ours[$1] = $2; print "-require=" $1 "@" $2 }; next }
+    { split($2, asked, "@"); if (asked[1] in ours && ours[asked[1]] != asked[2]) print "-exclude=" $2 }
+  ' <(shared_libraries) - | sort -u | xargs go mod edit
+}
+
 # sources PATH@VERSION: downloads a module and prints its folder.
 sources() {
   (cd / && go mod download "$1" && go list -m -f '{{.Dir}}' "$1")
@@ -35,4 +51,9 @@ program() {
 # The distribution's kubectl may be too old for the add-ons' kustomizations.
 build_kubectl() {
   [ -x "$WORK/bin/kubectl" ] || go -C "$SUITE/../conformance" build -trimpath -ldflags '-s -w' -o "$WORK/bin/kubectl" k8s.io/kubernetes/cmd/kubectl
+}
+
+build_helm() {
+  module helm.sh/helm/v4@v4.2.4
+  program helm helm.sh/helm/v4/cmd/helm
 }
