@@ -21,6 +21,7 @@ pub mod admission;
 pub mod api_link;
 mod blocking;
 pub mod cgroup;
+mod clock;
 mod command;
 pub mod devices;
 pub mod event;

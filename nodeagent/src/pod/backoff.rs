@@ -51,7 +51,8 @@ impl BackoffTable {
 
     fn is_calm(&self, entry: &Entry, event: Timestamp) -> bool {
         let calm = SignedDuration::try_from(self.curve.longest * 2).unwrap_or(SignedDuration::MAX);
-        event.duration_since(entry.counted_at) > calm
+        // The difference is negative after the clock was set back.
+        event.duration_since(entry.counted_at).abs() > calm
     }
 }
 

@@ -102,8 +102,7 @@ async fn writer(runtime: &dyn Runtime, uid: &str, log: &Path) -> Option<String> 
 }
 
 async fn rotate(runtime: &dyn Runtime, id: &str, path: &Path, policy: Policy) -> Result<(), String> {
-    let stamp = Timestamp::now().strftime("%Y%m%d-%H%M%S");
-    let rotated = PathBuf::from(format!("{}.{stamp}", path.display()));
+    let rotated = PathBuf::from(format!("{}.{}", path.display(), stamp()));
     tokio::fs::rename(path, &rotated).await.map_err(|error| error.to_string())?;
     if let Err(error) = runtime.reopen_log(id).await {
         // Without a reopened log the container would write into the renamed file: undo.
@@ -129,12 +128,17 @@ fn thin_out(path: &Path, policy: Policy) -> std::io::Result<()> {
         .try_for_each(|file| compress(file))
 }
 
-/// Oldest first: the stamp sorts.
+fn stamp() -> String {
+    Timestamp::now().strftime("%Y%m%d-%H%M%S").to_string()
+}
+
+/// Oldest first. Stamps in the future are from before the clock was set back.
 fn rotated_files(path: &Path) -> Vec<PathBuf> {
     let prefix = format!("{}.", path.file_name().map(|n| n.to_string_lossy()).unwrap_or_default());
     let mut files: Vec<_> = path.parent().into_iter().flat_map(entries).collect();
     files.retain(|file| file.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&prefix)));
-    files.sort();
+    let latest = path.with_file_name(format!("{prefix}{}.gz", stamp()));
+    files.sort_by_cached_key(|file| (*file <= latest, file.clone()));
     files
 }
 
@@ -190,7 +194,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("0.log");
         let policy = Policy { max_bytes: 10, max_files: 3 };
-        for stamp in ["20260101-000000.gz", "20260102-000000.gz", "20260103-000000"] {
+        for stamp in ["20260101-000000.gz", "20260102-000000.gz", "20260103-000000", "99990101-000000.gz"] {
             std::fs::write(format!("{}.{stamp}", path.display()), "old\n").unwrap();
         }
         std::fs::write(&path, "a long line\n").unwrap();

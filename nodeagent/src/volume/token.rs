@@ -10,8 +10,8 @@ use k8s_openapi::api::core::v1::{Pod, ServiceAccountTokenProjection};
 use parking_lot::Mutex;
 
 use crate::api_link::ApiLink;
-use crate::limits;
 use crate::pod::facts;
+use crate::{clock, limits};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -51,7 +51,7 @@ impl Tokens {
     ) -> Result<Token, Error> {
         let key = (facts::uid(pod).to_owned(), volume.to_owned(), source.path.clone());
         let held = self.held.lock().get(&key).cloned();
-        let now = Timestamp::now();
+        let now = clock::now();
         match held {
             // After the clock was set back, the token is not yet valid.
             Some((token, requested_at)) if (requested_at..token.renew_at).contains(&now) => Ok(token),
@@ -93,12 +93,13 @@ impl Tokens {
         let key = ObjectKey::new(facts::namespace(pod), account);
         let answer = self.link.service_account_token(&key, &request).await.map_err(Error::Request)?;
         let status = answer.status.ok_or(Error::Empty)?;
-        let now = Timestamp::now();
-        let expires_at =
-            status.expiration_timestamp.map_or(now + SignedDuration::from_secs(seconds), |t| t.0);
+        let now = clock::now();
+        let asked_until = now + SignedDuration::from_secs(seconds);
+        let expires_at = status.expiration_timestamp.map_or(asked_until, |t| t.0);
         Ok(Token {
             token: status.token.ok_or(Error::Empty)?,
-            renew_at: renew_at(now, expires_at),
+            // An API server whose clock is ahead must not postpone the renewal.
+            renew_at: renew_at(now, expires_at.min(asked_until)),
             expires_at,
         })
     }

@@ -12,12 +12,12 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tonic::Code;
 
-use super::clock;
 use super::credential_provider::Plugin;
 use super::credential_provider::config::Provider;
 use super::image_access::{Access, Credential, Grant, Verdict};
 use super::pulled_images::Record;
 use crate::api_link::ApiLink;
+use crate::clock;
 use crate::event::{Level, Recorder};
 use crate::pod::backoff::BackoffTable;
 use crate::pod::{facts, registry_auth};
@@ -287,7 +287,8 @@ fn matching(secrets: &[Arc<Secret>], image: &str) -> Vec<Credential> {
 
 impl Failures {
     fn due(&self, key: &str, now: Timestamp) -> Option<Timestamp> {
-        let last = self.last.get(key)?;
+        // A failure in the future means that the clock was set back.
+        let last = self.last.get(key).filter(|last| **last <= now)?;
         self.table.due(key, *last).filter(|due| *due > now)
     }
 

@@ -10,7 +10,6 @@
 
 pub mod act;
 mod calls;
-mod clock;
 mod confinement;
 mod container_files;
 pub(crate) mod credential_provider;
@@ -34,6 +33,8 @@ mod termination_message;
 
 #[cfg(test)]
 mod bounds_test;
+#[cfg(test)]
+mod clock_test;
 #[cfg(test)]
 mod fault_test;
 #[cfg(test)]

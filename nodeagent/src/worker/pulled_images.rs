@@ -40,7 +40,12 @@ impl Record {
     }
 
     pub async fn unused_for(&self, id: &str) -> Option<Duration> {
-        Some(fs::metadata(self.file(id)).await.ok()?.modified().ok()?.elapsed().unwrap_or_default())
+        let age = fs::metadata(self.file(id)).await.ok()?.modified().ok()?.elapsed();
+        if age.is_err() {
+            // The clock was set back. The image would not age until it has caught up.
+            self.used(id).await;
+        }
+        Some(age.unwrap_or_default())
     }
 
     pub async fn forget(&self, id: &str) {

@@ -22,13 +22,13 @@ use tracing::{Instrument, debug, error_span, warn};
 
 use super::act::Round;
 use super::calls::Calls;
-use super::clock;
 use super::image::Images;
 use super::inspect::observe;
 use super::status_writer::{StatusWriter, Target};
 use crate::admission::{Ledger, Ticket};
 use crate::api_link::ApiLink;
 use crate::cgroup::{Driver, Hierarchy, Tree};
+use crate::clock;
 use crate::event::{Level, Recorder};
 use crate::limits;
 use crate::observe::probe::{Kind, Prober};
@@ -109,6 +109,7 @@ pub struct Worker {
     is_adopted: bool,
     /// The runtime did not show the pod at the last look.
     is_blind: bool,
+    looked_at: Timestamp,
 }
 
 /// What to wait for before the next look.
@@ -183,6 +184,7 @@ impl Worker {
             announced: BTreeMap::new(),
             is_adopted: false,
             is_blind: false,
+            looked_at: now,
         };
         (worker, Handle { desired: sender, signals })
     }
@@ -304,7 +306,6 @@ impl Worker {
             let left = std::time::Duration::try_from(left).unwrap_or_default();
             left.clamp(limits::LEAST_PAUSE, limits::RESYNC)
         });
-        let before = clock::now();
         tokio::select! {
             Ok(()) = self.desired.changed() => {}
             () = self.shared.devices.health_changed(&self.pod, &self.status) => {}
@@ -316,10 +317,6 @@ impl Worker {
             Ok(()) = self.network.changed() => {}
             () = self.ticket.preempted.cancelled(), if !self.memory.is_preempted => {}
             () = tokio::time::sleep(pause) => {}
-        }
-        // The clock was set back, so the pod's tokens may not be valid yet.
-        if clock::now() < before {
-            self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
         }
         while let Ok(signal) = self.inbox.try_recv() {
             self.take(signal);
@@ -368,6 +365,7 @@ impl Worker {
                     return Some(Next::Pause);
                 }
             };
+            self.follow_clock();
             self.adopt(&observed);
             self.allocate(&observed).await;
             self.renew_volumes(&observed).await;
@@ -393,6 +391,16 @@ impl Worker {
 
     pub(super) fn world<'a>(&'a self, observed: &'a Observed) -> World<'a> {
         World { pod: &self.pod, observed, memory: &self.memory, now: clock::now() }
+    }
+
+    /// After the clock was set back, tokens are not valid yet, and back-offs would last until it has caught up.
+    fn follow_clock(&mut self) {
+        let now = clock::now();
+        if now < std::mem::replace(&mut self.looked_at, now) {
+            self.mounted.renew_at = Some(Timestamp::UNIX_EPOCH);
+            self.memory.holds.clear();
+            self.memory.crash_loop = BackoffTable::new(self.shared.settings.crash_loop);
+        }
     }
 
     /// After a restart of the agent: what the API server was told of running containers still holds.

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ServiceAccountTokenProjection};
 use serde_json::json;
 use tokio::sync::Mutex;
@@ -117,7 +116,8 @@ impl Plugin {
             request["serviceAccountAnnotations"] = json!(identity.annotations);
             match attributes.cache_type {
                 CacheType::Token => {
-                    longest = token.renew_at.duration_since(Timestamp::now()).try_into().unwrap_or_default()
+                    longest =
+                        token.renew_at.duration_since(crate::clock::now()).try_into().unwrap_or_default()
                 }
                 CacheType::ServiceAccount => private_token = Some(token.token),
             }
