@@ -1,6 +1,7 @@
 //! Removes a node's pods, container runtime, rules and mounts for `balsa down`.
 //! An agent that only stops leaves them in place.
 
+use balsa_wire::cri::PodSandboxState;
 use futures::future::join_all;
 use tracing::warn;
 
@@ -17,12 +18,19 @@ use crate::runtime::{Runtime, shims};
 pub async fn run(config: &Config) -> Result<usize, Error> {
     let config = &cni::recalled(config).await;
     crate::host::spare::release_if_full(&config.root_dir).await;
+    let mut unused_state = None;
     let removed = match &config.runtime {
         RuntimeChoice::Supervised(containerd)
             if tokio::fs::try_exists(&containerd.folder).await.unwrap_or(true) =>
         {
             let daemon = Containerd::start(containerd.clone()).await?;
-            let removed = remove_pods(&Cri::new(&daemon.socket()), |_| true).await;
+            let cri = Cri::new(&daemon.socket());
+            let removed = remove_pods(&cri, |_| true).await;
+            // Without the state, the next containerd could not find a pod that still runs, nor stop it.
+            let left = cri.list_sandboxes(None).await;
+            let is_idle =
+                left.is_ok_and(|left| left.iter().all(|it| it.state() == PodSandboxState::SandboxNotready));
+            unused_state = is_idle.then(|| containerd.state_dir());
             let socket = daemon.socket();
             daemon.stop().await;
             shims::end_idle(&socket);
@@ -42,8 +50,8 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
     if let Err(error) = unmount(config) {
         warn!(%error, "a volume could not be unmounted");
     }
-    if let RuntimeChoice::Supervised(containerd) = &config.runtime {
-        containerd.state_dir().discard().await;
+    if let Some(state) = unused_state {
+        state.discard().await;
     }
     crate::resources::remove(config).await;
     Ok(removed)

@@ -75,15 +75,7 @@ impl Registries {
                 Some(alias) => self.pull_as(cri, image, &alias, auth, sandbox.clone()).await,
             };
             match pulled {
-                // With these codes the image may yet arrive, which the caller must know.
-                Err(error)
-                    if !matches!(
-                        error.code,
-                        Code::DeadlineExceeded | Code::Unavailable | Code::Cancelled
-                    ) =>
-                {
-                    messages.push((error.code, error.message))
-                }
+                Err(error) if is_final(&error) => messages.push((error.code, error.message)),
                 outcome => return outcome,
             }
         }
@@ -169,6 +161,13 @@ fn attempts(file: &File, image: &str, of_pod: Option<AuthConfig>) -> Vec<Attempt
     attempts.extend(auths.into_iter().map(|auth| Attempt { alias: None, auth }));
     attempts.dedup();
     attempts
+}
+
+/// False if the image may yet arrive, which the caller must know. containerd also reports a registry that does not
+/// answer as `DeadlineExceeded`, and then the next mirror or password must get its turn.
+fn is_final(error: &Error) -> bool {
+    !matches!(error.code, Code::DeadlineExceeded | Code::Unavailable | Code::Cancelled)
+        || error.message.contains("failed to resolve")
 }
 
 /// The `:TAG`, the `@DIGEST`, or both.

@@ -118,3 +118,10 @@ fn a_mistake_is_named_without_the_password() {
         assert!(said.contains(cause) && !said.contains("secret"), "{text}: {said}");
     }
 }
+
+#[test]
+fn a_silent_registry_ends_only_its_own_attempt() {
+    let late = |message: &str| Error::new("PullImage", Code::DeadlineExceeded, message);
+    assert!(is_final(&late("failed to resolve reference \"a.example/b:1\": dial tcp: i/o timeout")));
+    assert!(!is_final(&late("context deadline exceeded")));
+}
