@@ -14,7 +14,7 @@ pub mod services {
         tasks: &TaskTracker,
         shutdown: &CancellationToken,
     ) -> Result<(), Error> {
-        balsa_network::start(&crate::cni::network_config(config), client, tasks, shutdown).await
+        balsa_network::start(&crate::cni::network_config(config), client, tasks, shutdown).await.map(drop)
     }
 }
 

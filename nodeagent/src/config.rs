@@ -93,6 +93,9 @@ pub struct ResourceSettings {
     pub(crate) shutdown: shutdown::Settings,
     /// They are here because the released `Config` cannot gain a field.
     pub(crate) exposure: Exposure,
+    pub(crate) conntrack: crate::host::conntrack::Settings,
+    pub(crate) event_rate: crate::event::Rate,
+    pub(crate) oom_kills_one_process: bool,
 }
 
 /// How the agent's ports are offered and protected.
@@ -101,7 +104,9 @@ pub(crate) struct Exposure {
     pub tls: balsa_base::tls_choice::TlsChoice,
     pub requests_certificate: bool,
     pub makes_util_chains: bool,
-    pub proxy_metrics: Option<SocketAddr>,
+    pub has_no_server: bool,
+    pub restrictions: crate::serve::Restrictions,
+    pub proxy_ports: crate::serve::proxy_ports::Ports,
 }
 
 impl ResourceSettings {

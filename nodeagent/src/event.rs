@@ -5,12 +5,14 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use balsa_client::ObjectKey;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, EventSource, Node, ObjectReference, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
@@ -45,6 +47,27 @@ struct About {
     name: String,
     uid: String,
     field_path: Option<String>,
+}
+
+/// `eventRecordQPS` and `eventBurst`. There is no limit if both are unset, or if the first is zero.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Rate {
+    pub per_second: Option<u32>,
+    pub burst: Option<u32>,
+}
+
+impl Rate {
+    /// A token bucket: waits for a token, and moves the time at which the bucket is full again.
+    async fn take(self, full_at: &mut Instant) {
+        let per_second = self.per_second.or(self.burst.map(|_| limits::EVENTS_PER_SECOND));
+        let Some(interval) = per_second.and_then(|count| Duration::from_secs(1).checked_div(count)) else {
+            return;
+        };
+        *full_at = Instant::now().max(*full_at) + interval;
+        if let Some(turn) = full_at.checked_sub(interval * self.burst.unwrap_or(limits::EVENT_BURST)) {
+            sleep_until(turn).await;
+        }
+    }
 }
 
 /// The task that posts.
@@ -119,8 +142,14 @@ fn about_pod(pod: &Pod, field_path: Option<String>) -> About {
 }
 
 impl Poster {
-    pub async fn run(mut self, shutdown: CancellationToken) {
+    pub async fn run(self, shutdown: CancellationToken) {
+        self.run_at(Rate::default(), shutdown).await;
+    }
+
+    pub(crate) async fn run_at(mut self, rate: Rate, shutdown: CancellationToken) {
+        let mut full_at = Instant::now();
         while let Some(Some(fact)) = shutdown.run_until_cancelled(self.queue.recv()).await {
+            shutdown.run_until_cancelled(rate.take(&mut full_at)).await;
             if self.seen.len() >= limits::EVENT_MEMORY {
                 self.seen.clear();
             }
@@ -200,5 +229,16 @@ mod tests {
         let (recorder, mut poster) = recorder(Arc::new(crate::api_link::Offline), "node");
         recorder.pod(&Pod::default(), Level::Warning, "Failed", format!("a{}", "é".repeat(1 << 20)));
         assert_eq!(poster.queue.try_recv().unwrap().message.len(), limits::EVENT_MESSAGE_BYTES - 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn events_beyond_the_burst_wait() {
+        for (per_second, seconds) in [(5, 4), (0, 0)] {
+            let (began, mut full_at) = (Instant::now(), Instant::now());
+            for _ in 0..30 {
+                Rate { per_second: Some(per_second), burst: Some(10) }.take(&mut full_at).await;
+            }
+            assert_eq!(began.elapsed().as_secs(), seconds);
+        }
     }
 }

@@ -9,7 +9,7 @@ use crate::config_file::{is_default, unsupported};
 pub type Table = [(&'static str, &'static str)];
 
 const LOGGING: (&str, &str) = (
-    "the command line configures logging",
+    "--log-level configures logging",
     "logging.format=text logging.flushFrequency=5s|5000000000 logging.verbosity logging.vmodule logging.options",
 );
 
@@ -23,18 +23,12 @@ pub const KUBELET: &Table = &[
         "this period is fixed",
         "volumeStatsAggPeriod=1m runtimeRequestTimeout=2m cpuCFSQuotaPeriod=100ms containerLogMonitorInterval=10s",
     ),
-    (
-        "this limit is fixed",
-        "nodeStatusMaxImages=50 containerLogMaxWorkers=1 eventRecordQPS=50 eventBurst=100",
-    ),
+    ("this limit is fixed", "nodeStatusMaxImages=50 containerLogMaxWorkers=1"),
     (
         "static pods come only from staticPodPath",
         "fileCheckFrequency=20s httpCheckFrequency=20s staticPodURL staticPodURLHeader runOnce",
     ),
-    (
-        "the kubelet API is always served, and only with authorization",
-        "enableServer=true enableDebuggingHandlers=true readOnlyPort",
-    ),
+    ("the kubelet API is served only with authorization", "readOnlyPort"),
     (
         "Go's debugging endpoints do not exist",
         "enableProfilingHandler=true enableDebugFlagsHandler=true enableContentionProfiling",
@@ -51,13 +45,15 @@ pub const KUBELET: &Table = &[
     ("maxPods limits the pods", "podsPerCore"),
     ("evictionHard must list every signal", "mergeDefaultEvictionSettings"),
     ("eviction checks memory periodically", "kernelMemcgNotification"),
-    ("with cgroup v2, a container is killed as a whole", "singleProcessOOMKill"),
     ("memory QoS is not implemented", "qosReserved memoryThrottlingFactor=0.9 memoryReservationPolicy=None"),
     ("the controllers attach volumes", "enableControllerAttachDetach=true"),
-    ("FlexVolume is not implemented", "volumePluginDir=/usr/libexec/kubernetes/kubelet-plugins/volume/exec/"),
+    // kOps writes the other two on Flatcar and on Container-Optimized OS.
+    (
+        "FlexVolume is not implemented",
+        "volumePluginDir=/usr/libexec/kubernetes/kubelet-plugins/volume/exec/|/var/lib/kubelet/volumeplugins/|/home/kubernetes/flexvolume/",
+    ),
     ("ConfigMaps and Secrets are always watched", "configMapAndSecretChangeDetectionStrategy=Watch"),
     ("images come from containerRuntimeEndpoint", "imageServiceEndpoint"),
-    ("the key exchange groups are those of rustls", "tlsCurvePreferences"),
     ("the agent has no traces and no hidden metrics", "tracing showHiddenMetricsForVersion"),
     (
         "the agent has no feature gates",
@@ -69,15 +65,12 @@ pub const PROXY: &Table = &[
     LOGGING,
     (
         "the proxy is part of the node agent, whose flags decide this",
-        "hostnameOverride bindAddress oomScoreAdj=-999 bindAddressHardFail=true",
+        "hostnameOverride bindAddress oomScoreAdj=-999",
     ),
     ("the proxy watches, and never lists again", "configSyncPeriod=15m"),
-    ("the agent's healthzPort covers the proxy", "healthzBindAddress=0.0.0.0:10256"),
     ("clusterCIDR identifies pods", "detectLocalMode detectLocal"),
-    (
-        "the host's net.netfilter sysctls decide this",
-        "conntrack.maxPerCore=32768 conntrack.min=131072 conntrack.tcpEstablishedTimeout=24h conntrack.tcpCloseWaitTimeout=1h conntrack",
-    ),
+    ("the proxy always marks packets with bit 14", "iptables.masqueradeBit nftables.masqueradeBit"),
+    ("node ports are never open on loopback", "iptables.localhostNodePorts"),
     ("the proxy has no such feature", "featureGates enableProfiling showHiddenMetricsForVersion portRange"),
     ("it is for Windows", "winkernel windowsRunAsService"),
 ];

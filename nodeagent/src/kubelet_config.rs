@@ -1,7 +1,7 @@
 //! Applies a `KubeletConfiguration` (kubelet.config.k8s.io/v1beta1).
 //!
 //! A field that asks for what we do anyway, or is set to "default" (zero, empty), passes. Any other field is an error
-//! that names it: an operator must not believe in a setting that does nothing.
+//! that names it: an operator must not believe in a setting that does nothing. `upstream_fields.txt` lists them all.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::host::thresholds::Thresholds;
 use crate::pod::sysctls;
 use crate::serve::tls_policy;
-use crate::{fixed_fields, proxy_config};
+use crate::{fixed_fields, ignored_fields, proxy_config};
 
 /// The kinds of documents that the node agent reads.
 pub const KINDS: [&str; 2] = ["KubeletConfiguration", "KubeProxyConfiguration"];
@@ -43,13 +43,18 @@ pub fn apply_document(document: &Document, config: &mut Config) -> Vec<String> {
     let mut mistakes: Vec<_> = fields.filter_map(|(name, value)| apply(name, value, config).err()).collect();
     if kind == "KubeletConfiguration" {
         mistakes.extend(config.pods.image_access.check().err());
+    } else {
+        proxy_config::note_unused_masquerading(config);
     }
+    config.notes.extend(ignored_fields::warnings(document));
     mistakes.into_iter().map(|why| format!("{kind}: {why}")).collect()
 }
 
 fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
     match name {
         "apiVersion" | "kind" => {}
+        "address" | "port" | "tlsCertFile" | "tlsPrivateKeyFile" | "podLogsDir" | "containerLogMaxSize"
+            if value == "" || value == 0 => {}
         "staticPodPath" => config.static_pod_dir = non_empty(typed(name, value)?).map(PathBuf::from),
         "address" => {
             let address: IpAddr = typed(name, value)?;
@@ -94,14 +99,16 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         _ if config.placement.apply_field(name, value)? => {}
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
-        // Released agents start with these.
-        "enableServer" | "enableDebuggingHandlers" | "enableControllerAttachDetach" | "cgroupsPerQOS"
-            if value == false =>
-        {
-            config.notes.push(format!("{name} cannot be turned off, and stays true"))
+        "enableServer" if value == false => config.resources.exposure.has_no_server = true,
+        "enableDebuggingHandlers" if value == false => {
+            config.resources.exposure.restrictions.refuses_debugging = true
         }
+        "eventRecordQPS" if value == 0 => config.resources.event_rate.per_second = Some(0),
         _ if is_default(value) => {}
         "healthzBindAddress" => config.healthz.set_ip(typed(name, value)?),
+        "eventRecordQPS" => config.resources.event_rate.per_second = typed(name, value)?,
+        "eventBurst" => config.resources.event_rate.burst = typed(name, value)?,
+        "singleProcessOOMKill" => config.resources.oom_kills_one_process = typed(name, value)?,
         "providerID" => config.cloud.provider_id = typed(name, value)?,
         "cgroupDriver" => config.cgroup_driver = typed(name, value)?,
         "maxParallelImagePulls" => config.max_parallel_pulls = typed(name, value)?,
@@ -119,6 +126,8 @@ fn apply_hardening(name: &str, value: &Value, config: &mut Config) -> Result<(),
     let exposure = &mut config.resources.exposure;
     match name {
         "tlsCipherSuites" => exposure.tls.suites = tls_policy::suites(typed(name, value)?)?,
+        "enableServer" | "enableDebuggingHandlers" if typed::<bool>(name, value)? => {}
+        "tlsCurvePreferences" => exposure.tls.groups = tls_policy::groups(typed(name, value)?)?,
         "tlsMinVersion" => exposure.tls.min = tls_policy::min_version(&typed::<String>(name, value)?)?,
         "serverTLSBootstrap" => exposure.requests_certificate = typed(name, value)?,
         "makeIPTablesUtilChains" => exposure.makes_util_chains = typed(name, value)?,
@@ -137,18 +146,23 @@ fn non_empty(text: String) -> Option<String> {
     Some(text).filter(|text| !text.is_empty())
 }
 
-/// Certificates of the client CA are the one way in; anonymous access stays off and bearer tokens are refused.
+/// The agent caches no review, so any `cacheTTL` holds, here and in `authorization`.
 fn apply_authentication(value: &Value, config: &mut Config) -> Result<(), String> {
     if value["anonymous"]["enabled"] == true {
-        return Err("authentication.anonymous.enabled: anonymous access to the node agent is not supported"
+        return Err("authentication.anonymous.enabled: anonymous access to the node agent is not supported: set it to false"
             .to_owned());
     }
+    let webhook = &value["webhook"]["enabled"];
+    config.resources.exposure.restrictions.refuses_tokens = webhook == false || webhook == "false";
     if let Some(path) = value["x509"]["clientCAFile"].as_str().filter(|path| !path.is_empty()) {
         if config.client_ca_pem.is_some() {
             config.notes.push(format!("--client-ca-file overrules clientCAFile {path}"));
             return Ok(());
         }
-        config.client_ca_pem = Some(read(Path::new(path)).map_err(|error| error.to_string())?);
+        config.client_ca_pem = Some(
+            read(Path::new(path))
+                .map_err(|error| format!("field authentication.x509.clientCAFile: {error}"))?,
+        );
     }
     Ok(())
 }

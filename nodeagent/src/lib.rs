@@ -11,6 +11,7 @@ pub mod config;
 pub mod config_file;
 pub mod error;
 mod fixed_fields;
+mod ignored_fields;
 pub mod kubelet_config;
 pub mod limits;
 mod proxy_config;
@@ -49,6 +50,8 @@ pub mod worker;
 
 #[cfg(test)]
 mod absence_test;
+#[cfg(test)]
+mod fields_test;
 
 pub use args::Args;
 pub use compat::{announce, dns, dual_stack, network, policy, proxy, services};

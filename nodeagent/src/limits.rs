@@ -143,6 +143,9 @@ pub const PROBE_OUTPUT_BYTES: usize = 10 << 10;
 pub const WORKER_INBOX: usize = 64;
 /// Events waiting for the API server; beyond it they are dropped and counted, a pod never waits for its events.
 pub const EVENT_QUEUE: usize = 1000;
+/// Upstream's defaults, for a file that sets only one of `eventRecordQPS` and `eventBurst`.
+pub(crate) const EVENTS_PER_SECOND: u32 = 50;
+pub(crate) const EVENT_BURST: u32 = 100;
 /// The message of an event: a probe's output and the sentence around it. Containers and registries choose parts of messages.
 pub(crate) const EVENT_MESSAGE_BYTES: usize = PROBE_OUTPUT_BYTES + (2 << 10);
 /// Distinct events remembered, so that a repeat raises a count.
@@ -229,6 +232,8 @@ pub const SERVER_CONNECTIONS: usize = 4096;
 pub const SERVER_HANDSHAKE: Duration = Duration::from_secs(10);
 /// Connections to `healthzPort`; further ones displace those of the address that has the most.
 pub const HEALTHZ_CONNECTIONS: usize = 256;
+/// The pause between attempts to open a port of the proxy, as in kube-proxy.
+pub(crate) const PROXY_PORT_RETRY: Duration = Duration::from_secs(5);
 
 /// All that kubeadm prints is under 4 KiB.
 pub const CONFIG_FILE_BYTES: u64 = 1 << 20;

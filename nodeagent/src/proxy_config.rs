@@ -1,6 +1,7 @@
 //! Applies a `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1).
 //! The rules of [`crate::kubelet_config`] hold here too.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use balsa_base::flags::duration;
@@ -11,8 +12,10 @@ use serde_json::Value;
 use crate::config::Config;
 use crate::config_file::{Document, is_default, typed, unsupported};
 use crate::fixed_fields;
+use crate::host::conntrack::IPVS_TIMEOUTS;
 
 const METRICS_PORT: u16 = 10249;
+const HEALTH_PORT: u16 = 10256;
 const USER_AGENT: &str = concat!("kube-proxy/balsa-", env!("CARGO_PKG_VERSION"));
 /// kubeadm prints this path, which exists only inside of kube-proxy's pod.
 const KUBEADM_KUBECONFIG: &str = "/var/lib/kube-proxy/kubeconfig.conf";
@@ -44,13 +47,41 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(),
         "bindAddress" if value == "0.0.0.0" || value == "::" => {}
         "detectLocalMode" if value == "ClusterCIDR" => {}
         "metricsBindAddress" => {
-            let with_default_port =
-                |_| typed(name, value).map(|ip| std::net::SocketAddr::new(ip, METRICS_PORT));
-            config.resources.exposure.proxy_metrics = Some(typed(name, value).or_else(with_default_port)?);
+            config.resources.exposure.proxy_ports.metrics = Some(address(name, value, METRICS_PORT)?)
+        }
+        "healthzBindAddress" => {
+            config.resources.exposure.proxy_ports.health = Some(address(name, value, HEALTH_PORT)?)
+        }
+        "bindAddressHardFail" => config.resources.exposure.proxy_ports.are_required = typed(name, value)?,
+        "conntrack" => {
+            for (field, value) in typed::<Document>(name, value)? {
+                config.resources.conntrack.apply_field(&field, &value)?;
+            }
         }
         _ => fixed_fields::check(fixed_fields::PROXY, name, value)?,
     }
     Ok(())
+}
+
+/// Upstream's default mode is iptables, so its files often have this field without a mode.
+pub fn note_unused_masquerading(config: &mut Config) {
+    let settings = &config.services.proxy;
+    if config.services.proxy_mode == ProxyMode::Auto
+        && settings.iptables.masquerade_all
+        && !settings.nftables.masquerade_all
+    {
+        config.notes.push(
+            "iptables.masqueradeAll has no effect in the default mode: set nftables.masqueradeAll".to_owned(),
+        );
+    }
+}
+
+fn address(name: &str, value: &Value, default_port: u16) -> Result<SocketAddr, String> {
+    let address =
+        typed(name, value).or_else(|_| typed(name, value).map(|ip| SocketAddr::new(ip, default_port)));
+    address.map_err(|_| {
+        format!("field {name}: give an IP address, such as 127.0.0.1 or 127.0.0.1:{default_port}")
+    })
 }
 
 fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Result<(), String> {
@@ -78,9 +109,16 @@ fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Resul
             }
             // Both hold always: external addresses never become local, and foreign virtual servers are left alone.
             ("ipvs", "strictARP" | "excludeCIDRs") => {}
-            ("nftables", _) => return Err(unsupported(&name)),
-            // Released agents start with any field in the other two sections.
-            _ => config.notes.push(format!("the proxy's field {name} is not supported and has no effect")),
+            ("nftables", _) => fixed_fields::check(fixed_fields::PROXY, &name, value)?,
+            // Released agents start with any field and value in the other two sections.
+            ("ipvs", field) if IPVS_TIMEOUTS.contains(&field) => {
+                config.notes.extend(config.resources.conntrack.apply_ipvs_field(field, value).err())
+            }
+            ("iptables", "masqueradeBit" | "localhostNodePorts") => {
+                config.notes.extend(fixed_fields::check(fixed_fields::PROXY, &name, value).err())
+            }
+            // `ignored_fields` warns of unknown names.
+            _ => {}
         }
     }
     Ok(())
@@ -141,11 +179,11 @@ mod tests {
         assert!(apply_field("mode", &json!("ipsv"), &mut config).is_err());
         apply_field("mode", &json!("iptables"), &mut config).unwrap();
         assert_eq!(config.services.proxy_mode, ProxyMode::Ipvs, "a mode that is set wins");
-        apply_field("ipvs", &json!({ "scheduler": "lc", "tcpTimeout": "9s" }), &mut config).unwrap();
+        apply_field("ipvs", &json!({ "scheduler": "lc", "tcpTimeout": "soon" }), &mut config).unwrap();
         assert_eq!(config.services.proxy.ipvs_scheduler.as_deref(), Some("lc"));
         assert!(apply_field("ipvs", &json!({ "scheduler": "best" }), &mut config).is_err());
         assert!(apply_field("nodePortAddresses", &json!(["primary", "10.0.0.0/8"]), &mut config).is_err());
-        assert_eq!(config.notes, ["the proxy's field ipvs.tcpTimeout is not supported and has no effect"]);
+        assert_eq!(config.notes, ["field ipvs.tcpTimeout must be a duration of at least 1s"]);
         assert_eq!(config.proxy_client.unwrap().server, "https://api.test");
     }
 }

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use balsa_client::Client;
 use balsa_network::pod_network::Mode;
 use balsa_network::policy::Policies;
+use balsa_network::proxy::ProxyMode;
 use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -132,7 +133,7 @@ async fn run_on(
     let devices = Arc::new(Devices::open(config.devices(), link.clone(), runtime.clone()).await?);
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
-    tasks.spawn(poster.run(shutdown.clone()));
+    tasks.spawn(poster.run_at(config.resources.event_rate, shutdown.clone()));
     tasks.spawn(writer.run(shutdown.clone()));
 
     let (readiness_in, readiness) = watch::channel(ready::unknown());
@@ -160,25 +161,16 @@ async fn run_on(
     let pressure = evictor.pressure();
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(evictor.run()));
     start_optional(&config, &tasks, &shutdown).await?;
-    let server = Server::bind_with(
-        config.listen,
-        identity(&config)?,
-        &config.resources.exposure.tls,
-        Context {
-            runtime: runtime.clone(),
-            link: config.client.is_some().then(|| link.clone()),
-            pods,
-            generation,
-            usage: crate::usage::Usage::new(shared.clone()),
-            paths: shared.paths.clone(),
-            node_name: config.node_name.clone(),
-        },
-    )
-    .await?;
-    if let Some(serving) = config.serving_rotation() {
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serving.run()));
-    }
-    tasks.spawn(server.run(shutdown.clone()));
+    let context = Context {
+        runtime: runtime.clone(),
+        link: config.client.is_some().then(|| link.clone()),
+        pods,
+        generation,
+        usage: crate::usage::Usage::new(shared.clone()),
+        paths: shared.paths.clone(),
+        node_name: config.node_name.clone(),
+    };
+    start_server(&config, context, &tasks, &shutdown).await?;
     tasks.spawn(dispatch.run(shutdown.clone()));
     tasks.spawn(relist.run(shutdown.clone()));
     let rotation =
@@ -244,11 +236,42 @@ async fn start_link(
     };
     let client = Client::new(client)?;
     let network = cni::network_config(config);
-    balsa_network::start(&network, &client, tasks, shutdown).await?;
+    if let Some(proxy) = balsa_network::start(&network, &client, tasks, shutdown).await? {
+        config.resources.conntrack.tune().await.map_err(Error::Flag)?;
+        if config.services.proxy_mode == ProxyMode::Ipvs {
+            config.resources.conntrack.tune_ipvs().await;
+        }
+        config
+            .resources
+            .exposure
+            .proxy_ports
+            .start(proxy, &client, &config.node_name, tasks, shutdown)
+            .await?;
+    }
     let policies = balsa_network::start_policies(&network, &client, tasks, shutdown).await;
     let (link, link_tasks, changes) = api_link::connect(client, &config.node_name);
     tasks.spawn(link_tasks.run(shutdown.clone()));
     Ok((Arc::new(link), changes, policies))
+}
+
+async fn start_server(
+    config: &Config,
+    context: Context,
+    tasks: &TaskTracker,
+    shutdown: &CancellationToken,
+) -> Result<(), Error> {
+    let exposure = &config.resources.exposure;
+    if exposure.has_no_server {
+        return Ok(());
+    }
+    let server =
+        Server::bind_with(config.listen, identity(config)?, &exposure.tls, exposure.restrictions, context)
+            .await?;
+    if let Some(serving) = config.serving_rotation() {
+        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serving.run()));
+    }
+    tasks.spawn(server.run(shutdown.clone()));
+    Ok(())
 }
 
 async fn start_optional(
@@ -260,13 +283,9 @@ async fn start_optional(
     if address.port() != 0 {
         let listener =
             TcpListener::bind(address).await.map_err(|source| Error::Healthz { address, source })?;
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, false)));
-    }
-    if let Some(address) = config.resources.exposure.proxy_metrics {
-        let listener = TcpListener::bind(address).await.map_err(|error| {
-            Error::Flag(format!("metricsBindAddress {address} cannot be used ({error}): choose another"))
-        })?;
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, true)));
+        tasks.spawn(
+            shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, serve::healthz::alive)),
+        );
     }
     if config.resources.exposure.makes_util_chains
         && let Err(error) = balsa_network::firewall::util_chains::ensure().await
@@ -336,7 +355,7 @@ pub(crate) fn shared(
         resources: NodeResources {
             memory_bytes: capacity.memory_bytes,
             enforces_cpu_quota: config.enforces_cpu_quota,
-            kills_whole_container: cgroups == Hierarchy::V2,
+            kills_whole_container: cgroups == Hierarchy::V2 && !config.resources.oom_kills_one_process,
         },
         cgroups,
         cgroup_driver: config.cgroup_driver,

@@ -17,6 +17,7 @@ mod harness;
 mod lifecycle;
 mod monitoring;
 mod network;
+mod node_config;
 mod node_verbs;
 mod recovery;
 mod registries;

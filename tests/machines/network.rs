@@ -161,7 +161,10 @@ authorization: { mode: Webhook }
 readOnlyPort: 0
 streamingConnectionIdleTimeout: 5m
 makeIPTablesUtilChains: true
-eventRecordQPS: 0
+eventRecordQPS: 5
+rotateCertificates: true
+podPidsLimit: 4096
+seccompDefault: true
 serverTLSBootstrap: true
 featureGates: { RotateKubeletServerCertificate: true }
 tlsCipherSuites: [TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305, TLS_RSA_WITH_AES_256_GCM_SHA384]

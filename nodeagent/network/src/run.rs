@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use balsa_client::{Client, ClientConfig};
 use futures::future::BoxFuture;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{error, warn};
@@ -19,7 +20,7 @@ use crate::dns::{self, DnsConfig, Upstreams, Zone};
 use crate::pod_network::cni::folders::Folders;
 use crate::pod_network::{self, NetworkConfig};
 use crate::policy::{self, Enforcer, Policies};
-use crate::proxy::{self, Feed, NodeView, Proxy, ProxyMode};
+use crate::proxy::{self, Balanced, Feed, NodeView, Proxy, ProxyMode};
 
 const DNS_PORT: u16 = 53;
 
@@ -48,14 +49,15 @@ pub enum Error {
     Network(#[from] pod_network::Error),
 }
 
-/// Returns when the enabled components run. The futures of this file are boxed so that this crate compiles them, and not the caller.
+/// Returns when the enabled components run, with the proxy's state if it is one of them.
+/// The futures of this file are boxed so that this crate compiles them, and not the caller.
 #[inline(never)]
 pub fn start<'a>(
     config: &'a Config,
     client: &'a Client,
     tasks: &'a TaskTracker,
     shutdown: &'a CancellationToken,
-) -> BoxFuture<'a, Result<(), Error>> {
+) -> BoxFuture<'a, Result<Option<watch::Receiver<Balanced>>, Error>> {
     Box::pin(start_enabled(config, client, tasks, shutdown))
 }
 
@@ -105,7 +107,7 @@ async fn start_enabled(
     client: &Client,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
-) -> Result<(), Error> {
+) -> Result<Option<watch::Receiver<Balanced>>, Error> {
     let own = config.proxy_client.clone().map(Client::new).transpose()?;
     let mut feed = Feed::new(own.as_ref().unwrap_or(client));
     let proxy = match config.args.proxy_mode {
@@ -126,6 +128,7 @@ async fn start_enabled(
         tasks.spawn(feed.services.run(shutdown.clone()));
         tasks.spawn(feed.slices.run(shutdown.clone()));
     }
+    let balanced = proxy.as_ref().map(Proxy::balanced);
     if let Some(proxy) = proxy {
         let contact = Contact::new(client.clone(), config.node_name.clone());
         tasks.spawn(announce::run(proxy.balanced(), contact, shutdown.clone()));
@@ -140,7 +143,7 @@ async fn start_enabled(
             }
         });
     }
-    Ok(())
+    Ok(balanced)
 }
 
 /// Where this node answers DNS, if it does.

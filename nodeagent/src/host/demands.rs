@@ -55,4 +55,19 @@ mod tests {
         }
         check("protectKernelDefaults", root.path()).unwrap();
     }
+
+    #[test]
+    fn swap_and_cgroup_v1_are_refused() {
+        for (field, file, bad, good) in [
+            ("failSwapOn", "proc/swaps", "Filename\n/swap\n", "Filename\n"),
+            ("failCgroupV1", "sys/fs/cgroup/cgroup.controllers", "", "cpu"),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            std::fs::create_dir_all(root.path().join(file).parent().unwrap()).unwrap();
+            for text in [bad, good] {
+                std::fs::write(root.path().join(file), text).unwrap();
+                assert_eq!(check(field, root.path()).is_ok(), text == good, "{field}");
+            }
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Measures the machine's resources and manages its mounts.
 
 pub mod capacity;
+pub(crate) mod conntrack;
 pub(crate) mod demands;
 pub(crate) mod huge_pages;
 pub mod mounts;

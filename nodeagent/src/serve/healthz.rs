@@ -1,7 +1,8 @@
-//! `healthzPort`: `/healthz` in plain HTTP, for watchdogs on the machine. `metricsBindAddress` adds the proxy's `/metrics`.
+//! Serves health checks and metrics in plain HTTP: `healthzPort`, and the ports of the proxy.
 
 use balsa_base::listener::{Connections, Limits};
 use http::{Request, Response};
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -10,8 +11,15 @@ use tokio::task::JoinSet;
 
 use crate::limits;
 
+/// A status code and a body. `None`: there is no such path.
+pub type Page = Option<(u16, String)>;
+
+pub fn alive(path: &str) -> Page {
+    matches!(path, "/healthz" | "/healthz/ping").then(|| (200, "ok".to_owned()))
+}
+
 /// Serves until it is dropped.
-pub async fn run(listener: TcpListener, has_metrics: bool) {
+pub async fn run(listener: TcpListener, page: impl Fn(&str) -> Page + Clone + Send + Sync + 'static) {
     let connections =
         Connections::new(Limits { anonymous: limits::HEALTHZ_CONNECTIONS, ..Limits::FEW_CLIENTS });
     let mut tasks = JoinSet::new();
@@ -19,26 +27,15 @@ pub async fn run(listener: TcpListener, has_metrics: bool) {
         // A connection carries one request, so the deadline for the first request stays in force.
         let stream = connections.accept(&listener).await.stream;
         while tasks.try_join_next().is_some() {}
-        let respond = service_fn(move |request| std::future::ready(response(&request, has_metrics)));
+        let page = page.clone();
+        let respond = service_fn(move |request: Request<Incoming>| {
+            std::future::ready(response(page(request.uri().path())))
+        });
         tasks.spawn(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond));
     }
 }
 
-fn response<B>(request: &Request<B>, has_metrics: bool) -> http::Result<Response<String>> {
-    let mut text = String::new();
-    let (status, body) = match request.uri().path() {
-        "/healthz" | "/healthz/ping" => (200, "ok"),
-        "/metrics" if has_metrics => {
-            let mut registry = prometheus_client::registry::Registry::default();
-            balsa_network::metrics::register(&mut registry);
-            prometheus_client::encoding::text::encode(&mut text, &registry)
-                .expect("writing to a string cannot fail");
-            (200, text.as_str())
-        }
-        _ => (404, "404 page not found\n"),
-    };
-    Response::builder()
-        .status(status)
-        .header("Content-Type", "text/plain; charset=utf-8")
-        .body(body.to_owned())
+fn response(page: Page) -> http::Result<Response<String>> {
+    let (status, body) = page.unwrap_or_else(|| (404, "404 page not found\n".to_owned()));
+    Response::builder().status(status).header("Content-Type", "text/plain; charset=utf-8").body(body)
 }

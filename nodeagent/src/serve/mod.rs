@@ -16,6 +16,7 @@ pub mod auth;
 pub(crate) mod healthz;
 pub mod log_file;
 pub mod logs;
+pub(crate) mod proxy_ports;
 pub mod rotate;
 pub mod route;
 pub mod stream;
@@ -56,7 +57,17 @@ pub struct Context {
     pub node_name: String,
 }
 
+/// The parts of the API that the configuration turns off.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Restrictions {
+    /// `enableDebuggingHandlers: false`
+    pub refuses_debugging: bool,
+    /// `authentication.webhook.enabled: false`
+    pub refuses_tokens: bool,
+}
+
 pub struct Server {
+    restrictions: Restrictions,
     listener: TcpListener,
     acceptor: tokio_rustls::TlsAcceptor,
     context: Arc<Context>,
@@ -65,19 +76,21 @@ pub struct Server {
 impl Server {
     /// Binds now, so that a taken port is told at start.
     pub async fn bind(address: SocketAddr, identity: tls::Identity, context: Context) -> Result<Self, Error> {
-        Self::bind_with(address, identity, &TlsChoice::default(), context).await
+        Self::bind_with(address, identity, &TlsChoice::default(), Restrictions::default(), context).await
     }
 
     pub(crate) async fn bind_with(
         address: SocketAddr,
         identity: tls::Identity,
         policy: &TlsChoice,
+        restrictions: Restrictions,
         context: Context,
     ) -> Result<Self, Error> {
         let listener = TcpListener::bind(address).await.map_err(|source| Error::Bind { address, source })?;
         let config = tls::restricted_config(&identity, policy)?;
         info!(%address, "node agent API listens");
         Ok(Self {
+            restrictions,
             listener,
             acceptor: tokio_rustls::TlsAcceptor::from(Arc::new(config)),
             context: Arc::new(context),
@@ -89,7 +102,7 @@ impl Server {
             Connections::new(Limits { identified: limits::SERVER_CONNECTIONS, ..Limits::FEW_CLIENTS });
         let tracker = TaskTracker::new();
         while let Some(accepted) = shutdown.run_until_cancelled(connections.accept(&self.listener)).await {
-            let served = serve(accepted, self.acceptor.clone(), self.context.clone());
+            let served = serve(accepted, self.acceptor.clone(), self.context.clone(), self.restrictions);
             tracker.spawn(shutdown.clone().run_until_cancelled_owned(served));
         }
         tracker.close();
@@ -97,7 +110,12 @@ impl Server {
     }
 }
 
-async fn serve(accepted: Accepted, acceptor: tokio_rustls::TlsAcceptor, context: Arc<Context>) {
+async fn serve(
+    accepted: Accepted,
+    acceptor: tokio_rustls::TlsAcceptor,
+    context: Arc<Context>,
+    restrictions: Restrictions,
+) {
     let Accepted { stream, address, peer: connection } = accepted;
     let stream = match acceptor.accept(stream).await {
         Ok(stream) => stream,
@@ -113,7 +131,8 @@ async fn serve(accepted: Accepted, acceptor: tokio_rustls::TlsAcceptor, context:
         connection.heard();
         let (context, peer) = (context.clone(), peer.clone());
         async move {
-            Ok::<_, std::convert::Infallible>(route::answer(context, peer.as_ref().as_ref(), request).await)
+            let response = route::answer_within(restrictions, context, peer.as_ref().as_ref(), request).await;
+            Ok::<_, std::convert::Infallible>(response)
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());

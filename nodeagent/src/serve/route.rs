@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::auth::{self, User};
-use super::{Context, logs, stream};
+use super::{Context, Restrictions, logs, stream};
 use crate::observe::probe_metrics;
 use crate::pod::facts::{self, Pods};
 use crate::pod::label;
@@ -96,12 +96,22 @@ pub async fn answer(
     user: Option<&User>,
     request: Request<Incoming>,
 ) -> Response<Body> {
+    answer_within(Restrictions::default(), context, user, request).await
+}
+
+pub(super) async fn answer_within(
+    restrictions: Restrictions,
+    context: Arc<Context>,
+    user: Option<&User>,
+    request: Request<Incoming>,
+) -> Response<Body> {
     let path = request.uri().path().to_owned();
     if path == "/healthz" || path == "/healthz/ping" {
         return Response::new(full("ok"));
     }
     let by_token = match user {
         Some(_) => None,
+        None if restrictions.refuses_tokens => None,
         None => auth::by_token(&context, request.headers()).await,
     };
     let Some(user) = user.or(by_token.as_ref()) else {
@@ -122,6 +132,10 @@ pub async fn answer(
         }
         ["metrics", "probes"] => Ok(samples(probe_metrics::text(&known_pods(&context)))),
         ["metrics", "resource"] => Ok(samples(resource_metrics::text(context.runtime.as_ref()).await)),
+        // Every path below reaches into a container.
+        _ if restrictions.refuses_debugging => {
+            Err((StatusCode::METHOD_NOT_ALLOWED, "Debug endpoints are disabled.".to_owned()))
+        }
         ["containerLogs", namespace, pod, container] if is_get => {
             let logs = container_logs(&context, (namespace, pod, container), &asked).await;
             Ok(logs.unwrap_or_else(|(status, text)| failure(status, &text)))

@@ -1,4 +1,4 @@
-//! Reads `tlsCipherSuites` and `tlsMinVersion`.
+//! Reads `tlsCipherSuites`, `tlsCurvePreferences` and `tlsMinVersion`.
 
 use balsa_base::tls_choice::{TlsChoice, TlsVersion};
 
@@ -10,6 +10,12 @@ pub fn suites(mut names: Vec<String>) -> Result<Vec<String>, String> {
         return Ok(names);
     }
     Err("field tlsCipherSuites: list IANA names, with at least one such as TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256".to_owned())
+}
+
+pub fn groups(groups: Vec<u16>) -> Result<Vec<u16>, String> {
+    let choice = TlsChoice { groups, ..TlsChoice::default() };
+    choice.provider().map_err(|error| format!("field tlsCurvePreferences: {error}"))?;
+    Ok(choice.groups)
 }
 
 pub fn min_version(name: &str) -> Result<TlsVersion, String> {

@@ -1,0 +1,50 @@
+//! Warns of fields that do nothing but cannot be refused, because release 0.1 starts with them.
+//!
+//! That release accepts any zero value, also in a misspelt field such as `enableDebugingHandlers: false`.
+
+use serde_json::Value;
+
+use crate::config_file::{self, Document};
+
+const UPSTREAM_FIELDS: &str = include_str!("upstream_fields.txt");
+
+/// The fields in which `0` or `false` does not mean the default, and why it has no effect.
+const ZERO_IS_A_CHOICE: [(&str, &str); 8] = [
+    ("cgroupsPerQOS", "pods always get cgroups"),
+    ("enableControllerAttachDetach", "the controllers attach volumes"),
+    ("featureGates", "the agent has no feature gates"),
+    ("imageGCHighThresholdPercent", "it must be above the low threshold"),
+    ("iptables.masqueradeBit", "the bit is always 14"),
+    ("nftables.masqueradeBit", "the bit is always 14"),
+    ("nodeStatusMaxImages", "the Node always lists up to 50 images"),
+    ("oomScoreAdj", "the systemd unit decides this"),
+];
+
+/// The lines of `upstream_fields.txt` for one kind.
+pub fn rows(kind: &str) -> impl Iterator<Item = &'static str> {
+    UPSTREAM_FIELDS.lines().skip_while(move |line| *line != kind).skip(1).take_while(|line| !line.is_empty())
+}
+
+pub fn warnings(document: &Document) -> Vec<String> {
+    let kind = config_file::kind(document);
+    let known: Vec<_> =
+        rows(kind).filter_map(|row| row.split(' ').next()).chain(["kind", "apiVersion"]).collect();
+    let warnings = document.iter().flat_map(|(name, value)| of_field(&known, name, value));
+    warnings.map(|warning| format!("{kind}: {warning}")).collect()
+}
+
+fn of_field(known: &[&str], name: &str, value: &Value) -> Vec<String> {
+    let prefix = format!("{name}.");
+    let mut inner = value.as_object().into_iter().flatten();
+    if known.iter().any(|field| field.starts_with(&prefix)) {
+        return inner
+            .flat_map(|(field, value)| of_field(known, &format!("{prefix}{field}"), value))
+            .collect();
+    }
+    if !known.contains(&name) {
+        return vec![format!("upstream has no field {name}: check its spelling")];
+    }
+    let is_zero = value == 0 || value == false || inner.any(|(_, value)| value == false);
+    let ignored = ZERO_IS_A_CHOICE.iter().filter(|(field, _)| is_zero && *field == name);
+    ignored.map(|(_, reason)| format!("{name}: {value} has no effect, because {reason}: remove it")).collect()
+}

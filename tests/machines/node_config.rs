@@ -1,0 +1,74 @@
+//! A node starts with the file of kOps, and the fields that close or open its ports act.
+
+use anyhow::{Result, ensure};
+
+use crate::harness::{Machine, run, says, until};
+
+/// Makes the certificate and sysctls that kOps provides. The sysctls are global, so this machine only gets a view of them.
+const PROVISION: &str = r#"
+cd /etc/balsa
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=m1 -keyout kubelet-server.key -out kubelet-server.crt
+for pair in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \
+    kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
+  file=$(mktemp -p /run); echo "${pair#*=}" > "$file"; mount --bind "$file" "/proc/sys/${pair%=*}"
+done"#;
+
+const RESTRICTED: &str = "
+kind: KubeletConfiguration
+enableDebuggingHandlers: false
+authentication: { webhook: { enabled: false } }
+tlsCurvePreferences: [23]
+---
+kind: KubeProxyConfiguration
+healthzBindAddress: 127.0.0.1
+conntrack: { maxPerCore: 0, tcpCloseWaitTimeout: 77s }
+";
+
+#[test]
+fn the_file_of_kops_starts_a_node_and_restrictions_act() -> Result<()> {
+    run(|site| {
+        let m1 = site.machine("m1")?;
+        let configure = |text: &str| std::fs::write(m1.etc_dir().join("config.yaml"), text);
+        m1.sh(PROVISION)?;
+        let kops = include_str!("kops-kubelet.yaml")
+            .replace("/srv/kubernetes", "/etc/balsa")
+            .replace("/etc/kubernetes/manifests", "/etc/balsa/static")
+            .replace("unix:///run/containerd/containerd.sock", "''");
+        configure(&kops)?;
+        m1.start("up")?;
+        m1.wait_for_nodes(&["m1"])?;
+        says(&m1.kubectl("get node m1 -o yaml")?, "aws:///us-test-1a")?;
+        let token = until("the account exists", || m1.kubectl("create token default"))?;
+        let with_token = format!("-H 'Authorization: Bearer {}' https://127.0.0.1:10250/pods", token.trim());
+        answers(&m1, &with_token, "403")?;
+
+        configure(RESTRICTED)?;
+        m1.restart("up")?;
+        answers(&m1, &with_token, "401")?;
+        let pair = "/var/lib/balsa/pki/apiserver-kubelet-client";
+        let trusted = format!("--cert {pair}.crt --key {pair}.key https://127.0.0.1:10250");
+        answers(&m1, &format!("{trusted}/pods"), "200")?;
+        answers(&m1, &format!("--curves X25519 {trusted}/pods"), "000")?;
+        for path in ["containerLogs", "exec", "attach", "portForward", "run"] {
+            answers(&m1, &format!("{trusted}/{path}/default/pod/main"), "405")?;
+        }
+        says(&m1.sh("cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait")?, "77")?;
+        answers(&m1, "http://127.0.0.1:10256/healthz", "200")?;
+        m1.kubectl("taint node m1 ToBeDeletedByClusterAutoscaler:NoSchedule")?;
+        answers(&m1, "http://127.0.0.1:10256/healthz", "503")?;
+        answers(&m1, "http://127.0.0.1:10256/livez", "200")?;
+
+        configure("{kind: KubeletConfiguration, enableServer: false}")?;
+        m1.restart("up")?;
+        m1.kubectl("taint node m1 ToBeDeletedByClusterAutoscaler- node-role.kubernetes.io/control-plane-")?;
+        m1.run_hello()?;
+        ensure!(!m1.sh("ss -ltn")?.contains(":10250 "), "the kubelet API is served");
+        Ok(())
+    })
+}
+
+/// Waits for an HTTP status. curl prints 000 if there is no response.
+fn answers(machine: &Machine, request: &str, status: &str) -> Result<()> {
+    let curl = format!("curl -sk --noproxy '*' -o /dev/null -w '%{{http_code}}' {request} || true");
+    until(request, || says(&machine.sh(&curl)?, status))
+}
