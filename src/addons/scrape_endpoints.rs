@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use balsa_client::{Client, Reflector, Scope};
+use balsa_client::{Client, Error, Reflector, Scope};
 use balsa_controllers::endpoints::COMPONENTS_MANAGER;
 use balsa_network::metrics_port;
 use k8s_openapi::api::core::v1::Service;
@@ -78,31 +78,36 @@ pub async fn run(
     tokio::join!(of_services.run(never.clone()), of_slices.run(never), listen, reconcile);
 }
 
+/// A slice that cannot be written, for example because its name is taken, does not hold up the others.
 async fn write(api: &Client, mut wanted: Vec<EndpointSlice>, present: Vec<Arc<EndpointSlice>>) -> Result<()> {
+    let mut outcome = Ok(());
     for old in present {
         let same = wanted.iter().position(|new| {
             new.metadata.owner_references == old.metadata.owner_references
                 && new.address_type == old.address_type
         });
-        if let Some(new) = same.map(|index| wanted.swap_remove(index)) {
-            if new.endpoints != old.endpoints || new.ports != old.ports {
-                api.update(&EndpointSlice { metadata: old.metadata.clone(), ..new }).await?;
-            }
-        } else {
-            let preconditions = Some(Preconditions { uid: old.metadata.uid.clone(), resource_version: None });
-            let options = DeleteOptions { preconditions, ..DeleteOptions::default() };
-            api.delete::<EndpointSlice>(
-                NAMESPACE,
-                old.metadata.name.as_deref().unwrap_or_default(),
-                &options,
-            )
-            .await?;
-        }
+        outcome = outcome.and(replace(api, &old, same.map(|index| wanted.swap_remove(index))).await);
     }
     for new in wanted {
-        api.create(&new).await?;
+        outcome = outcome.and(api.create(&new).await.map(drop));
     }
-    Ok(())
+    Ok(outcome?)
+}
+
+/// Both writes name the cached version: a newer one may have lost our label.
+async fn replace(api: &Client, old: &EndpointSlice, new: Option<EndpointSlice>) -> Result<(), Error> {
+    let metadata = old.metadata.clone();
+    match new {
+        Some(new) if new.endpoints == old.endpoints && new.ports == old.ports => Ok(()),
+        Some(new) => api.update(&EndpointSlice { metadata, ..new }).await.map(drop),
+        None => {
+            let seen = Preconditions { uid: metadata.uid, resource_version: metadata.resource_version };
+            let options = DeleteOptions { preconditions: Some(seen), ..DeleteOptions::default() };
+            api.delete::<EndpointSlice>(NAMESPACE, &metadata.name.unwrap_or_default(), &options)
+                .await
+                .map(drop)
+        }
+    }
 }
 
 /// Only a headless Service qualifies: `kube-dns` itself has the same selector and port once CoreDNS is installed.

@@ -7,12 +7,13 @@
     reason = "runs before the components start, or after they have stopped"
 )]
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
 use crate::layout::Layout;
+use crate::part::Part;
 use crate::settings::Settings;
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/balsa";
@@ -22,8 +23,14 @@ const CRI_SOCKET: &str = "/run/containerd/containerd.sock";
 /// A failure is only logged: the node works without the links.
 pub fn create(settings: &Settings) {
     let layout = &settings.layout;
-    let is_moved = settings.args.overrides(crate::part::Part::NodeAgent, "root-dir");
-    if layout.data_dir != Path::new(DEFAULT_DATA_DIR) || is_moved {
+    if layout.data_dir != Path::new(DEFAULT_DATA_DIR) {
+        return;
+    }
+    if settings.args.overrides(Part::NodeAgent, "root-dir") {
+        // The links of an earlier start would lead CSI drivers to a directory that the agent has left.
+        if let Err(error) = remove(layout) {
+            tracing::warn!("{error:#}");
+        }
         return;
     }
     let node = layout.node_dir();
@@ -36,7 +43,9 @@ pub fn create(settings: &Settings) {
     let has_docker = ["/usr/bin", "/usr/sbin", "/usr/local/bin"]
         .iter()
         .any(|folder| Path::new(folder).join("dockerd").try_exists().unwrap_or(true));
-    let change = if has_docker || settings.runtime_socket().is_some() { unlink } else { link };
+    let is_external = settings.runtime_socket().is_some()
+        || settings.args.overrides(Part::NodeAgent, "container-runtime-endpoint");
+    let change = if has_docker || is_external { unlink } else { link };
     if let Err(error) = change(Path::new(CRI_SOCKET), &socket(layout)) {
         tracing::info!(%error, "{CRI_SOCKET} is left as it is");
     }
@@ -63,20 +72,32 @@ fn private_folder(path: &Path) -> io::Result<()> {
 
 fn link(place: &Path, target: &Path) -> io::Result<()> {
     place.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-    if leads_to(place, target) { Ok(()) } else { std::os::unix::fs::symlink(target, place) }
+    if leads_to(place, target)? { Ok(()) } else { std::os::unix::fs::symlink(target, place) }
 }
 
 fn unlink(place: &Path, target: &Path) -> io::Result<()> {
-    if leads_to(place, target) { std::fs::remove_file(place) } else { Ok(()) }
+    if leads_to(place, target)? { std::fs::remove_file(place) } else { Ok(()) }
 }
 
-fn leads_to(place: &Path, target: &Path) -> bool {
-    place.read_link().is_ok_and(|found| found == target)
+fn leads_to(place: &Path, target: &Path) -> io::Result<bool> {
+    match place.read_link() {
+        // `InvalidInput` means that it is not a link.
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => Ok(false),
+        found => Ok(found? == target),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unreadable_link_does_not_count_as_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let circle = folder.path().join("circle");
+        link(&circle, &circle).unwrap();
+        assert!(unlink(&circle.join("link"), folder.path()).is_err());
+    }
 
     #[test]
     fn only_our_own_link_is_made_and_removed() {

@@ -35,7 +35,11 @@ fn manifests_find_what_kubeadm_provides() -> Result<()> {
         cluster_dns(&m1)?;
         default_ingress(&m1)?;
         m1.balsa("down")?;
-        m1.sh("test ! -L /var/lib/kubelet; test -f /run/containerd/containerd.sock").map(drop)
+        m1.sh("test ! -L /var/lib/kubelet; test -f /run/containerd/containerd.sock")?;
+        // A node that has moved removes the link that a stop without `balsa down` leaves.
+        m1.sh("ln -s /var/lib/balsa/node /var/lib/kubelet")?;
+        m1.start("up --nodeagent-arg root-dir=/var/lib/balsa/moved")?;
+        m1.sh("test ! -L /var/lib/kubelet").map(drop)
     })
 }
 
@@ -57,18 +61,27 @@ fn usual_paths(m1: &Machine) -> Result<()> {
 
 fn scrape_targets(m1: &Machine) -> Result<()> {
     let endpoints = "-n kube-system get endpoints scraped";
+    let service = |name: &str, selector: &str, port: u16| {
+        m1.apply(&format!(
+            "apiVersion: v1\nkind: Service\nmetadata: {{ name: {name}, namespace: kube-system }}\n\
+             spec: {{ clusterIP: None, selector: {{ {selector} }}, ports: [{{ name: http-metrics, port: {port} }}] }}"
+        ))
+    };
+    // A foreign slice with the name of ours is left alone, and does not hold up the other Services.
+    m1.apply(
+        "apiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\naddressType: IPv6\n\
+         metadata: { name: blocked-balsa, namespace: kube-system }",
+    )?;
+    service("blocked", "component: etcd", 2381)?;
     for (selector, port, found) in [
         ("component: kube-scheduler", 10259, format!("{}:10259", m1.address())),
         ("k8s-app: kube-proxy", 10249, format!("{}:9153", m1.address())),
         ("k8s-app: other", 9153, "<none>".to_owned()),
     ] {
-        m1.apply(&format!(
-            "apiVersion: v1\nkind: Service\nmetadata: {{ name: scraped, namespace: kube-system }}\n\
-             spec: {{ clusterIP: None, selector: {{ {selector} }}, ports: [{{ name: http-metrics, port: {port} }}] }}"
-        ))?;
+        service("scraped", selector, port)?;
         m1.kubectl_says(endpoints, &found)?;
     }
-    Ok(())
+    m1.kubectl_says("-n kube-system get endpointslice blocked-balsa", "IPv6")
 }
 
 fn cluster_dns(m1: &Machine) -> Result<()> {
