@@ -37,6 +37,7 @@ pub const PARTS: [Part; 3] = [Part::Apiserver, Part::Controllers, Part::Schedule
 const MUST_AGREE: &[&str] = &[
     "feature-gates",
     "load-balancer-range",
+    "metrics-api",
     "pod-network",
     "runtime-config",
     "apiserver.api-audiences",

@@ -161,6 +161,8 @@ fn a_control_plane_joins_only_with_the_same_encryption_and_gates() {
         (&ours, "", "encryption-provider-config is not set on this machine"),
         (&ours, &other, "but a file with the fingerprint"),
         ("", &ours, "but not set in the cluster"),
+        ("", "--metrics-api=false", "metrics-api is false"),
+        ("", "--apply-manifests=false", "Ok"),
         ("", "--runtime-config api/beta=true", "runtime-config is api/beta=true"),
         ("--apiserver-arg api-audiences=a,b", "--apiserver-arg api-audiences=b,a --secure-port 1", "Ok"),
     ] {
