@@ -24,9 +24,12 @@ use super::KEY_FILES;
 use super::limits::{SMALL_FILE_BYTES, SMALL_FILES, SNAPSHOT_BYTES};
 use super::spool::Spool;
 use crate::age::{self, Recipient, Secret};
+use crate::machine::shared_config::{self, SharedConfig};
 use crate::machine::{ClusterSettings, State};
 
 pub const FORMAT: u32 = 1;
+/// The same layout. Release 0.1 refuses it, because it would restore the store without the keys of its Secrets.
+const FORMAT_WITH_KEYRING: u32 = 2;
 const MANIFEST: &str = "manifest.json";
 const SNAPSHOT: &str = "snapshot.db";
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
@@ -88,7 +91,11 @@ pub fn write(manifest: &Manifest, files: &Files, snapshot: &Spool, scratch: &Pat
         header.set_mtime(manifest.time.as_second().unsigned_abs());
         tar.append_data(&mut header, name, data)
     };
-    let json = serde_json::to_vec_pretty(manifest)?;
+    let shared = files.get(shared_config::FILE).map(|json| serde_json::from_slice::<SharedConfig>(json));
+    let has_keyring =
+        shared.transpose().context(shared_config::FILE)?.is_some_and(|shared| shared.keyring.is_in_use());
+    let format = if has_keyring { FORMAT_WITH_KEYRING } else { manifest.format };
+    let json = serde_json::to_vec_pretty(&Manifest { format, ..manifest.clone() })?;
     append(MANIFEST, json.len() as u64, &mut &json[..])?;
     for (name, content) in files {
         append(name, content.len() as u64, &mut &content[..])?;
@@ -170,7 +177,7 @@ fn take_manifest(files: &mut Files) -> Result<Manifest> {
     let json = files.remove(MANIFEST).with_context(|| format!("the archive has no {MANIFEST}"))?;
     let manifest: Manifest = serde_json::from_slice(&json).context(MANIFEST)?;
     ensure!(
-        manifest.format == FORMAT,
+        matches!(manifest.format, FORMAT | FORMAT_WITH_KEYRING),
         "it has format {}; read it with balsa {}, which wrote it",
         manifest.format,
         manifest.version

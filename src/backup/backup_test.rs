@@ -5,6 +5,7 @@ use std::io::Cursor;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use age::secrecy::ExposeSecret;
 use balsa_store::snapshot_file::BoltWriter;
 use sha2::{Digest, Sha256};
 
@@ -99,6 +100,35 @@ async fn both_destinations_keep_list_and_delete() {
     for path in ["new".to_owned(), format!("new/{}", name(2))] {
         assert_eq!(dir.join(path).metadata().unwrap().permissions().mode() & 0o077, 0);
     }
+}
+
+#[tokio::test]
+#[expect(deprecated, reason = "backups use X25519 keys")]
+async fn a_bucket_gets_only_ciphertext_which_the_private_key_opens() {
+    let (dir, (mock, endpoint)) = (&std::env::temp_dir(), Mock::start().await);
+    let (key, name) = (age::x25519::Identity::generate(), Name { is_encrypted: true, ..name(1) });
+    let (destination, file) = (Destination::S3(bucket("b", &endpoint).into()), &name.to_string());
+    let upload = async || {
+        let plain = backup(&name, &KEY_FILES, &snapshot(), dir);
+        let (sealed, secret) = archive::encrypt(plain, &[key.to_public().to_string().parse()?], dir)?;
+        deposit(&destination, &name, sealed, secret, dir).await
+    };
+    mock.lock().unwrap().fault = Some(Fault::FlipsBit);
+    assert!(upload().await.is_err());
+    assert_eq!(destination.backups().await.unwrap(), []);
+
+    mock.lock().unwrap().fault = None;
+    let bytes = upload().await.unwrap().bytes;
+    assert_eq!(destination.backups().await.unwrap(), [(name.clone(), bytes)]);
+    let stored = mock.lock().unwrap().objects[file].clone();
+    assert!(crate::age::is_encrypted(&stored));
+    assert_eq!(
+        destination.digest(file, dir).await.unwrap().to_string(),
+        format!("{:x}", Sha256::digest(stored))
+    );
+    assert!(format!("{:#}", destination.read(file, None, dir).await.err().unwrap()).contains("--identity"));
+    let secret = key.to_string().expose_secret().parse().unwrap();
+    assert_eq!(destination.read(file, Some(secret), dir).await.unwrap().files["pki/ca.key"], b"pem");
 }
 
 #[tokio::test]

@@ -73,6 +73,7 @@ pub async fn deposit(
     scratch: &Path,
 ) -> Result<LastBackup> {
     destination.put(&name.to_string(), archive).await?;
+    crate::step::reached("backup stored");
     let checked = read_back(destination, name, secret, scratch).await;
     if checked.is_err()
         && let Err(error) = destination.delete(&name.to_string()).await
