@@ -1,10 +1,15 @@
 //! Lets one command at a time restart or remove machines, with a leased key in the store.
 //!
 //! It is not an API object, because store machines and witnesses take it too.
+//!
+//! A killed command may have left a machine about to restart. So only its own repetition, which waits for that machine,
+//! takes the lock over. Other commands wait until the lock expires.
+
+mod holder;
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_wire::etcd::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
@@ -20,6 +25,7 @@ use crate::machine::StoreClient;
 use crate::machine::store_client::plain;
 use crate::retry::retry;
 use crate::status::survey::within;
+use holder::Holder;
 
 const KEY: &str = "/balsa/lock";
 /// The lock of a command that was killed ends after this long.
@@ -45,24 +51,15 @@ impl ClusterLock<'_> {
             .await
             .context("nothing was done, since the store takes no writes (balsa status says what to do)")?;
         let lock = ClusterLock { store, lease };
-        let holder = format!(
-            "{command} (process {} on {})",
-            std::process::id(),
-            nix::unistd::gethostname()?.display()
-        );
         let locked = async {
-            let entry = call(async || lock.claim(&holder).await).await?;
-            if entry.lease != lease {
-                let other = String::from_utf8_lossy(&entry.value);
-                bail!("{other} is changing the cluster: wait for its end, or for {LIFE:?} if it was killed");
-            }
+            lock.acquire(&Holder::this_process(command).await?).await?;
             work(&lock).await
         };
         let outcome = tokio::select! {
             outcome = locked => outcome,
             never = lock.keep_alive() => match never {},
         };
-        if let Err(error) = call(async || lock.revoke().await).await {
+        if let Err(error) = call(async || lock.revoke(lease).await).await {
             eprintln!("the lock could not be released, and ends within {LIFE:?}: {error:#}");
         }
         outcome
@@ -72,6 +69,22 @@ impl ClusterLock<'_> {
     pub async fn confirm(&self) -> Result<()> {
         let is_alive = call(async || self.renew().await).await?;
         ensure!(is_alive, "this command has lost its lock, and another may have begun: run it again");
+        Ok(())
+    }
+
+    async fn acquire(&self, holder: &Holder) -> Result<()> {
+        let claim = async || call(async || self.claim(&holder.text()).await).await;
+        let mut entry = claim().await?;
+        if holder.succeeds(&String::from_utf8_lossy(&entry.value)) {
+            // This deletes the key only if it is still the dead holder's.
+            call(async || self.revoke(entry.lease).await).await?;
+            entry = claim().await?;
+        }
+        ensure!(
+            entry.lease == self.lease,
+            "{} is changing the cluster: wait for its end. If it was killed, repeat it there, or wait {LIFE:?}",
+            holder::without_scope(&String::from_utf8_lossy(&entry.value))
+        );
         Ok(())
     }
 
@@ -115,9 +128,9 @@ impl ClusterLock<'_> {
         Ok(answers.message().await.map_err(plain)?.context("the store did not renew the lock")?.ttl > 0)
     }
 
-    async fn revoke(&self) -> Result<()> {
+    async fn revoke(&self, lease: i64) -> Result<()> {
         let mut client = LeaseClient::new(self.store.connect().await?.0);
-        match client.lease_revoke(LeaseRevokeRequest { id: self.lease }).await {
+        match client.lease_revoke(LeaseRevokeRequest { id: lease }).await {
             Err(status) if status.code() != tonic::Code::NotFound => Err(plain(status)),
             Ok(_) | Err(_) => Ok(()),
         }

@@ -111,6 +111,12 @@ impl Order {
     }
 }
 
+impl Action {
+    pub fn restarts(&self) -> bool {
+        matches!(self, Self::Switch(_) | Self::Back)
+    }
+}
+
 impl Terms {
     /// Returns `None` for an order to another machine or run, such as the one that caused this start.
     pub fn action_for(self, machine: &str, progress: &Progress, now: Timestamp) -> Result<Option<Action>> {

@@ -2,11 +2,15 @@
 //!
 //! Every machine fetches and tries the program before the first one restarts. A repeated command continues where one stopped.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use jiff::Timestamp;
 
 use super::plan::{self, Goal};
 use super::{GRACE, OWN_PROGRAM, Upgrade, VERSION};
-use crate::cluster_lock::ClusterLock;
+use crate::cluster_lock::{self, ClusterLock};
+use crate::machine::digest::Digest;
 use crate::machine::leaves::Ca;
 use crate::machine::upgrade_order::{self, Action, Offer, Order, Progress, Terms};
 use crate::machine::{Admin, certificates};
@@ -22,6 +26,7 @@ struct Rollout<'a> {
 pub async fn run(upgrade: &Upgrade, admin: &Admin) -> Result<()> {
     ClusterLock::hold(&admin.store, "balsa upgrade --all", async |lock| {
         let rollout = Rollout { upgrade, admin, lock };
+        rollout.await_interrupted().await?;
         let facts = upgrade.require(|facts| plan::check_all(facts, upgrade.goal)).await?;
         for machine in facts.machines.iter().filter(|machine| machine.version.is_empty()) {
             println!("{} is left out: it has never run balsa up", machine.name);
@@ -36,6 +41,28 @@ pub async fn run(upgrade: &Upgrade, admin: &Admin) -> Result<()> {
 }
 
 impl Rollout<'_> {
+    /// A machine looks healthy until it obeys the order of a killed run. Restarting another could cost the majority.
+    async fn await_interrupted(&self) -> Result<()> {
+        let ca_pem = certificates::read(&self.admin.layout.certificate(Ca::Cluster.stem()))?;
+        let records = retry(GRACE, async || Ok(self.admin.records.list().await?)).await;
+        let records = records.context("the API does not list the machines (see balsa status)")?;
+        for order in records.iter().filter_map(|record| record.orders.upgrade.as_ref()) {
+            let Some(terms) = order.verify(&ca_pem).ok().filter(|terms| terms.action.restarts()) else {
+                continue;
+            };
+            let Ok(left) = Duration::try_from((terms.not_after + GRACE).duration_since(Timestamp::now()))
+            else {
+                continue;
+            };
+            println!("waiting for {}, which an interrupted command has told to restart", terms.machine);
+            let has_reacted = |facts: &Facts| plan::check_reacted(facts, &terms, order);
+            // The checks that follow judge a machine that stays away, because going back may be the cure.
+            drop(self.upgrade.survey_until(left.min(cluster_lock::LIFE), has_reacted).await);
+            self.withdraw(&terms.machine).await;
+        }
+        Ok(())
+    }
+
     async fn forward(&self, facts: &Facts) -> Result<()> {
         plan::THIS.check_fits(facts)?;
         let offer = self.offer().await?;
@@ -43,8 +70,10 @@ impl Rollout<'_> {
         let mut pending = Vec::new();
         for machine in plan::started(facts) {
             let name = &machine.name;
-            let progress = self.command(facts, name, Action::Prepare(offer.clone())).await?;
-            if progress.program.as_ref() == Some(&offer.program) {
+            let runs_it = |progress: &Progress| progress.program.as_ref() == Some(&offer.program);
+            if runs_it(&machine.upgrade)
+                || runs_it(&self.command(facts, name, Action::Prepare(offer.clone())).await?)
+            {
                 println!("{name} runs it already");
             } else {
                 println!("{name} has the program, and can run it");
@@ -52,8 +81,7 @@ impl Rollout<'_> {
             }
         }
         while let Some((name, facts)) = self.take_turn(&mut pending).await? {
-            self.command(&facts, &name, Action::Switch(offer.program.clone())).await?;
-            self.upgrade.await_restart(&name, &plan::machine(&facts, &name)?.upgrade, &offer.program).await?;
+            self.restart(&facts, &name, Action::Switch(offer.program.clone()), &offer.program).await?;
         }
         Ok(())
     }
@@ -61,15 +89,18 @@ impl Rollout<'_> {
     async fn back(&self, facts: &Facts) -> Result<()> {
         let upgraded = plan::started(facts).filter(|machine| machine.upgrade.previous.is_some());
         let mut pending: Vec<_> = upgraded.map(|machine| machine.name.clone()).collect();
-        ensure!(
-            !pending.is_empty(),
-            "no machine reports an unfinished upgrade; on one that does not start, run balsa upgrade --back"
-        );
+        if pending.is_empty() {
+            let advice = "on a machine that does not start, run balsa upgrade --back";
+            ensure!(
+                self.upgrade.programs.selection()?.has_gone_back
+                    || plan::started(facts).any(|machine| machine.upgrade.is_unfinished),
+                "no machine reports an unfinished upgrade; {advice}"
+            );
+            println!("the running machines have gone back already; {advice}");
+        }
         while let Some((name, facts)) = self.take_turn(&mut pending).await? {
-            let before = &plan::machine(&facts, &name)?.upgrade;
-            let Some(previous) = &before.previous else { continue };
-            self.command(&facts, &name, Action::Back).await?;
-            self.upgrade.await_restart(&name, before, previous).await?;
+            let Some(previous) = &plan::machine(&facts, &name)?.upgrade.previous else { continue };
+            self.restart(&facts, &name, Action::Back, previous).await?;
         }
         Ok(())
     }
@@ -107,8 +138,32 @@ impl Rollout<'_> {
         Ok(Some((name, facts)))
     }
 
-    /// Gives one order, waits until the machine has answered or restarted, and withdraws the order.
+    /// The order stays until the machine is back, so that a repeated command finds it.
+    async fn restart(&self, facts: &Facts, name: &str, action: Action, program: &Digest) -> Result<()> {
+        let restarted = async {
+            self.order(facts, name, action).await?;
+            self.upgrade.await_restart(name, &plan::machine(facts, name)?.upgrade, program).await
+        };
+        let outcome = restarted.await;
+        self.withdraw(name).await;
+        outcome
+    }
+
     async fn command(&self, facts: &Facts, name: &str, action: Action) -> Result<Progress> {
+        let outcome = self.order(facts, name, action).await;
+        self.withdraw(name).await;
+        outcome
+    }
+
+    /// An order that stays is harmless: it expires. Without the lock, the order may be another command's.
+    async fn withdraw(&self, name: &str) {
+        if self.lock.confirm().await.is_ok() {
+            drop(self.post(name, None).await);
+        }
+    }
+
+    /// Gives one order, and waits until the machine has answered or restarted.
+    async fn order(&self, facts: &Facts, name: &str, action: Action) -> Result<Progress> {
         let run = plan::machine(facts, name)?
             .upgrade
             .run
@@ -118,14 +173,13 @@ impl Rollout<'_> {
         let terms = Terms {
             machine: name.to_owned(),
             run,
-            not_after: jiff::Timestamp::now() + upgrade_order::LIFE,
+            not_after: Timestamp::now() + upgrade_order::LIFE,
             action,
         };
         let order = Order::sign(&terms, &certificates::read(&self.admin.layout.key(Ca::Cluster.stem()))?)?;
         self.post(name, Some(&order)).await?;
+        crate::step::reached(&format!("{name} has an order (restart: {})", terms.action.restarts()));
         let outcome = retry(self.upgrade.timeout, async || self.outcome(&terms, &order).await).await;
-        // An order that stays is harmless: it expires.
-        drop(self.post(name, None).await);
         outcome.flatten().with_context(|| format!("the upgrade stops at {name}"))
     }
 
@@ -139,10 +193,9 @@ impl Rollout<'_> {
     async fn outcome(&self, terms: &Terms, order: &Order) -> Result<Result<Progress>> {
         let progress =
             self.admin.records.get(&terms.machine).await?.context("its record is gone")?.report.upgrade;
-        let restarts = matches!(terms.action, Action::Switch(_) | Action::Back);
         match progress.answer.clone().filter(|answer| answer.order == order.signature) {
             Some(answer) => Ok(answer.error.map_or(Ok(progress), |error| Err(anyhow!(error)))),
-            None if restarts && progress.run.as_ref() != Some(&terms.run) => Ok(Ok(progress)),
+            None if terms.action.restarts() && progress.run.as_ref() != Some(&terms.run) => Ok(Ok(progress)),
             None => bail!(
                 "it does not answer: read its log; balsa upgrade --back works there even if balsa does not run"
             ),

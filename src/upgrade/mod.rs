@@ -100,7 +100,7 @@ pub async fn run(args: Args) -> Result<()> {
     if args.offline {
         return one::run_offline(upgrade).await;
     }
-    if goal == Goal::Forward {
+    if goal == Goal::Forward || upgrade.programs.selection()?.has_gone_back {
         // An interrupted command may have left the process in the middle of its restart.
         drop(
             crate::retry::retry(survey::PATIENCE, async || {

@@ -13,17 +13,20 @@ use crate::status::{local_report, survey};
 
 pub async fn run(upgrade: &Upgrade, process: Option<&Process>) -> Result<()> {
     let Upgrade { layout, state, programs, goal, .. } = upgrade;
-    if *goal == Goal::Back {
-        ensure!(
-            programs.selection()?.previous.is_some(),
-            "this machine has no unfinished upgrade to go back from"
-        );
+    let (name, selection) = (&state.identity.name, programs.selection()?);
+    if *goal == Goal::Back && selection.has_gone_back {
+        if process.is_none() {
+            println!("{name} has gone back already: start it");
+            return Ok(());
+        }
+    } else if *goal == Goal::Back {
+        ensure!(selection.previous.is_some(), "this machine has no unfinished upgrade to go back from");
         // A stopped member cannot cost the majority, and without a majority the lock is unavailable.
         if process.is_none() || survey::collect(layout, survey::PATIENCE).await?.lacks_majority() {
             let _files = programs.lock()?;
             let program = steps::go_back(layout, process).await?;
             let next = if process.is_some() { "it restarts now; see balsa status" } else { "start it" };
-            println!("{} goes back to {program:.8}: {next}", state.identity.name);
+            println!("{name} goes back to {program:.8}: {next}");
             return Ok(());
         }
     }
@@ -62,6 +65,20 @@ async fn change(upgrade: &Upgrade, process: &Process, lock: Option<&ClusterLock<
     let Upgrade { layout, state, programs, goal, .. } = upgrade;
     let name = &state.identity.name;
     let _files = programs.lock_patiently().await?;
+    let selection = programs.selection()?;
+    let is_back = *goal == Goal::Back && selection.has_gone_back;
+    // An interrupted command may have selected a program that the process has yet to start.
+    if let Some(selected) = &selection.current
+        && (is_back || (*goal != Goal::Back && !process.runs(&programs.path(selected))))
+    {
+        let started =
+            upgrade.survey_until(upgrade.timeout, |facts| plan::check_runs(facts, name, selected)).await;
+        started.with_context(|| format!("the upgrade stops at {name} (read its log)"))?;
+        println!("{name} runs {selected:.8} and has caught up");
+    }
+    if is_back {
+        return Ok(());
+    }
     let clearance = async || {
         let facts = upgrade.require(|facts| plan::check_turn(facts, *goal, name)).await?;
         if let Some(lock) = lock {

@@ -5,7 +5,7 @@ use semver::Version;
 
 use crate::machine::Role;
 use crate::machine::digest::Digest;
-use crate::machine::upgrade_order::Progress;
+use crate::machine::upgrade_order::{Order, Progress, Terms};
 use crate::status::facts::{Facts, Kind, Machine};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -100,12 +100,26 @@ pub fn check_all(facts: &Facts, goal: Goal) -> Result<()> {
 }
 
 pub fn check_restarted(facts: &Facts, name: &str, before: &Progress, program: &Digest) -> Result<()> {
-    let now = &machine(facts, name)?.upgrade;
+    ensure!(machine(facts, name)?.upgrade.run != before.run, "{name} has not started {program:.8}");
+    check_runs(facts, name, program)
+}
+
+pub fn check_runs(facts: &Facts, name: &str, program: &Digest) -> Result<()> {
     ensure!(
-        now.run != before.run && now.program.as_ref() == Some(program),
+        machine(facts, name)?.upgrade.program.as_ref() == Some(program),
         "{name} has not started {program:.8}"
     );
     check_machine(facts, name)
+}
+
+/// A machine answers an order to restart only to refuse it.
+pub fn check_reacted(facts: &Facts, terms: &Terms, order: &Order) -> Result<()> {
+    let now = &machine(facts, &terms.machine)?.upgrade;
+    if now.answer.as_ref().is_some_and(|answer| answer.order == order.signature) {
+        return Ok(());
+    }
+    ensure!(now.run.as_ref() != Some(&terms.run), "{} has not restarted", terms.machine);
+    check_machine(facts, &terms.machine)
 }
 
 pub fn announcement(facts: &Facts, name: &str) -> String {

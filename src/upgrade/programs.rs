@@ -32,6 +32,8 @@ pub struct Selection {
     /// The program from before the unfinished upgrade.
     pub previous: Option<Digest>,
     pub earlier: Option<Earlier>,
+    /// Whether `--back` made this selection. Repeating that command then succeeds.
+    pub has_gone_back: bool,
 }
 
 /// A release without `balsa upgrade`. It reads no configuration file, so it gets the command line that it had.
