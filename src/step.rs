@@ -5,6 +5,8 @@
 //! alone would miss steps.
 
 /// Marks a place after a lasting change, where the command must survive being killed and repeated.
+///
+/// In a loop that leaves out finished work, `name` must tell the rounds apart.
 #[cfg(not(balsa_package))]
 pub fn reached(name: &str) {
     use std::sync::{Mutex, PoisonError};

@@ -27,6 +27,7 @@ use crate::machine::identity::random_word;
 use crate::machine::leaves::{Ca, MACHINE};
 use crate::machine::{Role, inventory, protocol};
 use crate::presence::{if_found, read_if_there};
+use crate::step;
 
 /// The stem of the key that signs service account tokens.
 const TOKEN_KEY: &str = "sa";
@@ -98,7 +99,11 @@ impl Authorities {
     /// Adds these CAs to the bundles.
     pub fn stage(&self, layout: &Layout) -> Result<()> {
         let _lock = FilesLock::acquire(layout)?;
-        self.pairs()?.into_iter().try_for_each(|(stem, new)| append(&layout.certificate(stem), &new.cert_pem))
+        for (stem, new) in self.pairs()? {
+            append(&layout.certificate(stem), &new.cert_pem)?;
+            step::reached(&format!("the new {stem} is trusted here"));
+        }
+        Ok(())
     }
 
     /// Makes these CAs sign. The old ones may be the operator's own, so a copy of each stays in `pki/replaced/`.
@@ -111,9 +116,16 @@ impl Authorities {
                 let copy = layout.pki_file(&format!("replaced/{}.pem", inventory::id(old.signer())));
                 write_private(&copy, &format!("{}{old_key}", old.certificate_pem()))?;
                 write_private(&layout.key(stem), &new.key_pem)?;
+                step::reached(&format!("the new {stem} signs here"));
             }
         }
         Ok(())
+    }
+
+    pub fn has_begun_install(&self, layout: &Layout) -> Result<bool> {
+        let stem = Ca::Cluster.stem();
+        let bundle = read(&layout.certificate(stem))?;
+        Ok(self.0.get(stem).is_some_and(|pair| pair.cert_pem == bundle))
     }
 
     /// Makes these the only CAs of the machine.
@@ -127,6 +139,7 @@ impl Authorities {
         for (stem, pair) in self.pairs()? {
             write_public(&layout.certificate(stem), &pair.cert_pem)?;
             write_private(&layout.key(stem), &pair.key_pem)?;
+            step::reached(&format!("the old {stem} is gone here"));
         }
         Ok(())
     }

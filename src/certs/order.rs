@@ -46,6 +46,17 @@ impl Dispatcher {
 
     /// Returns the machine's record once it has carried out the task.
     pub async fn order(&self, name: &str, task: Task) -> Result<Record> {
+        self.wait(name, self.send(name, task).await?).await
+    }
+
+    /// Like [`Self::order`], for a task that changes the machine. `outcome` names the step.
+    pub async fn change(&self, name: &str, task: Task, outcome: &str) -> Result<Record> {
+        let order = self.send(name, task).await?;
+        crate::step::reached(&format!("ordered: {name} {outcome}"));
+        self.wait(name, order).await
+    }
+
+    async fn send(&self, name: &str, task: Task) -> Result<Order> {
         let expires =
             Timestamp::now().checked_add(self.patience + CLOCK_SKEW).context("--timeout is too long")?;
         let (order, records) = (Order { expires, task }, &self.admin.records);
@@ -53,6 +64,11 @@ impl Dispatcher {
             records.update(name, |record| record.orders.certificates = Some(order.clone())).await
         })
         .await?;
+        Ok(order)
+    }
+
+    async fn wait(&self, name: &str, order: Order) -> Result<Record> {
+        let (expires, records) = (order.expires, &self.admin.records);
         self.until(async || {
             let record = records.get(name).await?.with_context(|| format!("the record of {name} is gone"))?;
             match record.report.problems.get(PROBLEM) {

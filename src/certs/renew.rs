@@ -14,7 +14,7 @@ pub async fn run(dispatcher: &Dispatcher, names: &[String]) -> Result<()> {
         ensure!(all.contains(name), "the cluster has no machine {name}: see balsa node list");
     }
     all.retain(|name| names.is_empty() || names.contains(name));
-    let orders = all.iter().map(|name| dispatcher.order(name, Task::Renew));
+    let orders = all.iter().map(|name| dispatcher.change(name, Task::Renew, "renews"));
     let mut outcomes = futures::stream::iter(orders).buffer_unordered(AT_ONCE);
     let mut failures = Vec::new();
     while let Some(outcome) = outcomes.next().await {

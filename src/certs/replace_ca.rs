@@ -53,7 +53,6 @@ async fn trust_both(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<(
     step::reached("the new CAs exist");
     token_key::switch(dispatcher, lock, &next).await?;
     next.stage(layout)?;
-    step::reached("the new CAs are in the bundles here");
     spread(dispatcher, lock, "trusts the new CAs too").await?;
     dispatcher.until(async || check_trust(dispatcher, &next).await).await?;
     let secrets = dispatcher.until(async || token_key::old_secrets(&dispatcher.admin, &next).await).await?;
@@ -70,26 +69,29 @@ async fn trust_both(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<(
 async fn leave_old(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<()> {
     let layout = &dispatcher.admin.layout;
     let next = Authorities::next(layout)?.context(
-        "no replacement was started on this machine: run balsa certs replace-ca start, or finish where that was run",
+        "no replacement was started on this machine, or it is finished: run balsa certs replace-ca start, or finish where that was run",
     )?;
     roll_call(dispatcher).await?;
     check_trust(dispatcher, &next).await?;
     dispatcher.until(async || token_key::reissue_secrets(&dispatcher.admin, &next).await).await?;
     next.switch(layout)?;
-    step::reached("the new CAs sign here");
-    spread(dispatcher, lock, "has certificates of the new CAs").await?;
+    // Spreading a half-installed set would restart every machine once more.
+    if !next.has_begun_install(layout)? {
+        spread(dispatcher, lock, "has certificates of the new CAs").await?;
+    }
     next.install(layout)?;
-    step::reached("the old CAs are gone here");
     spread(dispatcher, lock, "trusts only the new CAs").await?;
     dispatcher.until(async || tell_extension_servers(&dispatcher.admin).await).await?;
-    Authorities::forget(layout)?;
-    // This takes the reminder to finish out of `balsa status`.
-    dispatcher.order(&dispatcher.admin.state.identity.name, Task::Report).await?;
     println!(
         "the CAs are replaced. Earlier join tokens, service account tokens and copies of the kubeconfig are void. Next:"
     );
     println!("  copy {} to where it is used", layout.kubeconfig().display());
     println!("  make a backup, because earlier ones hold the old CAs");
+    step::reached("the advice is printed");
+    // This comes after the advice, because the command cannot be repeated from here on.
+    Authorities::forget(layout)?;
+    // This takes the reminder to finish out of `balsa status`.
+    dispatcher.order(&dispatcher.admin.state.identity.name, Task::Report).await?;
     Ok(())
 }
 
@@ -114,13 +116,12 @@ async fn spread(dispatcher: &Dispatcher, lock: &ClusterLock<'_>, outcome: &str) 
         let name = &record.identity.name;
         lock.confirm().await?;
         let source = (!dispatcher.is_own(&record)).then(|| admin.state.place.apiserver_url());
-        let record = dispatcher.order(name, Task::Adopt { source }).await?;
+        let record = dispatcher.change(name, Task::Adopt { source }, outcome).await?;
         ensure!(
             is_in_line(&record),
             "{name} got other CAs than this machine has: see balsa certs, and repeat this command"
         );
         println!("  {name} {outcome}");
-        step::reached(outcome);
     }
     Ok(())
 }

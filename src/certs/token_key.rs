@@ -35,10 +35,10 @@ pub async fn switch(dispatcher: &Dispatcher, lock: &ClusterLock<'_>, next: &Auth
     };
     next.trust_token_key(&dispatcher.admin.layout)?;
     step::reached("the new token key verifies here");
-    spread(dispatcher, lock, |loaded| loaded.contains(&id)).await?;
+    spread(dispatcher, lock, "verifies with the new key", |loaded| loaded.contains(&id)).await?;
     next.switch_token_key(&dispatcher.admin.layout)?;
     step::reached("the new token key signs here");
-    spread(dispatcher, lock, |loaded| loaded.first() == Some(&id)).await?;
+    spread(dispatcher, lock, "signs with the new key", |loaded| loaded.first() == Some(&id)).await?;
     println!("  a new key signs service account tokens");
     Ok(())
 }
@@ -71,6 +71,7 @@ pub async fn reissue_secrets(admin: &Admin, next: &Authorities) -> Result<()> {
             .await
             .with_context(|| format!("renew the token in the Secret {namespace}/{name}"))?;
         println!("  the Secret {namespace}/{name} gets a new token: copy it to where it is used");
+        step::reached(&format!("{namespace}/{name} is emptied"));
     }
     Ok(())
 }
@@ -79,6 +80,7 @@ pub async fn reissue_secrets(admin: &Admin, next: &Authorities) -> Result<()> {
 async fn spread(
     dispatcher: &Dispatcher,
     lock: &ClusterLock<'_>,
+    outcome: &str,
     is_done: impl Fn(&[String]) -> bool,
 ) -> Result<()> {
     let admin = &dispatcher.admin;
@@ -97,7 +99,8 @@ async fn spread(
         };
         if !dispatcher.is_own(&record) && check().await.is_err() {
             lock.confirm().await?;
-            dispatcher.order(name, Task::Adopt { source: Some(admin.state.place.apiserver_url()) }).await?;
+            let source = Some(admin.state.place.apiserver_url());
+            dispatcher.change(name, Task::Adopt { source }, outcome).await?;
         }
         dispatcher.until(check).await?;
         done.push(record.identity);

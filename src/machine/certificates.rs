@@ -91,10 +91,12 @@ pub fn install(layout: &Layout, state: &State, files: &Files) -> Result<()> {
     let _lock = lock_leaves(layout)?;
     let signed = leaves_of(state).into_iter().filter(|leaf| leaf.stem != leaves::INGRESS);
     let signed = signed.map(|leaf| format!("{}.crt", leaf.stem));
-    for name in shared_files(state.identity.role).into_iter().chain(signed) {
+    // The leaves go first: by them, a repeated join recognises the CA files as its own.
+    for name in signed.chain(shared_files(state.identity.role)) {
         let pem =
             files.get(&name).with_context(|| format!("the control plane sent no {name}: upgrade it"))?;
         write(layout, &name, pem)?;
+        crate::step::reached(&format!("{name} installed"));
     }
     files.get(TOKEN_VERIFIERS).map_or(Ok(()), |pem| write(layout, TOKEN_VERIFIERS, pem))
 }

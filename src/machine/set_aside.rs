@@ -24,7 +24,7 @@ pub fn all(layout: &Layout) -> Result<Option<PathBuf>> {
     for path in [layout.kubeconfig(), layout.machine_file(), layout.pki_dir()] {
         if exists(&path)? {
             rename(&path, &folder.join(path.file_name().unwrap_or_default()))?;
-            crate::step::reached("a file set aside");
+            crate::step::reached(&format!("{} set aside", path.display()));
         }
     }
     move_store(layout, &folder)?;

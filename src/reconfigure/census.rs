@@ -63,7 +63,7 @@ impl<'a> Census<'a> {
                     secret.namespace, secret.name
                 )
             })?;
-            crate::step::reached("a Secret is rewritten");
+            crate::step::reached(&format!("{}/{} is rewritten", secret.namespace, secret.name));
             Ok(())
         })
         .await

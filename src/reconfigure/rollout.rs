@@ -70,7 +70,7 @@ impl<'a> Rollout<'a> {
         while let Some(record) = self.dispatcher.machines().await?.into_iter().find(is_next) {
             self.lock.confirm().await?;
             self.call(&record, Action::Install(self.config.clone())).await?;
-            step::reached("a control plane has stored the settings");
+            self.reached(&record.identity.name, "has stored the settings");
             self.order(&record.identity.name).await?;
             self.wait_for(&record.identity.name).await?;
         }
@@ -123,8 +123,14 @@ impl<'a> Rollout<'a> {
         self.dispatcher
             .until(async || records.update(name, |record| record.orders.config = version).await)
             .await?;
-        step::reached("a machine has its order");
+        self.reached(name, "has its order");
         Ok(())
+    }
+
+    /// The shape of the keyring tells the phases of `balsa secrets-encrypt` apart.
+    fn reached(&self, name: &str, what: &str) {
+        let keyring = &self.config.keyring;
+        step::reached(&format!("{name} {what} (newest key writes: {})", keyring.writer == keyring.newest()));
     }
 
     async fn wait_for(&self, name: &str) -> Result<()> {
