@@ -35,7 +35,7 @@ fn only_an_upgrade_changes_the_binary() -> Result<()> {
 
         m1.stop()?;
         m1.balsa(&format!("restore --no-start {}", m1.sh("ls /var/lib/balsa/backups/*")?))?;
-        m1.balsa("upgrade --back").context("the restore keeps the way back")?;
+        m1.killed_at_every_step("upgrade --back").context("the restore keeps the way back")?;
         m1.start("up")?;
         runs(m1, old)?;
         m1.kubectl("get configmap before")?;

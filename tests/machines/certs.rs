@@ -37,7 +37,7 @@ fn certificates_renew_and_the_cas_are_replaced() -> Result<()> {
         w1.start(&m1.join_line("")?)?;
         bring_back(site, &witness, &m1)?;
         let m2 = site.join("m2", &m1, "--control-plane")?;
-        says(&m2.balsa("certs renew")?, "w1: 3 certificates renewed")?;
+        says(&m2.killed_at_every_step("certs renew")?, "w1: 3 certificates renewed")?;
         let keys = w1.kubectl("--kubeconfig /var/lib/balsa/pki/machine.kubeconfig create --raw /balsa/v1/authorities -f /dev/null");
         says(&keys.err().context("a worker got the keys of the CAs")?.to_string(), "only a control plane")?;
 
@@ -90,7 +90,14 @@ fn bring_back(site: &Site, witness: &Machine, m1: &Machine) -> Result<()> {
     says(&pipe(m1, "certs sign x1", &request.replace("\"witness\"", "\"control-plane\""))?, "has the role")?;
     let signed = pipe(m1, "certs sign x1", &request)?;
     says(&pipe(m1, "certs install", &signed)?, "for another machine")?;
-    says(&pipe(witness, "certs install", &signed)?, "valid until")?;
+    let script = site.scratch().join("certs-install");
+    fs::write(
+        &script,
+        format!("exec {} certs install <<'END'\n{signed}\nEND", harness::program()?.display()),
+    )?;
+    witness.set_program("sh");
+    says(&witness.killed_at_every_step(&script.display().to_string())?, "valid until")?;
+    witness.set_program(harness::program()?);
     witness.start("up")
 }
 
@@ -148,7 +155,7 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     m1.apply(&format!("---\n{TOKEN_SECRET}"))?;
     let tokens = || anyhow::Ok([m1.kubectl(POD_TOKEN)?, m1.kubectl(SECRET_TOKEN)?]);
     let old_tokens = until("tokens", tokens)?;
-    print!("{}", m1.killed_under_lock("certs replace-ca start")?);
+    print!("{}", m1.killed_at_every_step("certs replace-ca start")?);
     until("a pod with a new token", || {
         (m1.kubectl(POD_TOKEN)? != old_tokens[0]).then_some(()).context("not yet")
     })?;
@@ -162,7 +169,7 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     let as_before = format!("--kubeconfig {} get --raw /api", old_kubeconfig.display());
     m1.kubectl(&as_before)?;
 
-    print!("{}", m1.killed_under_lock("certs replace-ca finish")?);
+    print!("{}", m1.killed_at_every_step("certs replace-ca finish")?);
     let new_tokens = until("tokens", tokens)?;
     for (machine, (old, new)) in [m1, m2].into_iter().zip(old_tokens.iter().zip(&new_tokens)) {
         use_token(machine, new)?;

@@ -6,6 +6,7 @@ use anyhow::{Context, Result};
 
 use crate::backup::{COMPLETE, age_key, back_up, printed_line, run_pods, write};
 use crate::harness::{self, says, until};
+use crate::upgrade::{build, runs};
 
 const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
@@ -46,7 +47,7 @@ fn rehearsals_and_spares_leave_the_original_alone() -> Result<()> {
             Ok([
                 m1.kubectl("get secrets,widgets,nodes -A -o name")?,
                 m1.balsa("backup list")?,
-                m1.sh("ls /var/lib/balsa")?,
+                m1.fingerprint()?,
             ])
         };
         let before = original()?;
@@ -67,6 +68,20 @@ fn rehearsals_and_spares_leave_the_original_alone() -> Result<()> {
         says(&back_up(&spare, "")?, "/var/lib/balsa/backups/")?;
         let status = until("the spare is well", || spare.balsa("status"))?;
         says(&status, "--take-over").and(says(&status, "does not lead to this restored cluster"))?;
+        // The original would accept the spare's certificates and signed orders.
+        let new = build(site, "newer")?;
+        spare.set_program(&new);
+        spare.balsa("upgrade --all")?;
+        runs(&spare, &new)?;
+        for line in [
+            "upgrade --back",
+            "upgrade --all --finish",
+            "certs renew",
+            "certs replace-ca start",
+            "certs replace-ca finish --ignore-other-nodes",
+        ] {
+            spare.balsa(line)?;
+        }
         assert_eq!(original()?, before);
 
         m1.power_off()?;

@@ -15,7 +15,7 @@ fn settings_and_keys_reach_every_machine() -> Result<()> {
         let m1 = site.up("m1", "--certificate-lifetime 24h")?;
         m1.kubectl("create secret generic early --from-literal=word=swordfish")?;
         says(&m1.balsa_fails("secrets-encrypt rotate")?, "encryption is off")?;
-        says(&m1.killed_under_lock("secrets-encrypt enable")?, "Secrets are encrypted")?;
+        says(&m1.killed_at_every_step("secrets-encrypt enable")?, "Secrets are encrypted")?;
 
         let (m2, line) = (site.machine("m2")?, m1.join_line("--control-plane")?);
         for (flag, refusal) in [
@@ -31,7 +31,7 @@ fn settings_and_keys_reach_every_machine() -> Result<()> {
         let w1 = reuse_a_name(site, &m1)?;
 
         change_settings(&m1, &m2, &w1)?;
-        m2.killed_under_lock("secrets-encrypt rotate")?;
+        m2.killed_at_every_step("secrets-encrypt rotate")?;
         ensure!(
             m1.balsa("secrets-encrypt status")?.lines().next() != status.lines().next(),
             "the key has stayed"
@@ -58,7 +58,7 @@ fn change_settings(m1: &Machine, m2: &Machine, w1: &Machine) -> Result<()> {
     let only_on_m1 = "config set apiserver.token-auth-file=/etc/balsa/tokens";
     says(&m1.balsa_fails(only_on_m1)?, "nothing was changed: m2 refuses")?;
     says(&m1.balsa_fails("config set scheduler.no-such=1")?, "--no-such")?;
-    m1.killed_under_lock(
+    m1.killed_at_every_step(
         "config set certificate-lifetime=48h apiserver.service-node-port-range=20000-20100",
     )?;
     for machine in [m1, m2] {
@@ -76,7 +76,9 @@ fn change_a_restored_copy(site: &Site, m1: &Machine) -> Result<()> {
     let folder = site.scratch().join("backups");
     m1.balsa(&format!("backup --backup-dir {}", folder.display()))?;
     let file = fs::read_dir(folder)?.next().context("no backup")??.path();
-    let (spare, before) = (site.machine("spare")?, config_file(m1)?);
+    let (spare, before) = (site.machine("spare")?, m1.fingerprint()?);
+    // Release 0.1 reads only format 1, and would drop the keys.
+    says(&m1.sh(&format!("tar -xOf {} manifest.json", file.display()))?, "\"format\": 2")?;
     says(&spare.balsa(&format!("restore {} --rehearse", file.display()))?, "2 secrets")?;
     spare.balsa(&format!("restore {} --no-start", file.display()))?;
     spare.balsa("config set --local apiserver.no-such=1")?;
@@ -88,9 +90,12 @@ fn change_a_restored_copy(site: &Site, m1: &Machine) -> Result<()> {
     spare.kubectl("delete node w1")?;
     says(&spare.balsa("config unset apiserver.service-node-port-range")?, "w1 follows when it is back")?;
     ensure!(spare.kubectl(LOW_NODE_PORT).is_err(), "the flag has stayed");
-    says(&spare.balsa("secrets-encrypt disable")?, "stored in clear")?;
+    says(&spare.killed_at_every_step("secrets-encrypt disable")?, "stored in clear")?;
     says(&spare.kubectl(READ_SECRET)?, "swordfish")?;
-    ensure!(config_file(m1)? == before, "the copy has changed the original");
+    ensure!(!config_file(&spare)?.contains("secret"), "a key has stayed");
+    spare.balsa("secrets-encrypt enable")?;
+    spare.balsa("secrets-encrypt rotate")?;
+    assert_eq!(m1.fingerprint()?, before, "the copy has changed the original");
     says(&m1.balsa("secrets-encrypt status")?, "encryption is on")
 }
 

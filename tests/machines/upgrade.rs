@@ -29,17 +29,17 @@ fn all_machines_go_there_and_back_under_writes() -> Result<()> {
         x1.stop()?;
         until("the upgrade doubts", || says(&m1.balsa_fails("status")?, "x1: its store member"))?;
         says(&m1.balsa_fails("upgrade --all --timeout=1s")?, "the upgrade stops here")?;
-        x1.start("up")?;
+        only_a_repetition_takes_the_lock_over([m1, m2, x1])?;
 
         under_writes(&[m1, m2], || {
-            upgrade_with_a_rival(m1, m2)?;
+            says(&m1.killed_at_every_step("upgrade --all")?, "waiting for w1")?;
             all.iter().try_for_each(|machine| runs(machine, new))?;
             says(&until("all is well", || m1.balsa("status"))?, "is not finished")?;
             ensure!([m1, m2, x1].into_iter().all(holds_level), "the level is not held");
             w1.kill()?;
             w1.start("up")?;
             runs(w1, new)?;
-            says(&m2.balsa("upgrade --all --back")?, "has caught up")?;
+            says(&m2.killed_at_every_step("upgrade --all --back")?, "gone back already")?;
             all.iter().try_for_each(|machine| runs(machine, old))
         })?;
 
@@ -47,27 +47,25 @@ fn all_machines_go_there_and_back_under_writes() -> Result<()> {
         w1.set_program(new);
         w1.killed_at_every_step("upgrade")?;
         runs(w1, new)?;
-        m1.balsa("upgrade --all --finish")?;
+        m1.killed_at_every_step("upgrade --all --finish")?;
         ensure!(!all.iter().any(holds_level), "the level is still held");
         ensure!(containers()? == before, "containers changed");
         Ok(())
     })
 }
 
-fn upgrade_with_a_rival(first: &Machine, second: &Machine) -> Result<()> {
-    std::thread::scope(|scope| {
-        let upgrade = scope.spawn(|| first.balsa("upgrade --all"));
-        until("the upgrade has begun", || {
-            ensure!(
-                upgrade.is_finished()
-                    || first.sh("tail -qc5 /var/lib/balsa/programs/*/balsa | grep -qa newer").is_ok()
-            );
-            Ok(())
-        })?;
-        let refusal = second.balsa_fails("upgrade");
-        says(&upgrade.join().expect("it does not panic")?, "w1 restarts")?;
-        says(&refusal?, "is changing the cluster")
-    })
+/// The command holds the lock while it waits for `stopped`, which runs again afterwards.
+fn only_a_repetition_takes_the_lock_over([m1, m2, stopped]: [&Machine; 3]) -> Result<()> {
+    let (line, refusal) = ("config unset apiserver.event-ttl", "on m1) is changing the cluster");
+    let holder = m1.start_beside(harness::program()?, line)?;
+    m1.kubectl_says("-n kube-system get configmap balsa-machine-m1 -o jsonpath={.data.record}", "\"task\"")?;
+    says(&m1.balsa_fails(line)?, refusal)?;
+    holder.kill()?;
+    for (machine, line) in [(m2, line), (m2, "upgrade"), (m1, "upgrade --all")] {
+        says(&machine.balsa_fails(line)?, refusal)?;
+    }
+    stopped.start("up")?;
+    m1.balsa(line).map(drop)
 }
 
 fn one_machine_goes_back_while_stopped(machine: &Machine, [old, new]: [&Path; 2]) -> Result<()> {

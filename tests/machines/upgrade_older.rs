@@ -39,7 +39,7 @@ fn one_machine_with_pods_goes_there_and_back() -> Result<()> {
         let mut step = |line: &str, program: &PathBuf| {
             let before = m1.containers()?;
             m1.set_program(new);
-            says(&m1.balsa(line)?, "m1 runs")?;
+            says(&m1.killed_at_every_step(line)?, "m1 runs")?;
             runs(m1, program)?;
             // A further pod shows that controllers, scheduler and node work.
             replicas += 1;
@@ -60,7 +60,7 @@ fn one_machine_with_pods_goes_there_and_back() -> Result<()> {
         reboot(old)?;
         m1.set_program(new);
         m1.balsa("upgrade")?;
-        m1.balsa("upgrade --finish")?;
+        m1.killed_at_every_step("upgrade --finish")?;
         says(&m1.balsa_fails("upgrade --back")?, "no unfinished upgrade")?;
         reboot(new)?;
         until("the level rises", || {

@@ -199,15 +199,19 @@ cluster-domain: stronger.test";
 fn documented_commands_parse_with_the_packaged_file() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let (command, mut checked) = (crate::command(), 0);
-    let pages = std::fs::read_dir(root.join("docs/how-to")).unwrap().map(|entry| entry.unwrap().path());
+    let folders =
+        ["docs/how-to", "docs/reference"].map(|folder| std::fs::read_dir(root.join(folder)).unwrap());
+    let pages = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     for page in pages.chain(["README.md", "docs/getting-started.md"].map(|page| root.join(page))) {
-        let text = std::fs::read_to_string(&page).unwrap();
+        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
+        let blocks: Vec<_> =
+            text.split("```").skip(1).step_by(2).flat_map(|block| block.split(['\n', '#', '|'])).collect();
         for line in
             text.split(['\n', '`', '#', '|', '<', '>']).filter(|line| line.trim().starts_with("balsa "))
         {
             let words: Vec<_> = line.split_whitespace().map(Into::into).collect();
             // Prose also names commands without their arguments, or with placeholders.
-            if command.clone().try_get_matches_from(&words).is_ok() {
+            if blocks.contains(&line) || command.clone().try_get_matches_from(&words).is_ok() {
                 let words = super::expand(&command, words, &root.join("packaging/config.yaml")).unwrap();
                 let error = command.clone().try_get_matches_from(words).err();
                 assert!(error.is_none(), "{}: {line}: {}", page.display(), error.unwrap());

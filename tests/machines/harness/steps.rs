@@ -3,7 +3,7 @@
 use anyhow::{Result, bail, ensure};
 use balsa_lab::process::expect_success;
 
-use super::{Machine, until};
+use super::Machine;
 
 /// A command with more steps is taken to be in a loop.
 const MOST_STEPS: usize = 100;
@@ -12,21 +12,6 @@ impl Machine {
     /// Repeats `balsa LINE`, each time killed one step later, until it ends by itself. That last run must succeed,
     /// and its standard output is returned. Fails if no run was killed.
     pub fn killed_at_every_step(&self, line: &str) -> Result<String> {
-        self.kill_and_repeat(line, || Ok(()))
-    }
-
-    /// The same on a control plane, for a command that holds the cluster's lock. Deleting the lock of a killed run
-    /// stands in for the 90 s in which it expires.
-    pub fn killed_under_lock(&self, line: &str) -> Result<String> {
-        let tls = "--cacert etcd/ca.crt --cert apiserver-etcd-client.crt --key apiserver-etcd-client.key";
-        let script = format!(
-            "cd /var/lib/balsa/pki; {} --endpoints https://127.0.0.1:2379 {tls} del /balsa/lock",
-            balsa_lab::binary("balsactl")?.display()
-        );
-        self.kill_and_repeat(line, || until("the lock is deleted", || self.sh(&script)).map(drop))
-    }
-
-    fn kill_and_repeat(&self, line: &str, after_kill: impl Fn() -> Result<()>) -> Result<String> {
         let mut killed: Vec<String> = Vec::new();
         while killed.len() < MOST_STEPS {
             let mut command = self.command(self.program())?;
@@ -44,7 +29,6 @@ impl Machine {
                 return Ok(printed);
             };
             killed.push(step.to_owned());
-            after_kill()?;
         }
         bail!("balsa {line} does not end after kills at {killed:?}")
     }

@@ -87,6 +87,17 @@ impl Machine {
         Ok(running.filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
     }
 
+    /// The keys, settings, binaries, orders and current run of a control plane. Another cluster must change none.
+    pub fn fingerprint(&self) -> Result<String> {
+        let files = self.sh("cd /var/lib/balsa; ls -d *; find pki -type f | sort | xargs sha256sum")?;
+        let line = format!(
+            "-n kube-system get configmap balsa-machine-{} -o jsonpath={{.data.record}}",
+            self.name()
+        );
+        let record: serde_json::Value = serde_json::from_str(&until("the record", || self.kubectl(&line))?)?;
+        Ok(format!("{files}{}\n{}", record["orders"], record["report"]["upgrade"]))
+    }
+
     /// How many former stores the data directory keeps.
     pub fn stores_set_aside(&self) -> Result<usize> {
         let entries = std::fs::read_dir(self.data_dir())?.flatten();
