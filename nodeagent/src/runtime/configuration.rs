@@ -41,7 +41,7 @@ const RESERVED: [&str; 3] = ["/root", "/state", "/grpc/address"];
 pub fn text(config: &Config, snapshotter: &str) -> Result<String, Error> {
     let folder = config.folder.with_file_name("conf.d");
     let mut additions = json!({});
-    for path in files(&folder) {
+    for path in files(&folder).map_err(|source| Error::Addition { path: folder.clone(), source })? {
         let addition = read(&path).and_then(|addition| check(addition, &additions["version"]));
         merge(&mut additions, addition.map_err(|source| Error::Addition { path, source })?);
     }
@@ -114,11 +114,15 @@ fn runtime(config: &Config) -> Value {
     })
 }
 
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let paths = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut files: Vec<_> = paths.filter(|path| path.extension().is_some_and(|it| it == "toml")).collect();
+fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match std::fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let mut files = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    files.retain(|path| path.extension().is_some_and(|it| it == "toml"));
     files.sort();
-    files
+    Ok(files)
 }
 
 fn read(path: &Path) -> io::Result<Value> {
@@ -179,6 +183,15 @@ mod tests {
             assert_eq!(runtimes["mine"]["runtime_type"], "last");
             assert_eq!(runtimes["runc"]["runtime_type"], "io.containerd.runc.v2");
         }
+    }
+
+    #[test]
+    fn only_a_missing_folder_counts_as_empty() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("conf.d");
+        assert!(files(&path).unwrap().is_empty());
+        std::fs::write(&path, "").unwrap();
+        assert!(files(&path).is_err());
     }
 
     #[test]
