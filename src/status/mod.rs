@@ -55,7 +55,13 @@ struct Status<'a> {
 
 /// Fails if a finding is an error. Warnings do not change the exit code.
 pub async fn run(args: &Args) -> Result<()> {
-    let facts = &survey::collect(&Layout::under(&args.data_dir)?, args.timeout).await?;
+    let layout = Layout::under(&args.data_dir)?;
+    let mut facts = survey::collect(&layout, args.timeout).await?;
+    // The API could list the machines, so the store is probably only slow. A false alarm would advise a recovery.
+    if facts.lacks_majority() && facts.is_complete {
+        facts = survey::collect(&layout, args.timeout.max(survey::PATIENCE)).await?;
+    }
+    let facts = &facts;
     let findings = &diagnosis::diagnose(facts);
     let is_healthy = findings.iter().all(|finding| finding.severity != Severity::Error);
     args.output.print(&screen::render(facts, findings), &Status { is_healthy, findings, facts })?;
