@@ -1,6 +1,6 @@
 //! Warns of fields that do nothing but cannot be refused, because release 0.1 starts with them.
 //!
-//! That release accepts any zero value, also in a misspelt field such as `enableDebugingHandlers: false`.
+//! Release 0.1 accepts every field whose value is `0` or `false`, even if its name is misspelt.
 
 use serde_json::Value;
 
