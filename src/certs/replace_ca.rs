@@ -97,7 +97,8 @@ async fn leave_old(dispatcher: &Dispatcher, lock: &ClusterLock<'_>) -> Result<()
 
 /// A machine that is down would be locked out, and the restart of another one could cost the store its majority.
 async fn roll_call(dispatcher: &Dispatcher) -> Result<()> {
-    let machines = dispatcher.machines_now().await?;
+    // An interrupted command may have told this machine to restart.
+    let machines = dispatcher.machines().await?;
     println!("checking that every machine answers");
     let orders = machines.iter().map(|record| dispatcher.order(&record.identity.name, Task::Report));
     let mut answers = futures::stream::iter(orders).buffer_unordered(AT_ONCE);

@@ -24,7 +24,7 @@ pub struct Inventory {
     pub leaves: Vec<LeafEntry>,
     /// In a report, these are the CAs that the running parts have loaded.
     pub authorities: Vec<CaEntry>,
-    /// The uids of the pods whose `ca.crt` lacks one of the cluster's CAs.
+    /// The uids of the pods whose `ca.crt` lacks the cluster's newest CA.
     pub stale_pods: Vec<String>,
     /// The `expires` of the last order that was carried out.
     pub done: Option<Timestamp>,
@@ -119,16 +119,16 @@ fn entry(layout: &Layout, leaf: &Leaf) -> Result<LeafEntry> {
 }
 
 /// Looks at the service account volumes that admission adds, and only while the cluster has several CAs.
+///
+/// Only the newest CA counts. At the end of a replacement, pods lose the old one before their machine does.
 #[expect(clippy::disallowed_methods, reason = "runs in `in_place`")]
 fn stale_pods(layout: &Layout, bundle: &[CertInfo]) -> Vec<String> {
-    if bundle.len() < 2 {
-        return Vec::new();
-    }
+    let [_, .., newest] = bundle else { return Vec::new() };
     let is_stale = |pod: &PathBuf| {
         let volumes = children(&pod.join("volumes/kubernetes.io~projected"));
         let volumes = volumes.iter().filter(|volume| name(volume).starts_with("kube-api-access-"));
         let files = volumes.flat_map(|volume| std::fs::read_to_string(volume.join("ca.crt")));
-        files.map(|pem| CertInfo::read_all(&pem)).any(|held| bundle.iter().any(|ca| !held.contains(ca)))
+        files.map(|pem| CertInfo::read_all(&pem)).any(|held| !held.contains(newest))
     };
     let pods = children(&layout.node_dir().join("pods"));
     pods.into_iter().filter(is_stale).take(STALE_PODS).map(|pod| name(&pod)).collect()

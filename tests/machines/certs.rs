@@ -1,5 +1,6 @@
 //! Certificates renew themselves, a machine comes back after their end, and the CAs are replaced under running pods.
 
+use std::cell::Cell;
 use std::fs::{self, File};
 
 use anyhow::{Context, Result, ensure};
@@ -169,7 +170,7 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     let as_before = format!("--kubeconfig {} get --raw /api", old_kubeconfig.display());
     m1.kubectl(&as_before)?;
 
-    print!("{}", m1.killed_at_every_step("certs replace-ca finish")?);
+    finish_with_a_late_repetition(m1)?;
     let new_tokens = until("tokens", tokens)?;
     for (machine, (old, new)) in [m1, m2].into_iter().zip(old_tokens.iter().zip(&new_tokens)) {
         use_token(machine, new)?;
@@ -182,6 +183,22 @@ fn replace_the_cas(site: &Site, m1: &Machine, m2: &Machine) -> Result<()> {
     until("a pod with the new CA alone", || {
         (m2.kubectl(POD_CA)?.trim() == new.trim()).then_some(()).context("not yet")
     })
+}
+
+/// One repetition comes when the pod has lost the old CA, and its worker still has it.
+fn finish_with_a_late_repetition(m1: &Machine) -> Result<()> {
+    let has_waited = Cell::new(false);
+    m1.killed_at_every_step_then("certs replace-ca finish", |step| {
+        if step == "ordered: m2 trusts only the new CAs" {
+            until("a pod without the old CA", || {
+                (count_cas(&m1.kubectl(POD_CA)?) == 1).then_some(()).context("not yet")
+            })?;
+            has_waited.set(true);
+        }
+        Ok(())
+    })?;
+    ensure!(has_waited.get(), "the command was not killed after its last order to m2");
+    Ok(())
 }
 
 /// One field of every entry of `list` in `balsa certs -o json`.

@@ -29,6 +29,10 @@ pub fn run(test: impl FnOnce(&Site) -> Result<()>) -> Result<()> {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let site = Site::create()?;
     let outcome = catch_unwind(AssertUnwindSafe(|| test(&site)));
+    if let Ok(Err(error)) = &outcome {
+        // CI keeps only the start of a long output.
+        eprintln!("failed: {error:#}");
+    }
     if !matches!(outcome, Ok(Ok(()))) {
         site.print_logs();
     }

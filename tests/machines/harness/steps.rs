@@ -12,6 +12,15 @@ impl Machine {
     /// Repeats `balsa LINE`, each time killed one step later, until it ends by itself. That last run must succeed,
     /// and its standard output is returned. Fails if no run was killed.
     pub fn killed_at_every_step(&self, line: &str) -> Result<String> {
+        self.killed_at_every_step_then(line, |_| Ok(()))
+    }
+
+    /// Like [`Self::killed_at_every_step`], and calls `after_kill` with the name of each step.
+    pub fn killed_at_every_step_then(
+        &self,
+        line: &str,
+        after_kill: impl Fn(&str) -> Result<()>,
+    ) -> Result<String> {
         let mut killed: Vec<String> = Vec::new();
         while killed.len() < MOST_STEPS {
             let mut command = self.command(self.program())?;
@@ -28,6 +37,7 @@ impl Machine {
                 eprintln!("{what}: succeeded");
                 return Ok(printed);
             };
+            after_kill(step)?;
             killed.push(step.to_owned());
         }
         bail!("balsa {line} does not end after kills at {killed:?}")
