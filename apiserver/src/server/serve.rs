@@ -1,8 +1,10 @@
 //! The accept loop: TCP, TLS, HTTP/1.1 or 2, one task per connection, and an end that waits for open requests.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::head::Head;
 use balsa_base::listener::{Accepted, Connections, Limited, Limits, Peer};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -45,8 +47,8 @@ pub async fn serve(
             let service = service_fn(move |mut request: http::Request<Incoming>| {
                 connection.heard();
                 request.extensions_mut().insert(connection.clone());
-                let (front, peer) = (front.clone(), peer.clone());
-                async move { Ok::<_, std::convert::Infallible>(front.answer(request, peer, client).await) }
+                let (front, peer, head) = (front.clone(), peer.clone(), Head::of(&request));
+                async move { Ok::<_, Infallible>(head.trim(front.answer(request, peer, client).await)) }
             });
             let builder = builder(streams);
             let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);

@@ -27,6 +27,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::head::Head;
 use balsa_base::listener::{Accepted, Connections, Limits};
 use balsa_base::tls_choice::TlsChoice;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -129,10 +130,10 @@ async fn serve(
     let peer = Arc::new(peer);
     let service = hyper::service::service_fn(move |request| {
         connection.heard();
-        let (context, peer) = (context.clone(), peer.clone());
+        let (context, peer, head) = (context.clone(), peer.clone(), Head::of(&request));
         async move {
             let response = route::answer_within(restrictions, context, peer.as_ref().as_ref(), request).await;
-            Ok::<_, std::convert::Infallible>(response)
+            Ok::<_, std::convert::Infallible>(head.trim(response))
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());

@@ -9,6 +9,7 @@ pub mod certified_key;
 pub mod client_cert;
 pub mod flags;
 pub mod grpc_target;
+pub mod head;
 pub mod http_client;
 mod lenient_cert;
 pub mod listener;

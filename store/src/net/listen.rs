@@ -14,13 +14,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::head::Head;
 use balsa_base::listener::{Connections, Limits, retry_accept};
+use futures::TryFutureExt;
 use http::{Request, Response};
 use hyper::body::Incoming;
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
-use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio_rustls::TlsAcceptor;
@@ -85,11 +87,12 @@ impl Listener {
                     peer.identify(name);
                 }
                 let address: Arc<str> = origin.map(|origin| origin.to_string()).unwrap_or_default().into();
-                let service = TowerToHyperService::new(service.map_request(move |mut request| {
+                let service = service_fn(move |mut request: Request<Incoming>| {
                     peer.identify(&address);
-                    credentials::remember(Request::extensions_mut(&mut request), &known);
-                    request
-                }));
+                    credentials::remember(request.extensions_mut(), &known);
+                    let head = Head::of(&request);
+                    service.clone().oneshot(request).map_ok(move |response| head.trim(response))
+                });
                 let (stream, driver) = corked(stream);
                 let connection = http
                     .serve_connection_with_upgrades(TokioIo::new(AuthorityRewriter::new(stream)), service);

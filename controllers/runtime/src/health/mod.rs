@@ -14,6 +14,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use balsa_base::head::Head;
 use balsa_base::listener::{Connections, Limits, Peer};
 use balsa_client::{Client, ClientConfig};
 use bytes::Bytes;
@@ -128,7 +129,8 @@ impl Port {
         let service = service_fn(move |request: Request<Incoming>| {
             peer.heard();
             let (port, user) = (self.clone(), trust.user(&chain, request.headers()));
-            async move { Ok::<_, Infallible>(port.answer(&request.into_parts().0, user).await) }
+            let head = Head::of(&request);
+            async move { Ok::<_, Infallible>(head.trim(port.answer(&request.into_parts().0, user).await)) }
         });
         if let Err(error) = builder.serve_connection(TokioIo::new(stream), service).await {
             debug!(error, "connection ended");
