@@ -31,6 +31,7 @@ pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
     if state.is_removed {
         return Err(state.removal());
     }
+    seed_tls()?;
     let (role, client) = (state.identity.role, StoreClient::new(layout, state));
     let (store, apiservers, listed) = tokio::join!(
         OptionFuture::from(role.is_privileged().then(|| members::collect(&client, patience))),
@@ -69,6 +70,12 @@ pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
         is_complete: role.is_control_plane() && api_error.is_none(),
         api_error,
     })
+}
+
+/// The first random byte costs a slow processor much time, which must not count against a server.
+fn seed_tls() -> Result<()> {
+    let random = rustls::crypto::aws_lc_rs::default_provider().secure_random;
+    random.fill(&mut [0]).map_err(|_| anyhow!("the system gives no random numbers"))
 }
 
 pub async fn within<T, E: Into<anyhow::Error>>(
