@@ -61,7 +61,8 @@ fn damage_and_wrong_keys_are_refused() {
     assert!(opened(&secret, &[&good[..], &[0]].concat()).is_err());
     assert!(opened(&other, &good).unwrap_err().to_string().contains("none of the keys"));
 
-    for text in [&public[..public.len() - 1], "ssh-ed25519 AAAA"] {
+    let low_order = bech32::encode::<bech32::Bech32>(bech32::Hrp::parse("age").unwrap(), &[0; 32]).unwrap();
+    for text in [&public[..public.len() - 1], &low_order, "ssh-ed25519 AAAA"] {
         assert!(text.parse::<Recipient>().is_err(), "{text}");
     }
     assert!(public.parse::<Secret>().is_err() && "# empty\n".parse::<Secret>().is_err());

@@ -23,8 +23,15 @@ impl FromStr for Recipient {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        text.parse().ok().map(Self).context("give a public X25519 key (age1...), as age-keygen -y prints it")
+        let key = text.parse().ok().filter(|_| yields_a_secret(text));
+        key.map(Self).context("give a public X25519 key (age1...), as age-keygen -y prints it")
     }
+}
+
+/// A point of low order gives the shared secret zero with every private key, and `age` panics on that.
+fn yields_a_secret(public_key: &str) -> bool {
+    let point = bech32::decode(public_key).ok().and_then(|(_, bytes)| bytes.try_into().ok());
+    point.is_some_and(|point| x25519_dalek::x25519([1; 32], point) != [0; 32])
 }
 
 impl FromStr for Secret {
