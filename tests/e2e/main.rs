@@ -118,7 +118,6 @@ fn main() -> ExitCode {
         ),
         shared.trial("manifests_become_pods", static_pods::manifests_become_pods),
         shared.trial("refused_clients_change_nothing", security::refused_clients),
-        shared.trial("head_gets_no_body_on_any_port", security::head_requests),
         shared.trial("malformed_requests_get_stock_answers", security::malformed_requests),
         shared.trial("kube_rs_lists_watches_patches_applies", kube_rs::works),
         shared.trial("etcdctl_reads_the_registry", store::etcdctl_reads_the_registry),

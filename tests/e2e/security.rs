@@ -45,25 +45,6 @@ pub fn refused_clients(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
-/// curl fails if an HTTP/2 response to HEAD has a body.
-pub fn head_requests(cluster: &mut Cluster) -> Result<()> {
-    let pki = cluster.data_dir().join("pki");
-    for (port, identity) in [
-        (6443, "admin"),
-        (10250, "admin"),
-        (10257, "admin"),
-        (10259, "admin"),
-        (2379, "apiserver-etcd-client"),
-    ] {
-        let mut command = cluster.host().command("curl");
-        command.args(["-sSk", "--max-time", "15", "--head", "--http2"]);
-        command.arg("--cert").arg(pki.join(format!("{identity}.crt")));
-        command.arg("--key").arg(pki.join(format!("{identity}.key")));
-        says(&stdout_of(command.arg(format!("https://127.0.0.1:{port}/metrics")))?, "HTTP/2")?;
-    }
-    Ok(())
-}
-
 /// Name, curl arguments, path, code, reason, text in the message.
 struct Refusal(&'static [&'static str], &'static str, u16, &'static str, &'static str);
 

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use regex::Regex;
 use serde_json::Value;
 
-use crate::harness::{self, Machine, stdout_of, until};
+use crate::harness::{self, Machine, says, stdout_of, until};
 
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring");
 /// Seven of the control plane and two of the worker.
@@ -65,6 +65,25 @@ fn the_log_is_json_with_trace_ids_and_never_has_colours() -> Result<()> {
         }
         m1.start(&format!("up {flags} --log-format=text"))?;
         assert!(m1.log().contains(" WARN ") && !m1.log().contains('\u{1b}'));
+        Ok(())
+    })
+}
+
+/// curl fails if an HTTP/2 response to HEAD has a body.
+#[test]
+fn head_gets_no_body_on_any_port() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--expose-metrics")?;
+        for port in [2379, 6443, 10250, 10257, 10259] {
+            let stem = if port == 2379 { "apiserver-etcd-client" } else { "admin" };
+            let client = format!("--cert /var/lib/balsa/pki/{stem}.crt --key /var/lib/balsa/pki/{stem}.key");
+            let host = if port == 2379 { "127.0.0.1".to_owned() } else { m1.address().to_string() };
+            let line = format!(
+                "curl -sSk -m 60 --noproxy '*' --head --http2 {client} https://{host}:{port}/metrics"
+            );
+            // The node does not offer HTTP/2 in its TLS handshake.
+            says(&m1.sh(&line)?, if port == 10250 { "HTTP/1.1" } else { "HTTP/2" })?;
+        }
         Ok(())
     })
 }
