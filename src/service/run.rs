@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use balsa_client::{Reflector, Scope};
+use futures::FutureExt;
+use futures::future::join_all;
 use k8s_openapi::api::core::v1::ConfigMap;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -19,8 +21,12 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Service {
     /// Runs until it is dropped. The apiserver must be ready.
-    pub async fn run(&self) {
-        tokio::join!(self.follow_records(), self.announce(), self.serve_addons());
+    ///
+    /// The futures are large. Created inline, they would enlarge the stack of every thread that polls the caller.
+    #[inline(never)]
+    pub fn run(&self) -> impl Future<Output = ()> {
+        join_all([self.follow_records().boxed(), self.announce().boxed(), self.serve_addons().boxed()])
+            .map(drop)
     }
 
     async fn serve_addons(&self) {

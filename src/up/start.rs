@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Result;
+use balsa_client::Client;
 use balsa_controllers::{run_controllers, run_scheduler};
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -11,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::keeper::Keeper;
 use super::parts::Parts;
 use super::{cluster_dns, flags, ingress, local_storage, member, node_process};
-use crate::machine::State;
+use crate::machine::{ClusterSettings, State};
 use crate::part::Part;
 use crate::retry::until_done;
 use crate::service::Service;
@@ -111,23 +112,7 @@ async fn run_apiserver(
     config.etcd_servers = (!settings.args.overrides(Part::Apiserver, "etcd-servers")).then_some(followed);
     config.extension = Some(service.clone());
     let (serving, is_serving) = oneshot::channel();
-    let furnish = async {
-        let (api, cluster) = (&service.records.api, &settings.state.cluster);
-        until_done("the Service kube-dns", || cluster_dns::ensure(api, cluster.dns_address())).await;
-        if cluster.local_storage {
-            local_storage::ensure(api).await;
-        }
-        let lacks_ingress = cluster.ingress && ingress::ensure(api).await.is_err();
-        // The receiver is gone only during shutdown.
-        let _ = ready.send(());
-        // The webhook that must admit the objects may be a pod that has yet to start.
-        if lacks_ingress {
-            until_done("the class and rights of the ingress controller", || ingress::ensure(api)).await;
-        }
-        if cluster.metrics_api {
-            until_done("the role for the Metrics API", || super::metrics_api::ensure(api)).await;
-        }
-    };
+    let furnish = Box::pin(create_first_objects(&service.records.api, &settings.state.cluster, ready));
     let work = async {
         if is_serving.await.is_ok() {
             tokio::join!(furnish, service.run());
@@ -138,6 +123,23 @@ async fn run_apiserver(
     tokio::select! {
         ended = balsa_apiserver::run(config, serving, stop.clone()) => Ok(ended?),
         Some(Err(error)) = stop.run_until_cancelled(beside) => Err(error),
+    }
+}
+
+async fn create_first_objects(api: &Client, cluster: &ClusterSettings, ready: oneshot::Sender<()>) {
+    until_done("the Service kube-dns", || cluster_dns::ensure(api, cluster.dns_address())).await;
+    if cluster.local_storage {
+        local_storage::ensure(api).await;
+    }
+    let lacks_ingress = cluster.ingress && ingress::ensure(api).await.is_err();
+    // The receiver is gone only during shutdown.
+    let _ = ready.send(());
+    // The webhook that must admit the objects may be a pod that has yet to start.
+    if lacks_ingress {
+        until_done("the class and rights of the ingress controller", || ingress::ensure(api)).await;
+    }
+    if cluster.metrics_api {
+        until_done("the role for the Metrics API", || super::metrics_api::ensure(api)).await;
     }
 }
 
