@@ -5,6 +5,7 @@
 mod addons;
 mod after_restore;
 mod age;
+mod alias;
 mod backup;
 mod backup_schedule;
 mod certs;
@@ -28,6 +29,7 @@ mod process;
 mod reconfigure;
 mod restore;
 mod retry;
+mod sandbox;
 mod service;
 mod settings;
 mod shutdown;
@@ -101,11 +103,15 @@ enum Verb {
     Config(reconfigure::config::Args),
     /// Encrypt Secrets in the store, and rotate their key.
     SecretsEncrypt(reconfigure::secrets_encrypt::Args),
+    /// Run a private control plane for tests, without root and without a node.
+    Sandbox(sandbox::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
     Store(Box<balsa_store::Args>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
     Apiserver(Box<balsa_apiserver::Args>),
     /// Run the controllers, with kube-controller-manager's flags.
+    // Beside its longest flag, the help would have room for one word a line.
+    #[command(next_line_help = true)]
     Controllers(Box<balsa_controllers::ControllersArgs>),
     /// Run the controllers for load balancer addresses, nodes and routes, with cloud-controller-manager's flags.
     CloudControllers(Box<balsa_controllers::cloud::CloudArgs>),
@@ -134,6 +140,16 @@ enum Verb {
 }
 
 fn main() -> ExitCode {
+    if alias::is_called(alias::ETCDCTL) {
+        return balsactl::main_with(|value| balsa_schema::protobuf::to_value(value).ok());
+    }
+    if let Some(version) = alias::requested_version() {
+        println!("{version}");
+        return ExitCode::SUCCESS;
+    }
+    if alias::component().is_some() {
+        sandbox::envtest::exit_with_parent();
+    }
     // Both TLS and tests may have chosen the provider already; the first choice stands.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let cli = match parse() {
@@ -145,10 +161,7 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return fail(&anyhow::Error::new(error).context("start the async runtime")),
     };
-    match runtime.block_on(run(cli.verb)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => fail(&error),
-    }
+    runtime.block_on(run(cli.verb)).unwrap_or_else(|error| fail(&error))
 }
 
 fn command() -> clap::Command {
@@ -158,7 +171,7 @@ fn command() -> clap::Command {
 
 /// Exits with a message that has all that is wrong with the command line. An error is one of the configuration file.
 fn parse() -> Result<Cli> {
-    let words = balsa_store::args::with_two_dashes(std::env::args_os());
+    let words = balsa_store::args::with_two_dashes(alias::command_line().into_iter());
     let mut words = if takes_underscores(&words) { with_dashes(words.into_iter()) } else { words };
     let without_overruled = |store| environment::without_overruled(store, words.iter().cloned());
     let command = command().mut_subcommand("store", without_overruled);
@@ -197,16 +210,17 @@ fn fail(error: &anyhow::Error) -> ExitCode {
     }
 }
 
-async fn run(verb: Verb) -> Result<()> {
+async fn run(verb: Verb) -> Result<ExitCode> {
     let shutdown = CancellationToken::new();
     match &verb {
-        Verb::Up(args) if is_trial() => return up::trial::run(settings::Args::clone(args)),
-        Verb::Join(args) if is_trial() => return up::trial::run(args.up.clone()),
+        _ if is_trial() => {}
         Verb::Up(args) => upgrade::launch::selected_program(args)?,
         Verb::Join(args) => upgrade::launch::selected_program(&args.up)?,
         _ => {}
     }
-    match verb {
+    let outcome = match verb {
+        Verb::Up(args) if is_trial() => up::trial::run(*args),
+        Verb::Join(args) if is_trial() => up::trial::run(args.up),
         Verb::Up(args) => {
             logging::init_machine(&args.log_level, args.log_format);
             shutdown::on_signal(&shutdown)?;
@@ -217,6 +231,7 @@ async fn run(verb: Verb) -> Result<()> {
             shutdown::on_signal(&shutdown)?;
             join::run(*args, shutdown).await
         }
+        Verb::Sandbox(args) => return sandbox::run(args).await,
         Verb::Status(args) => status::run(&args).await,
         Verb::SupportBundle(args) => support_bundle::run(&args).await,
         Verb::Node(verb) => node::run(verb).await,
@@ -251,7 +266,7 @@ async fn run(verb: Verb) -> Result<()> {
             if args.version {
                 println!("etcd Version: {}", balsa_store::context::SERVER_VERSION);
                 println!("Balsa Version: {}", env!("CARGO_PKG_VERSION"));
-                return Ok(());
+                return Ok(ExitCode::SUCCESS);
             }
             let file = args.config_file.clone();
             let args = args.resolve()?;
@@ -269,7 +284,12 @@ async fn run(verb: Verb) -> Result<()> {
         Verb::Apiserver(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_apiserver::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
+            let config = args.into_config()?;
+            if alias::component().is_some() {
+                sandbox::envtest::run_apiserver(config, shutdown).await
+            } else {
+                balsa_apiserver::run(config, when_ready(), shutdown).await.map_err(Into::into)
+            }
         }
         Verb::Controllers(args) => {
             logging::init_kubernetes(&args.log);
@@ -306,5 +326,6 @@ async fn run(verb: Verb) -> Result<()> {
             shutdown::on_signal(&shutdown)?;
             balsa_nodeagent::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
         }
-    }
+    };
+    outcome.map(|()| ExitCode::SUCCESS)
 }

@@ -5,10 +5,10 @@
 
 mod claim;
 mod cluster;
-mod folder;
+pub mod folder;
 mod ledger;
 mod limits;
-mod manifest;
+pub mod manifest;
 mod round;
 
 use anyhow::Result;

@@ -30,6 +30,7 @@ use crate::settings;
 use crate::up::preflight;
 use former::Former;
 use plan::Plan;
+pub use rehearsal::READING_FLAGS;
 
 #[derive(clap::Args)]
 #[group(id = "RestoreArgs")]

@@ -19,7 +19,7 @@ use crate::settings::{self, Settings};
 use crate::up::flags;
 
 /// The components' flags that decide how the data is read. Others could name the running machine's store or logs.
-const READING_FLAGS: [&str; 5] =
+pub const READING_FLAGS: [&str; 5] =
     ["encryption-provider-config", "etcd-prefix", "feature-gates", "runtime-config", "quota-backend-bytes"];
 
 pub async fn run(args: Args, layout: &Layout) -> Result<()> {

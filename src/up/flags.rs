@@ -109,6 +109,16 @@ pub fn check_fully(settings: &Settings, part: Part) -> Result<()> {
     }
 }
 
+pub fn parse<A: Args + FromArgMatches>(part: Part, words: Vec<String>) -> Result<A> {
+    let command = A::augment_args(clap::Command::new("balsa").no_binary_name(true).args_override_self(true));
+    let parsed = command.try_get_matches_from(words).and_then(|matches| A::from_arg_matches(&matches));
+    parsed.map_err(|error| {
+        let text = error.to_string();
+        let cause = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ").trim();
+        anyhow!("--{part}-arg: {cause}; see balsa {part} --help")
+    })
+}
+
 /// A restarted part takes its lease back at once. The lock of the data directory keeps the identity unique.
 fn keep_identity(settings: &Settings, election: Option<&mut LeaderElection>) {
     if let Some(election) = election {
@@ -282,14 +292,6 @@ impl<'a> Line<'a> {
     }
 
     fn parse<A: Args + FromArgMatches>(self) -> Result<A> {
-        let command =
-            A::augment_args(clap::Command::new("balsa").no_binary_name(true).args_override_self(true));
-        let parsed =
-            command.try_get_matches_from(self.words).and_then(|matches| A::from_arg_matches(&matches));
-        parsed.map_err(|error| {
-            let (part, text) = (self.part, error.to_string());
-            let cause = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ").trim();
-            anyhow!("--{part}-arg: {cause}; see balsa {part} --help")
-        })
+        parse(self.part, self.words)
     }
 }

@@ -19,7 +19,7 @@ mod local_storage;
 mod member;
 mod metrics_api;
 pub mod node_process;
-mod parts;
+pub mod parts;
 pub mod preflight;
 mod role_label;
 #[cfg(test)]

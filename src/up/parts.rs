@@ -79,21 +79,29 @@ impl Parts {
 
     /// Waits until a part serves and says so. Returns at once for a part that was not started.
     pub async fn wait(&mut self, part: Part, address: &str) -> Result<()> {
-        let Some(mut ready) = self.starting.remove(&part) else { return Ok(()) };
-        let ready = async {
-            if let Ok(outcome) = tokio::time::timeout(SLOW_START, &mut ready).await {
-                return outcome;
-            }
+        if !self.starting.contains_key(&part) {
+            return Ok(());
+        }
+        let started = self.started;
+        let mut ready = std::pin::pin!(self.until_ready(part));
+        if let Ok(outcome) = tokio::time::timeout(SLOW_START, &mut ready).await {
+            outcome?;
+        } else {
             println!("  {part:<12} is still starting; it needs {}", part.needs());
-            ready.await
-        };
+            ready.await?;
+        }
+        println!("  {part:<12} ready after {:.2} s  {address}", started.elapsed().as_secs_f64());
+        Ok(())
+    }
+
+    /// Like [`Self::wait`], but prints nothing.
+    pub async fn until_ready(&mut self, part: Part) -> Result<()> {
+        let Some(ready) = self.starting.remove(&part) else { return Ok(()) };
         tokio::select! {
             biased;
-            error = self.first_failure() => return Err(error),
-            Ok(()) = ready => {}
+            error = self.first_failure() => Err(error),
+            Ok(()) = ready => Ok(()),
         }
-        println!("  {part:<12} ready after {:.2} s  {address}", self.started.elapsed().as_secs_f64());
-        Ok(())
     }
 
     pub async fn first_failure(&mut self) -> anyhow::Error {

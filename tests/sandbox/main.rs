@@ -1,0 +1,5 @@
+//! The control plane for tests, as a user without root meets it.
+
+mod envtest;
+mod private;
+mod user;
