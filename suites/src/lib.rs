@@ -3,3 +3,4 @@
 pub mod addons;
 pub mod conformance;
 pub mod differ;
+pub mod outside;

@@ -80,6 +80,9 @@ fn change_a_restored_copy(site: &Site, m1: &Machine) -> Result<()> {
     // Release 0.1 reads only format 1, and would drop the keys.
     says(&m1.sh(&format!("tar -xOf {} manifest.json", file.display()))?, "\"format\": 2")?;
     says(&spare.balsa(&format!("restore {} --rehearse", file.display()))?, "2 secrets")?;
+    let sandbox = format!("sandbox --from {} -- kubectl", file.display());
+    says(&spare.balsa(&format!("{sandbox} {READ_SECRET}"))?, "swordfish")?;
+    spare.balsa(&format!("{sandbox} delete node w1"))?;
     spare.balsa(&format!("restore {} --no-start", file.display()))?;
     spare.balsa("config set --local apiserver.no-such=1")?;
     says(&spare.balsa_fails("up")?, "--no-such")?;

@@ -49,11 +49,21 @@ pub fn run(folder: &Path, choice: &Choice) -> Result<Vec<Spec>> {
 
 /// The same among upstream's specs that match a label filter of ginkgo.
 pub fn run_labelled(folder: &Path, choice: &Choice, labels: &str) -> Result<Vec<Spec>> {
+    let outcomes = Outcomes::load(folder)?;
+    run_chosen(folder, labels, choice.focus, |spec| !choice.open || outcomes.is_open(spec))
+}
+
+pub(crate) fn run_chosen(
+    folder: &Path,
+    labels: &str,
+    focus: Option<&str>,
+    is_chosen: impl Fn(&Spec) -> bool,
+) -> Result<Vec<Spec>> {
     eprintln!("building the suite (some ten minutes the first time)");
     let suite = Suite::build(folder)?;
     let mut outcomes = Outcomes::load(folder)?;
-    let mut specs = suite.labelled(labels, choice.focus)?;
-    specs.retain(|spec| !choice.open || outcomes.is_open(spec));
+    let mut specs = suite.labelled(labels, focus)?;
+    specs.retain(is_chosen);
     ensure!(!specs.is_empty(), "no spec of {} with the labels {labels} matches", suite.version());
     eprintln!("making images");
     let archive = images::ensure(&suite)?;

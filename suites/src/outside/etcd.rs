@@ -1,0 +1,42 @@
+//! etcd's end-to-end tests, with `balsa` under etcd's names.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+use balsa_lab::{binary, process};
+
+use super::go_test::{Module, Test};
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Client {
+    Etcdctl,
+    Balsactl,
+}
+
+pub fn tests(
+    builds: &Path,
+    folder: &Path,
+    package: &'static str,
+    client: Client,
+    on_upstream: bool,
+) -> Result<Vec<Test>> {
+    let module = Module::fetch("etcd", "go.etcd.io/etcd/tests/v3", builds)?;
+    let links = folder.join("bin");
+    std::fs::create_dir_all(&links).with_context(|| format!("create {}", links.display()))?;
+    for (name, source, is_ours) in [
+        ("etcd", "go.etcd.io/etcd/server/v3", true),
+        ("etcdctl", "go.etcd.io/etcd/etcdctl/v3", client == Client::Balsactl),
+        ("etcdutl", "go.etcd.io/etcd/etcdutl/v3", false),
+    ] {
+        let program =
+            if is_ours && !on_upstream { binary("balsa")? } else { module.program(name, source)? };
+        process::run(Command::new("ln").arg("-sf").arg(std::path::absolute(program)?).arg(links.join(name)))?;
+    }
+    let mut tests = module.tests(package, "e2e")?;
+    if client == Client::Balsactl && package == "e2e" {
+        tests.retain(|test| test.name.starts_with("TestCtl"));
+    }
+    tests.iter_mut().for_each(|test| test.arguments.push(format!("-bin-dir={}", links.display())));
+    Ok(tests)
+}

@@ -1,0 +1,198 @@
+//! Builds the tests of an outside Go module, and runs each in network and process namespaces of its own.
+//!
+//! So tests with fixed ports can run side by side, a panic costs one test, and no server is left running.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+
+use anyhow::{Context, Result};
+use balsa_lab::process::{output, run};
+use balsa_lab::scenario::run::INTERRUPTED;
+
+use super::results::Results;
+use crate::conformance::spec::{self, Spec};
+
+/// Most of a test's time is spent waiting.
+const SIDE_BY_SIDE: usize = 3;
+/// The default route leads nowhere. kube-apiserver does not start without one.
+const ENTER: &str = r#"ip link set lo up; ip link add out type veth peer name end; ip address add 192.0.2.1/24 dev out
+    ip link set out up; ip link set end up; ip route add default via 192.0.2.2; "$@"; exit"#;
+
+/// An outside module, as one of the modules in `suites/` requires it.
+pub struct Module {
+    ours: PathBuf,
+    path: &'static str,
+    binaries: PathBuf,
+    /// A writable copy, because tests create files beside their source.
+    source: PathBuf,
+}
+
+#[derive(Clone)]
+pub struct Test {
+    package: &'static str,
+    pub name: String,
+    binary: PathBuf,
+    source: PathBuf,
+    pub arguments: Vec<String>,
+    pub variables: Vec<(&'static str, PathBuf)>,
+    /// Whether the binary takes ginkgo's flags.
+    has_ginkgo: bool,
+}
+
+impl Module {
+    pub fn fetch(name: &str, path: &'static str, builds: &Path) -> Result<Self> {
+        eprintln!("building the tests of {path} (some minutes the first time)");
+        let (ours, binaries) =
+            (Path::new(env!("CARGO_MANIFEST_DIR")).join(name), builds.join("suite/go").join(name));
+        fs::create_dir_all(&binaries).with_context(|| format!("create {}", binaries.display()))?;
+        run(go(&ours).args(["mod", "download", path]))?;
+        let cached = PathBuf::from(output(go(&ours).args(["list", "-m", "-f", "{{.Dir}}", path]))?.trim());
+        run(Command::new("cp").args(["-ru", "--no-preserve=mode"]).arg(&cached).arg(&binaries))?;
+        let source = binaries.join(cached.file_name().context("go names no directory")?);
+        Ok(Self { ours, path, binaries, source })
+    }
+
+    pub fn program(&self, name: &str, package: &str) -> Result<PathBuf> {
+        self.compile(&["build"], name, package)
+    }
+
+    pub fn tests(&self, package: &'static str, tags: &str) -> Result<Vec<Test>> {
+        let name = format!("{}.test", package.replace('/', "-"));
+        let binary = self.compile(
+            &["test", "-c", "-vet=off", "-tags", tags],
+            &name,
+            &format!("{}/{package}", self.path),
+        )?;
+        let source = self.source.join(package);
+        let help = Command::new(&binary).arg("-h").current_dir(&source).output().context("run the tests")?;
+        let has_ginkgo =
+            String::from_utf8_lossy(&[help.stdout, help.stderr].concat()).contains("ginkgo.json-report");
+        let names = output(Command::new(&binary).arg("-test.list=^Test").current_dir(&source))?;
+        let (arguments, variables) = (Vec::new(), Vec::new());
+        let test = Test { package, name, binary, source, arguments, variables, has_ginkgo };
+        let names = names.lines().filter(|line| line.starts_with("Test"));
+        Ok(names.map(|name| Test { name: name.to_owned(), ..test.clone() }).collect())
+    }
+
+    fn compile(&self, subcommand: &[&str], name: &str, package: &str) -> Result<PathBuf> {
+        let binary = self.binaries.join(name);
+        run(go(&self.ours)
+            .args(subcommand)
+            .args(["-trimpath", "-ldflags=-s -w", "-o"])
+            .arg(&binary)
+            .arg(package))?;
+        Ok(binary)
+    }
+}
+
+fn go(module: &Path) -> Command {
+    let mut command = Command::new("go");
+    command.env("CGO_ENABLED", "0").current_dir(module);
+    command
+}
+
+/// Stops early at Ctrl-C. The tests that it interrupts get no result.
+pub fn run_all(tests: &[Test], logs: &Path, results: &mut Results) -> Result<()> {
+    let (next, (sender, finished)) = (AtomicUsize::new(0), mpsc::sync_channel(SIDE_BY_SIDE));
+    std::thread::scope(|scope| {
+        for sender in vec![sender; SIDE_BY_SIDE] {
+            let next = &next;
+            scope.spawn(move || {
+                while let Some(test) = tests.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let specs = test.run(logs);
+                    if INTERRUPTED.load(Ordering::Relaxed) || sender.send((test.title(), specs)).is_err() {
+                        break;
+                    }
+                }
+            });
+        }
+        for ((title, specs), number) in finished.into_iter().zip(1..) {
+            results.record(title.clone(), specs?)?;
+            let verdict = if results.has_passed(&title) == Some(true) { "passed" } else { "did not pass" };
+            eprintln!("{number}/{}: {title} {verdict}", tests.len());
+        }
+        Ok(())
+    })
+}
+
+impl Test {
+    pub fn title(&self) -> String {
+        format!("{}.{}", self.package, self.name)
+    }
+
+    fn run(&self, logs: &Path) -> Result<Vec<Spec>> {
+        let scratch = tempfile::tempdir().context("create a temporary directory")?;
+        let report = scratch.path().join("ginkgo.json");
+        let log = logs.join(format!("{}.log", self.title().replace('/', "-")));
+        let file = File::create(&log).with_context(|| format!("create {}", log.display()))?;
+        let mut command = Command::new("unshare");
+        command
+            .args(["--net", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", ENTER, "sh"])
+            .arg(&self.binary);
+        command
+            .args(["-test.v", "-test.timeout=10m", &format!("-test.run=^{}$", self.name)])
+            .args(&self.arguments);
+        if self.has_ginkgo {
+            command.args(["-ginkgo.no-color", "-ginkgo.json-report"]).arg(&report);
+        }
+        // The user's variables could name a cluster or a proxy.
+        command
+            .env_clear()
+            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
+            .envs(self.variables.clone());
+        command.env("HOME", scratch.path()).env("TMPDIR", scratch.path()).current_dir(&self.source);
+        let status = command
+            .stdin(Stdio::null())
+            .stdout(file.try_clone()?)
+            .stderr(file)
+            .status()
+            .context("run unshare")?;
+        let problem = problem(&self.name, &String::from_utf8_lossy(&fs::read(log)?), status.success());
+        let mut specs = if report.try_exists()? { spec::read(&report)? } else { Vec::new() };
+        specs.iter_mut().for_each(|spec| spec.name = format!("{}: {}", self.package, spec.name));
+        // The set-up of a suite can fail without a failed spec.
+        let explains =
+            |spec: &Spec| spec.problem.as_ref().is_some_and(|problem| !problem.starts_with("skipped"));
+        if specs.is_empty() || problem.is_some() && !specs.iter().any(explains) {
+            specs.push(Spec { name: self.title(), is_serial: false, problem });
+        }
+        Ok(specs)
+    }
+}
+
+/// Reads the output of `go test -v`. Go calls a test passed even if all of its subtests skipped themselves.
+fn problem(test: &str, log: &str, has_succeeded: bool) -> Option<String> {
+    let with = |verdict: &str| -> Vec<&str> {
+        log.lines().filter_map(|line| line.split_once(verdict)?.1.split(' ').next()).collect()
+    };
+    let (passed, skipped, failed) = (with("--- PASS: "), with("--- SKIP: "), with("--- FAIL: "));
+    let is_only_parent = |name: &&str| skipped.iter().any(|child| child.starts_with(&format!("{name}/")));
+    if !has_succeeded {
+        Some(format!(
+            "failed: {}",
+            if failed.is_empty() { "see its log".to_owned() } else { failed.join(" ") }
+        ))
+    } else {
+        (!passed.contains(&test) || passed.iter().all(is_only_parent)).then(|| "skipped".to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_test_passes_only_if_something_of_it_ran() {
+        for (log, has_succeeded, problem) in [
+            ("--- PASS: T (1s)", true, None),
+            ("--- PASS: T (1s)\n    --- SKIP: T/a (0s)\n    --- PASS: T/b (1s)", true, None),
+            ("--- PASS: T (0s)\n    --- SKIP: T/a (0s)", true, Some("skipped")),
+            ("testing: warning: no tests to run\nPASS", true, Some("skipped")),
+            ("--- FAIL: T (1s)\n    --- FAIL: T/a (1s)", false, Some("failed: T T/a")),
+            ("--- PASS: T (1s)\nleaked goroutines", false, Some("failed: see its log")),
+        ] {
+            assert_eq!(super::problem("T", log, has_succeeded).as_deref(), problem, "{log}");
+        }
+    }
+}
