@@ -85,6 +85,8 @@ pub const DEFINITIONS_LOADING: usize = 8;
 pub const CONVERTED_BYTES: usize = 8 * 1024 * 1024;
 /// Largest answer of a webhook: as many objects, each several times as large.
 pub const WEBHOOK_ANSWER_BYTES: usize = 8 * CONVERTED_BYTES;
+/// Redirects of one call to a webhook; Go's value.
+pub(crate) const WEBHOOK_REDIRECTS: usize = 10;
 /// What an error tells of what a webhook said.
 pub const WEBHOOK_TOLD_CHARACTERS: usize = 1024;
 /// Connections to one webhook that are kept while nothing is asked…

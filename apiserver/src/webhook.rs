@@ -11,7 +11,7 @@ use balsa_base::http_client::{self, SendRequest};
 use balsa_base::tls_client;
 use balsa_kinds::walk::{int, text};
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION, USER_AGENT};
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
@@ -24,7 +24,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::backends::backend::ServicePort;
 use crate::cache::Reader;
-use crate::remote::{Login, Logins};
+use crate::remote::{Login, Logins, clean_path};
 use crate::{limits, serving, trust};
 
 const HTTPS_PORT: u16 = 443;
@@ -72,10 +72,9 @@ impl Webhook {
             let port = url.port_u16().unwrap_or(HTTPS_PORT);
             (Server::Host { name, port, authority }, url.path().to_owned())
         };
-        let path = if path.starts_with('/') { path } else { format!("/{path}") };
         Webhook {
             server,
-            path,
+            path: clean_path(&path),
             routes_to_endpoints: false,
             tls: tls(text(config, "/caBundle")),
             login: None,
@@ -121,15 +120,41 @@ impl Webhook {
     }
 
     async fn post(&self, services: &dyn Reader, path: &str, body: Bytes) -> Result<Value, String> {
+        let mut path = path.to_owned();
+        for _ in 0..limits::WEBHOOK_REDIRECTS {
+            let (answer, connection) = self.exchange(services, &path, body.clone()).await?;
+            let next = self.redirect(&answer);
+            let outcome = self.read(answer, connection).await;
+            let Some(next) = next else { return outcome };
+            path = next;
+        }
+        Err(format!("stopped after {} redirects", limits::WEBHOOK_REDIRECTS))
+    }
+
+    /// The path at which to repeat a POST. Reviews and credentials go to no other server than the configured one.
+    fn redirect(&self, answer: &Response<Incoming>) -> Option<String> {
+        let location =
+            answer.headers().get(LOCATION).filter(|_| matches!(answer.status().as_u16(), 307 | 308))?;
+        let location = Uri::try_from(location.as_bytes()).ok()?;
+        let is_own =
+            |other: &str| other.trim_end_matches(":443") == self.authority().trim_end_matches(":443");
+        let path = location.path_and_query()?;
+        location.authority().is_none_or(|other| is_own(other.as_str())).then(|| path.to_string())
+    }
+
+    async fn exchange(
+        &self,
+        services: &dyn Reader,
+        path: &str,
+        body: Bytes,
+    ) -> Result<(Response<Incoming>, Connection), String> {
         // The server may have closed a connection that was kept: then the next one is tried, and in the end a new one.
         while let Some(kept) = self.kept() {
-            if let Ok((answer, connection)) = self.send(kept, path, body.clone()).await {
-                return self.read(answer, connection).await;
+            if let Ok(answered) = self.send(kept, path, body.clone()).await {
+                return Ok(answered);
             }
         }
-        let connection = self.connect(services).await?;
-        let (answer, connection) = self.send(connection, path, body).await?;
-        self.read(answer, connection).await
+        self.send(self.connect(services).await?, path, body).await
     }
 
     fn kept(&self) -> Option<Connection> {
@@ -239,6 +264,7 @@ mod tests {
         for (config, url) in [
             (json!({ "url": "https://example.com/convert" }), "example.com/convert"),
             (json!({ "url": "https://example.com:8443" }), "example.com:8443/"),
+            (json!({ "url": "https://example.com//a/./b/../c/" }), "example.com/a/c"),
             (json!({ "service": service }), "b.a.svc:8443/c"),
             (json!({ "service": { "namespace": "a", "name": "b" } }), "b.a.svc:443/"),
         ] {

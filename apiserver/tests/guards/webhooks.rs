@@ -36,7 +36,7 @@ fn answer(path: &str, request: &Value) -> Value {
         "null" => patch(Value::Null),
         "replace" => patch(json!([{ "op": "replace", "path": "/data/absent", "value": "added" }])),
         "garbage" => patch(json!("no list")),
-        "warn" => json!({ "allowed": true, "warnings": ["think twice"] }),
+        "warn" | "moved/" => json!({ "allowed": true, "warnings": ["think twice"] }),
         _ => json!({ "allowed": true }),
     }
 }
@@ -258,4 +258,23 @@ async fn patches_are_taken_as_webhooks_in_go_write_them() {
     let made = admin.post(MAPS, &map("m", json!({ "own": "1" }))).await.ok();
     assert_eq!(made["data"], json!({ "own": "1", "absent": "added" }));
     admin.delete(&format!("{MAPS}/m"), &json!({})).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn paths_are_cleaned_and_redirects_stay_on_the_server() {
+    let cluster = Cluster::start().await;
+    let (admin, server) = (cluster.admin(), Webhook::serve(&cluster, answer).await);
+    for (name, path, expected) in [
+        ("envtest", "/warn", "think twice"),
+        ("slash", "moved/", "think twice"),
+        ("away", "moved-away", "answered 308"),
+        ("circles", "moved-in-circles", "stopped after 10 redirects"),
+    ] {
+        let only = json!({ "matchConditions": [{ "name": "c", "expression": format!("request.name == '{name}'") }] });
+        let hooks = json!([hook(name, server.at(path), ["", "v1", "configmaps", "CREATE"], only)]);
+        configure(&admin, "validatingwebhookconfigurations", name, hooks).await;
+        let made = admin.post(MAPS, &map(name, json!({}))).await;
+        let said = if made.code == 201 { made.header("warning").to_owned() } else { made.failure() };
+        assert!(said.contains(expected), "{path}: {said}");
+    }
 }

@@ -37,7 +37,13 @@ async fn respond(
     has_certificate: bool,
     answer: fn(&str, &Value) -> Value,
 ) -> Response<Body> {
-    let path = request.uri().path().trim_start_matches('/').to_owned();
+    let path = request.uri().path()[1..].to_owned();
+    if let Some(location) = redirect(&path, request.headers()["host"].to_str().expect("a host")) {
+        let mut response = https::response(String::new());
+        *response.status_mut() = http::StatusCode::PERMANENT_REDIRECT;
+        response.headers_mut().insert("location", location.parse().expect("a header"));
+        return response;
+    }
     let authorization = request.headers().get("authorization").and_then(|value| value.to_str().ok());
     let caller = json!({ "authorization": authorization, "certificate": has_certificate });
     let body = request.into_body().collect().await.expect("a body").to_bytes();
@@ -47,4 +53,13 @@ async fn respond(
     response["uid"] = review["request"]["uid"].clone();
     let said = json!({ "apiVersion": review["apiVersion"], "kind": review["kind"], "response": response });
     https::response(said.to_string())
+}
+
+fn redirect(path: &str, host: &str) -> Option<String> {
+    match path {
+        "moved" => Some(format!("https://{host}/moved/")),
+        "moved-away" => Some(format!("https://{}/", host.replace("127.0.0.1", "localhost"))),
+        "moved-in-circles" => Some(format!("/{path}")),
+        _ => None,
+    }
 }
