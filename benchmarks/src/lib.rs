@@ -7,6 +7,7 @@ pub mod node;
 pub mod proxy;
 pub mod report;
 pub mod sample;
+pub mod sandbox;
 pub mod scheduler;
 pub mod spread;
 pub mod store;

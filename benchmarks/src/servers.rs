@@ -1,12 +1,13 @@
 //! Starts an API server and its store, either Balsa's or upstream's.
 
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{Pki, PkiOptions};
-use balsa_lab::{Process, binary, eventually, process, upstream, usage};
+use balsa_lab::{Process, binary, process, upstream, usage, wait};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -14,6 +15,7 @@ use crate::connection::{Access, Connection};
 use crate::spread::Spread;
 
 const PATIENCE: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SERVICES: &str = "10.96.0.0/16";
 
 #[derive(Clone)]
@@ -38,6 +40,8 @@ impl Program {
 
 pub struct Side {
     pub access: Access,
+    /// From the start of the store until the API server was ready.
+    pub start_time: Duration,
     pki: Pki,
     port: u16,
     dir: PathBuf,
@@ -67,7 +71,12 @@ impl Side {
         store.args(["--name", "one", "--initial-cluster", &format!("one={peer}")]);
         store.args(["--listen-client-urls", &endpoint, "--advertise-client-urls", &endpoint]);
         store.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        let started = Instant::now();
         let store = Process::start(&mut store, &dir.join("store.log"))?;
+        // After a refused connection, a gRPC client waits for a second.
+        wait::poll(POLL_INTERVAL, "the store listens", PATIENCE, || {
+            Ok(TcpStream::connect(("127.0.0.1", port + 1))?)
+        })?;
 
         let serving = pki.serving_files();
         server.args(["--etcd-servers", &endpoint, "--bind-address", "127.0.0.1"]);
@@ -84,17 +93,16 @@ impl Side {
 
         let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
         let access = Access::new(port, pki.ca_pem(), &admin)?;
-        let side = Self { access, pki, port, dir: dir.to_owned(), store, server };
-        eventually("the API server is ready", PATIENCE, || {
+        wait::poll(POLL_INTERVAL, "the API server is ready", PATIENCE, || {
             runtime.block_on(async {
-                let mut connection = Connection::open(&side.access).await?;
+                let mut connection = Connection::open(&access).await?;
                 let answer = connection.ask("GET", "/readyz", "", "").await?;
                 ensure!(answer.code == 200, "it answers {}", answer.code);
                 Ok(())
             })
         })
-        .with_context(|| side.server.log_tail(10))?;
-        Ok(side)
+        .with_context(|| server.log_tail(10))?;
+        Ok(Self { access, start_time: started.elapsed(), pki, port, dir: dir.to_owned(), store, server })
     }
 
     /// Writes a kubeconfig for the user `system:NAME`.
@@ -118,7 +126,7 @@ impl Side {
         Process::start(&mut command, &self.dir.join(format!("{name}.log")))
     }
 
-    fn pids(&self) -> [u32; 2] {
+    pub fn pids(&self) -> [u32; 2] {
         [self.store.pid(), self.server.pid()]
     }
 

@@ -4,7 +4,7 @@
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
 use anyhow::Result;
-use balsa_benchmarks::{api, cluster, controllers, node, proxy, scheduler, store};
+use balsa_benchmarks::{api, cluster, controllers, node, proxy, sandbox, scheduler, store};
 use balsa_lab::usage;
 use clap::Parser;
 
@@ -40,6 +40,8 @@ enum Benchmark {
     Controllers(controllers::Options),
     /// Compare the service proxy with kube-proxy: memory, and the time to apply one change among many Services
     Proxy(proxy::Options),
+    /// Compare the start time and memory of a control plane for tests with etcd and kube-apiserver (needs Go)
+    Sandbox,
     /// Measure scheduling decisions per second at 5,000 nodes, without a server
     Scheduler,
     /// Measure a one-node cluster: time to Ready, memory, and time from `kubectl apply` to Running
@@ -68,6 +70,7 @@ fn main() -> Result<()> {
         Benchmark::Node(options) => node::run(&options),
         Benchmark::Controllers(options) => controllers::run(&options),
         Benchmark::Proxy(options) => proxy::run(&options),
+        Benchmark::Sandbox => sandbox::run(),
         Benchmark::Scheduler => scheduler::run(),
         Benchmark::Cluster => run_cluster(),
     }

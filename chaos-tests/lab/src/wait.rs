@@ -8,13 +8,23 @@ use anyhow::{Result, bail};
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Looks until `condition` gives a value; on time-out the last refusal is the error's text.
-pub fn eventually<T>(what: &str, timeout: Duration, mut condition: impl FnMut() -> Result<T>) -> Result<T> {
+pub fn eventually<T>(what: &str, timeout: Duration, condition: impl FnMut() -> Result<T>) -> Result<T> {
+    poll(LOOK_EVERY, what, timeout, condition)
+}
+
+/// [`eventually`] with another interval, for a caller that measures the wait.
+pub fn poll<T>(
+    interval: Duration,
+    what: &str,
+    timeout: Duration,
+    mut condition: impl FnMut() -> Result<T>,
+) -> Result<T> {
     let deadline = Instant::now() + timeout;
     loop {
         match condition() {
             Ok(value) => return Ok(value),
             Err(error) if Instant::now() >= deadline => bail!("{what}: not within {timeout:?}: {error:#}"),
-            Err(_) => std::thread::sleep(LOOK_EVERY),
+            Err(_) => std::thread::sleep(interval),
         }
     }
 }
