@@ -52,6 +52,8 @@ impl Module {
         let cached = PathBuf::from(output(go(&ours).args(["list", "-m", "-f", "{{.Dir}}", path]))?.trim());
         run(Command::new("cp").args(["-ru", "--no-preserve=mode"]).arg(&cached).arg(&binaries))?;
         let source = binaries.join(cached.file_name().context("go names no directory")?);
+        // Go's module archives have no file modes.
+        run(Command::new("find").arg(&source).args(["-name", "*.sh", "-exec", "chmod", "+x", "{}", "+"]))?;
         Ok(Self { ours, path, binaries, source })
     }
 
@@ -150,49 +152,60 @@ impl Test {
             .stderr(file)
             .status()
             .context("run unshare")?;
-        let problem = problem(&self.name, &String::from_utf8_lossy(&fs::read(log)?), status.success());
+        let verdicts = verdicts(&self.name, &String::from_utf8_lossy(&fs::read(log)?), status.success());
         let mut specs = if report.try_exists()? { spec::read(&report)? } else { Vec::new() };
         specs.iter_mut().for_each(|spec| spec.name = format!("{}: {}", self.package, spec.name));
         // The set-up of a suite can fail without a failed spec.
         let explains =
             |spec: &Spec| spec.problem.as_ref().is_some_and(|problem| !problem.starts_with("skipped"));
-        if specs.is_empty() || problem.is_some() && !specs.iter().any(explains) {
-            specs.push(Spec { name: self.title(), is_serial: false, problem });
+        if specs.is_empty() || !status.success() && !specs.iter().any(explains) {
+            specs.extend(verdicts.into_iter().map(|(name, problem)| Spec {
+                name: format!("{}.{name}", self.package),
+                is_serial: false,
+                problem: problem.map(str::to_owned),
+            }));
         }
         Ok(specs)
     }
 }
 
-/// Reads the output of `go test -v`. Go calls a test passed even if all of its subtests skipped themselves.
-fn problem(test: &str, log: &str, has_succeeded: bool) -> Option<String> {
-    let with = |verdict: &str| -> Vec<&str> {
-        log.lines().filter_map(|line| line.split_once(verdict)?.1.split(' ').next()).collect()
+/// Reads the output of `go test -v`, and returns names with their problems. If only some subtests failed, these stand for
+/// the test, so that a list of known failures does not excuse the others.
+fn verdicts(test: &str, log: &str, has_succeeded: bool) -> Vec<(String, Option<&'static str>)> {
+    let leaves = |verdict: &str| -> Vec<&str> {
+        let names = log.lines().filter_map(|line| line.split_once(verdict)?.1.split(' ').next());
+        let is_parent =
+            |name| ["PASS", "SKIP", "FAIL"].iter().any(|any| log.contains(&format!("--- {any}: {name}/")));
+        names.filter(|name| !is_parent(*name)).collect()
     };
-    let (passed, skipped, failed) = (with("--- PASS: "), with("--- SKIP: "), with("--- FAIL: "));
-    let is_only_parent = |name: &&str| skipped.iter().any(|child| child.starts_with(&format!("{name}/")));
-    if !has_succeeded {
-        Some(format!(
-            "failed: {}",
-            if failed.is_empty() { "see its log".to_owned() } else { failed.join(" ") }
-        ))
-    } else {
-        (!passed.contains(&test) || passed.iter().all(is_only_parent)).then(|| "skipped".to_owned())
+    let (passed, failed) = (leaves("--- PASS: "), leaves("--- FAIL: "));
+    if has_succeeded {
+        // Go calls a test passed even if all of its subtests skipped themselves.
+        return vec![(test.to_owned(), passed.is_empty().then_some("skipped"))];
     }
+    let names = if passed.is_empty() || failed.is_empty() { vec![test] } else { failed };
+    names.into_iter().map(|name| (name.to_owned(), Some("failed"))).collect()
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn a_test_passes_only_if_something_of_it_ran() {
-        for (log, has_succeeded, problem) in [
-            ("--- PASS: T (1s)", true, None),
-            ("--- PASS: T (1s)\n    --- SKIP: T/a (0s)\n    --- PASS: T/b (1s)", true, None),
-            ("--- PASS: T (0s)\n    --- SKIP: T/a (0s)", true, Some("skipped")),
-            ("testing: warning: no tests to run\nPASS", true, Some("skipped")),
-            ("--- FAIL: T (1s)\n    --- FAIL: T/a (1s)", false, Some("failed: T T/a")),
-            ("--- PASS: T (1s)\nleaked goroutines", false, Some("failed: see its log")),
+        for (log, has_succeeded, name, problem) in [
+            ("--- PASS: T (1s)", true, "T", None),
+            ("--- PASS: T (1s)\n    --- SKIP: T/a (0s)\n    --- PASS: T/b (1s)", true, "T", None),
+            ("--- PASS: T (0s)\n    --- SKIP: T/a (0s)", true, "T", Some("skipped")),
+            ("testing: warning: no tests to run\nPASS", true, "T", Some("skipped")),
+            ("--- FAIL: T (1s)\n    --- FAIL: T/a (1s)", false, "T", Some("failed")),
+            (
+                "--- FAIL: T (1s)\n    --- FAIL: T/a (1s)\n    --- PASS: T/b (1s)",
+                false,
+                "T/a",
+                Some("failed"),
+            ),
+            ("--- PASS: T (1s)\nleaked goroutines", false, "T", Some("failed")),
         ] {
-            assert_eq!(super::problem("T", log, has_succeeded).as_deref(), problem, "{log}");
+            assert_eq!(super::verdicts("T", log, has_succeeded), [(name.to_owned(), problem)], "{log}");
         }
     }
 }
