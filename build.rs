@@ -1,4 +1,4 @@
-//! Sets `BALSA_BUILD`, which `--version` prints after the version.
+//! Sets `BALSA_BUILD`, which `--version` prints after the version, and orders the code of packaged binaries.
 //!
 //! Only a release build names its commit. Other builds would be compiled again after every commit.
 
@@ -10,6 +10,12 @@ fn main() {
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     let build = if is_release { commit() } else { "development build".to_owned() };
     println!("cargo::rustc-env=BALSA_BUILD={build}");
+    // Only for `./dev package`: a developer's linker, such as mold, may not read the script.
+    if std::env::var_os("CARGO_CFG_BALSA_PACKAGE").is_some() {
+        let script = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it") + "/packaging/cold-code.ld";
+        println!("cargo::rerun-if-changed={script}");
+        println!("cargo::rustc-link-arg-bin=balsa=-T{script}");
+    }
 }
 
 fn commit() -> String {
