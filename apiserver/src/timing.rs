@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use balsa_base::flags::duration;
+use balsa_schema::error::ApiError;
 
 use crate::limits;
 
@@ -42,6 +43,15 @@ impl Timing {
     pub fn watch_lifetime(&self) -> Duration {
         let least = u64::from(self.min_request_timeout);
         Duration::from_secs(rand::random_range(least..2 * least))
+    }
+
+    /// A client's `?timeout=` can shorten `--request-timeout`.
+    pub(crate) fn timeout_of(&self, asked: &str) -> Result<Duration, ApiError> {
+        let invalid =
+            |why| ApiError::bad_request(format!("invalid timeout specified in the request URL - {why}"));
+        let nanos = if asked.is_empty() { 0 } else { duration::go_nanos(asked).map_err(invalid)? };
+        let asked = if nanos > 0 { Duration::from_nanos(nanos.unsigned_abs()) } else { Duration::MAX };
+        Ok(self.request_timeout.min(asked))
     }
 
     /// An event outlives its TTL by at most this long.

@@ -6,6 +6,7 @@ mod custom;
 mod encodings;
 mod flags;
 mod flow;
+mod go_clients;
 mod grpc;
 mod guards;
 mod harness;

@@ -121,6 +121,18 @@ impl CachedObject {
         splice(&self.bytes, self.splice_at, self.revision, out);
     }
 
+    /// Leaves out `apiVersion` and `kind`. Returns false, and writes nothing, unless just these two precede `metadata`.
+    pub(crate) fn write_json_without_type(&self, out: &mut BytesMut) -> bool {
+        let (head, rest) = self.bytes.split_at(self.splice_at - METADATA.len());
+        let names = head.split(|byte| *byte == b'"').skip(1).step_by(4);
+        let is_usual = names.eq([&b"apiVersion"[..], b"kind"]);
+        if is_usual {
+            out.put_u8(b'{');
+            splice(rest, METADATA.len(), self.revision, out);
+        }
+        is_usual
+    }
+
     /// Upper bound of what `write_json` writes.
     pub fn json_len(&self) -> usize {
         self.bytes.len() + 44

@@ -148,7 +148,7 @@ pub async fn answered(audit: AuditContext, info: &RequestInfo, answer: Answer) -
 }
 
 /// As the stock server sees it.
-fn lasts_long(info: &RequestInfo) -> bool {
+pub(crate) fn lasts_long(info: &RequestInfo) -> bool {
     matches!(info.verb.as_str(), "watch" | "proxy") || resource::is_connect(&info.subresource)
 }
 

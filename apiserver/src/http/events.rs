@@ -102,10 +102,17 @@ impl Events {
             View::Metadata => json!({
                 "kind": "PartialObjectMetadata", "apiVersion": meta_version, "metadata": metadata,
             }),
-            View::Table(_) => json!({
-                "kind": "Table", "apiVersion": meta_version, "metadata": metadata,
-                "columnDefinitions": [], "rows": [],
-            }),
+            // A Table cannot have annotations, so clients read them from its one row.
+            View::Table(include) => {
+                let row = json!({
+                    "kind": self.kind.kind.as_str(), "apiVersion": self.kind.api_version(), "metadata": metadata,
+                });
+                let list = json!({ "resourceVersion": revision.to_string() });
+                render::table_in(
+                    self.wanted,
+                    render::table_of(&self.kind, &[row], include, list, !self.table_started),
+                )
+            }
         };
         self.put("BOOKMARK", object.to_string().as_bytes(), out)
     }

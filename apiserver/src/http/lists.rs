@@ -87,8 +87,20 @@ impl Items {
     fn write_json(&self, object: &CachedObject, out: &mut BytesMut) {
         match self.wanted.view {
             View::Metadata => out.put_slice(&render::metadata_json(self.wanted.meta_version, object)),
+            View::Object | View::Table(_) if self.kind.custom.is_none() => self.write_built_in(object, out),
             View::Object | View::Table(_) if self.kind.is_working_form() => object.write_json(out),
             View::Object | View::Table(_) => out.put_slice(&render::object_json(&self.kind, object)),
+        }
+    }
+
+    /// Only the list names the type. Otherwise a listed object would not equal a fetched one in Go's typed clients.
+    fn write_built_in(&self, object: &CachedObject, out: &mut BytesMut) {
+        if !(self.kind.is_working_form() && object.write_json_without_type(out)) {
+            let mut value = render::object_value(&self.kind, object);
+            if let Some(members) = value.as_object_mut() {
+                members.retain(|name, _| name != "apiVersion" && name != "kind");
+            }
+            out.put_slice(value.to_string().as_bytes());
         }
     }
 

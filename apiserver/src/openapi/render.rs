@@ -23,6 +23,10 @@ pub(super) fn path(dialect: Dialect, entry: &Path, operation: fn(&Operation) -> 
     let mut rendered = json!({ "parameters": all });
     for one in &entry.operations {
         rendered[one.method] = operation(one);
+        // Go omits an empty list, so a document that has one changes when it is read and written again.
+        if let Some(members) = rendered[one.method].as_object_mut() {
+            members.retain(|_, value| !value.as_array().is_some_and(Vec::is_empty));
+        }
     }
     rendered
 }

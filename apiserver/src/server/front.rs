@@ -134,8 +134,11 @@ impl Front {
         query: Query,
         (class, audit): (&OnceLock<Arc<Class>>, &Begun),
     ) -> Result<Answer, ApiError> {
-        let user = match self.admit(&request, &access, info, audit).await {
-            Ok(user) => user,
+        let timeout =
+            self.api.timing.timeout_of(if audited::lasts_long(info) { "" } else { query.text("timeout") });
+        let admitted = self.admit(&request, &access, info, audit).await;
+        let (user, timeout) = match admitted.and_then(|user| Ok((user, timeout?))) {
+            Ok(admitted) => admitted,
             Err(error) => {
                 Box::pin(body::drain(request.into_body())).await;
                 return Err(error);
@@ -216,7 +219,7 @@ impl Front {
             shutdown: self.shutdown.clone(),
         };
         let served = self.serve_resource(kind, request);
-        tokio::time::timeout(self.api.timing.request_timeout, served).await.map_err(|_| body::timed_out())?
+        tokio::time::timeout(timeout, served).await.map_err(|_| body::timed_out())?
     }
 
     async fn serve_resource(
