@@ -14,7 +14,7 @@ use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{is_deleting, key_of, namespace_of};
 use balsa_controller_runtime::pod::is_terminated;
 use balsa_controller_runtime::world::{Change, Delta, World};
-use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
+use k8s_openapi::api::core::v1::{Pod, ResourceQuota, ResourceRequirements};
 use k8s_openapi::api::resource::v1::DeviceClass;
 
 pub use plan::plan;
@@ -63,10 +63,28 @@ fn says_something_new(old: Option<&ResourceQuota>, quota: &ResourceQuota) -> boo
     old.is_none_or(|old| hard(old) != hard(quota)) || shown != hard(quota)
 }
 
-/// It has ended, or is being ended.
+/// It has ended or is being ended, has left the scope `NotTerminating`, or was resized.
 fn lets_go(delta: &Delta<Pod>, pod: &Pod) -> bool {
     let has_gone = |pod: &Pod| (is_terminated(pod), is_deleting(&pod.metadata));
-    delta.old.as_ref().is_some_and(|old| has_gone(old) != has_gone(pod))
+    let deadline = |pod: &Pod| pod.spec.as_ref()?.active_deadline_seconds;
+    delta.old.as_ref().is_some_and(|old| {
+        has_gone(old) != has_gone(pod)
+            || deadline(old) != deadline(pod)
+            || sizes(old).zip(sizes(pod)).any(|(old, new)| old.is_some() && old != new)
+    })
+}
+
+/// The wanted resources, then those that the node has granted.
+fn sizes(pod: &Pod) -> impl Iterator<Item = &Option<ResourceRequirements>> {
+    let wanted = pod.spec.iter().flat_map(|spec| {
+        let containers = spec.containers.iter().chain(spec.init_containers.iter().flatten());
+        containers.map(|container| &container.resources).chain([&spec.resources])
+    });
+    let granted = pod.status.iter().flat_map(|status| {
+        let containers = status.container_statuses.iter().chain(&status.init_container_statuses).flatten();
+        [&status.resources].into_iter().chain(containers.map(|container| &container.resources))
+    });
+    wanted.chain(granted)
 }
 
 fn all_of<K: Resource>(world: &World, delta: &Delta<K>) -> Vec<ObjectKey> {
@@ -76,4 +94,38 @@ fn all_of<K: Resource>(world: &World, delta: &Delta<K>) -> Vec<ObjectKey> {
 fn quotas_of(world: &World, namespace: &str) -> Vec<ObjectKey> {
     let quotas = world.resource_quotas.in_namespace(namespace);
     quotas.iter().map(|quota| key_of(&quota.metadata)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn every_update_that_can_lower_a_pods_usage_wakes_the_quotas() {
+        let containers = json!([{ "name": "a", "resources": { "requests": { "cpu": "2" } } }]);
+        let old = json!({
+            "spec": { "activeDeadlineSeconds": null, "containers": containers },
+            "status": { "phase": "Pending", "containerStatuses": containers },
+        });
+        let pod = |value: &Value| serde_json::from_value::<Pod>(value.clone()).unwrap();
+        for (path, value, wakes) in [
+            ("/spec/activeDeadlineSeconds", json!(60), true),
+            ("/spec/containers/0/resources/requests/cpu", json!("1"), true),
+            ("/status/containerStatuses/0/resources/requests/cpu", json!("1"), true),
+            ("/status/phase", json!("Failed"), true),
+            ("/status/phase", json!("Running"), false),
+        ] {
+            let mut new = old.clone();
+            *new.pointer_mut(path).unwrap() = value;
+            assert_eq!(
+                lets_go(&Delta { old: Some(Arc::new(pod(&old))), new: None }, &pod(&new)),
+                wakes,
+                "{path}"
+            );
+        }
+    }
 }
