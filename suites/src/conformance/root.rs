@@ -14,7 +14,7 @@ use balsa_lab::upstream::module;
 use super::suite::Suite;
 
 /// What specs run in containers beyond busybox, and files that they read.
-const PACKAGES: [&str; 12] = [
+const PACKAGES: [&str; 13] = [
     "base-files",
     "bash",
     "bind9-dnsutils",
@@ -27,6 +27,8 @@ const PACKAGES: [&str; 12] = [
     "netcat-openbsd",
     "nginx",
     "stress",
+    // That of Debian's busybox crashes on `-T`.
+    "wget",
 ];
 
 /// Come along with the packages above; nothing in a container needs them.
@@ -81,6 +83,12 @@ pub fn make(suite: &Suite, root: &Path, downloads: &Path) -> Result<()> {
     for (place, text) in FILES {
         write(&root.join(place), text.as_bytes(), 0o644)?;
     }
+    // Debian's busybox lacks it, and coreutils would replace the programs whose output specs compare.
+    write(
+        &root.join("bin/printenv"),
+        b"#!/bin/bash\n[ $# != 0 ] || exec env\n[ -v \"$1\" ] && echo \"${!1}\"\n",
+        0o755,
+    )?;
     let sources = module("Dir", "k8s.io/kubernetes")?;
     for name in ["localhost.crt", "localhost.key"] {
         let path = Path::new(&sources).join("test/images/agnhost/porter").join(name);

@@ -123,6 +123,7 @@ impl Phase {
         ginkgo.arg(format!("--output-dir={}", folder.display())).arg(format!("--json-report={report}"));
         ginkgo.args(self.specs.iter().map(|spec| format!("--focus={}$", quoted(&spec.name))));
         ginkgo.arg(suite.program("e2e.test")).args(["--", "--provider=skeleton"]);
+        ginkgo.arg(format!("--num-nodes={WORKERS}"));
         ginkgo.arg(format!("--kubeconfig={}", cluster.kubeconfig().display()));
         ginkgo.arg(format!("--kubectl-path={}", suite.program("kubectl").display()));
         follow(&mut ginkgo, &log, self.specs.len())?;
