@@ -157,12 +157,19 @@ pub fn etcdctl_reads_the_registry(cluster: &mut Cluster) -> Result<()> {
     ))?;
     says(&keys, "/registry/namespaces/default")?;
     says(&keys, "/registry/namespaces/kube-system")?;
+    // Older revisions are compacted once the cluster has run for ten minutes.
+    let revision = kubectl(
+        cluster,
+        "create configmap watched --from-literal=a=b -o jsonpath={.metadata.resourceVersion}",
+    )?;
     let log = cluster.scratch().join("registry-watch.out");
     let mut watching = Process::start(
-        &mut registry_command(cluster, &["watch", "/registry/configmaps/default/", "--prefix", "--rev=1"]),
+        &mut registry_command(
+            cluster,
+            &["watch", "/registry/configmaps/default/", "--prefix", "--rev", revision.trim()],
+        ),
         &log,
     )?;
-    kubectl(cluster, "create configmap watched --from-literal=a=b")?;
     watching.wait_for_log("/registry/configmaps/default/watched", Duration::from_secs(10))?;
     kubectl(cluster, "delete configmap watched")?;
     watching.wait_for_log("DELETE\n/registry/configmaps/default/watched", Duration::from_secs(10))
