@@ -1,4 +1,4 @@
-//! What `etcd` and `kube-apiserver` do differently when a test framework starts them.
+//! Ends `etcd` and `kube-apiserver` with the test run that started them, and adds the controllers that it asks for.
 
 use std::os::unix::process::parent_id;
 use std::path::Path;

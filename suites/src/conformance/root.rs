@@ -27,7 +27,7 @@ const PACKAGES: [&str; 13] = [
     "netcat-openbsd",
     "nginx",
     "stress",
-    // That of Debian's busybox crashes on `-T`.
+    // The wget of Debian's busybox crashes when a spec passes `-T`.
     "wget",
 ];
 
