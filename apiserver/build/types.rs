@@ -1,6 +1,6 @@
 //! Which Rust type of `k8s-openapi` describes which kind: the root of every schema that we publish.
 //!
-//! A row per kind of API level 1.36, in the order of groups. `listed` kinds also have a `<Kind>List`.
+//! A row per kind of API level 1.37, in the order of groups. `listed` kinds also have a `<Kind>List`.
 
 use k8s_openapi::{ListableResource, Resource};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -40,7 +40,6 @@ use k8s_openapi::api::autoscaling::v1 as autoscaling_v1;
 use k8s_openapi::api::autoscaling::v2 as autoscaling_v2;
 use k8s_openapi::api::batch::v1 as batch_v1;
 use k8s_openapi::api::certificates::v1 as certificates_v1;
-use k8s_openapi::api::certificates::v1alpha1 as certificates_v1alpha1;
 use k8s_openapi::api::certificates::v1beta1 as certificates_v1beta1;
 use k8s_openapi::api::coordination::v1 as coordination_v1;
 use k8s_openapi::api::coordination::v1alpha2 as coordination_v1alpha2;
@@ -50,7 +49,6 @@ use k8s_openapi::api::discovery::v1 as discovery_v1;
 use k8s_openapi::api::events::v1 as events_v1;
 use k8s_openapi::api::flowcontrol::v1 as flowcontrol_v1;
 use k8s_openapi::api::networking::v1 as networking_v1;
-use k8s_openapi::api::networking::v1beta1 as networking_v1beta1;
 use k8s_openapi::api::node::v1 as node_v1;
 use k8s_openapi::api::policy::v1 as policy_v1;
 use k8s_openapi::api::rbac::v1 as rbac_v1;
@@ -59,9 +57,9 @@ use k8s_openapi::api::resource::v1alpha3 as resource_v1alpha3;
 use k8s_openapi::api::resource::v1beta1 as resource_v1beta1;
 use k8s_openapi::api::resource::v1beta2 as resource_v1beta2;
 use k8s_openapi::api::scheduling::v1 as scheduling_v1;
-use k8s_openapi::api::scheduling::v1alpha2 as scheduling_v1alpha2;
+use k8s_openapi::api::scheduling::v1beta1 as scheduling_v1beta1;
 use k8s_openapi::api::storage::v1 as storage_v1;
-use k8s_openapi::api::storage::v1beta1 as storage_v1beta1;
+use k8s_openapi::api::storagemigration::v1 as storagemigration_v1;
 use k8s_openapi::api::storagemigration::v1beta1 as storagemigration_v1beta1;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1 as apiextensions_v1;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta_v1;
@@ -98,7 +96,8 @@ pub(crate) const KIND_TYPES: &[KindType] = &[
     listed::<batch_v1::CronJob>(),
     listed::<batch_v1::Job>(),
     listed::<certificates_v1::CertificateSigningRequest>(),
-    listed::<certificates_v1alpha1::ClusterTrustBundle>(),
+    listed::<certificates_v1::ClusterTrustBundle>(),
+    listed::<certificates_v1::PodCertificateRequest>(),
     listed::<certificates_v1beta1::ClusterTrustBundle>(),
     listed::<certificates_v1beta1::PodCertificateRequest>(),
     listed::<coordination_v1::Lease>(),
@@ -130,8 +129,6 @@ pub(crate) const KIND_TYPES: &[KindType] = &[
     listed::<networking_v1::IngressClass>(),
     listed::<networking_v1::NetworkPolicy>(),
     listed::<networking_v1::ServiceCIDR>(),
-    listed::<networking_v1beta1::IPAddress>(),
-    listed::<networking_v1beta1::ServiceCIDR>(),
     listed::<node_v1::RuntimeClass>(),
     plain::<policy_v1::Eviction>(),
     listed::<policy_v1::PodDisruptionBudget>(),
@@ -140,6 +137,7 @@ pub(crate) const KIND_TYPES: &[KindType] = &[
     listed::<rbac_v1::Role>(),
     listed::<rbac_v1::RoleBinding>(),
     listed::<resource_v1::DeviceClass>(),
+    listed::<resource_v1::DeviceTaintRule>(),
     listed::<resource_v1::ResourceClaim>(),
     listed::<resource_v1::ResourceClaimTemplate>(),
     listed::<resource_v1::ResourceSlice>(),
@@ -155,18 +153,25 @@ pub(crate) const KIND_TYPES: &[KindType] = &[
     listed::<resource_v1beta2::ResourceClaimTemplate>(),
     listed::<resource_v1beta2::ResourceSlice>(),
     listed::<scheduling_v1::PriorityClass>(),
-    listed::<scheduling_v1alpha2::PodGroup>(),
-    listed::<scheduling_v1alpha2::Workload>(),
+    listed::<scheduling_v1beta1::PodGroup>(),
+    listed::<scheduling_v1beta1::Workload>(),
     listed::<storage_v1::CSIDriver>(),
     listed::<storage_v1::CSINode>(),
     listed::<storage_v1::CSIStorageCapacity>(),
     listed::<storage_v1::StorageClass>(),
     listed::<storage_v1::VolumeAttachment>(),
     listed::<storage_v1::VolumeAttributesClass>(),
-    listed::<storage_v1beta1::VolumeAttributesClass>(),
+    listed::<storagemigration_v1::StorageVersionMigration>(),
     listed::<storagemigration_v1beta1::StorageVersionMigration>(),
     listed::<apiextensions_v1::CustomResourceDefinition>(),
     listed::<apiregistration_v1::APIService>(),
+];
+
+/// Group, version and kind of what Balsa serves although upstream has removed it. `retired.json` has the schemas.
+pub(crate) const RETIRED_KINDS: &[[&str; 3]] = &[
+    ["certificates.k8s.io", "v1alpha1", "ClusterTrustBundle"],
+    ["scheduling.k8s.io", "v1alpha2", "PodGroup"],
+    ["scheduling.k8s.io", "v1alpha2", "Workload"],
 ];
 
 /// Types of requests and answers that belong to every group.

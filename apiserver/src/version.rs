@@ -6,8 +6,8 @@ use serde_json::Value;
 fn facts() -> [(&'static str, &'static str, String); 9] {
     [
         ("major", "major", "1".to_owned()),
-        ("minor", "minor", "36".to_owned()),
-        ("gitVersion", "git_version", format!("v1.36.0+balsa-{}", env!("CARGO_PKG_VERSION"))),
+        ("minor", "minor", "37".to_owned()),
+        ("gitVersion", "git_version", format!("v1.37.0+balsa-{}", env!("CARGO_PKG_VERSION"))),
         ("gitCommit", "git_commit", String::new()),
         ("gitTreeState", "git_tree_state", "clean".to_owned()),
         ("buildDate", "build_date", "1970-01-01T00:00:00Z".to_owned()),

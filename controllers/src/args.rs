@@ -139,7 +139,7 @@ pub struct ControllersArgs {
     pub workers: Workers,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Feature gates of Kubernetes 1.36, as comma-separated NAME=true|false pairs
+    /// Feature gates of Kubernetes 1.37, as comma-separated NAME=true|false pairs
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }

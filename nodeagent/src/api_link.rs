@@ -21,6 +21,7 @@ use balsa_network::proxy::Packed;
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
 use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
+use k8s_openapi::api::certificates::v1::{ClusterTrustBundle, PodCertificateRequest};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
     ConfigMap, Event, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount,
@@ -47,7 +48,7 @@ pub enum Change {
     PodGone(Arc<Pod>),
     /// Every pod of this node has been told.
     PodsSynced,
-    /// A ConfigMap or Secret that was read.
+    /// A ConfigMap or Secret that was read. The empty key stands for trust bundles and certificate requests.
     Reference(ObjectKey),
 }
 
@@ -110,6 +111,20 @@ pub trait ApiLink: Send + Sync + 'static {
         nobody()
     }
 
+    /// All of the cluster. The watch starts at the first call.
+    async fn trust_bundles(&self) -> Result<Vec<Arc<ClusterTrustBundle>>, Unsynced> {
+        Err(Unsynced { kind: "clustertrustbundle", name: String::new() })
+    }
+    async fn request_certificate(
+        &self,
+        _request: &PodCertificateRequest,
+    ) -> Result<PodCertificateRequest, Error> {
+        nobody()
+    }
+    /// As last seen. The watch of this node's requests starts at the first call.
+    fn certificate_request(&self, _key: &ObjectKey) -> Option<Arc<PodCertificateRequest>> {
+        None
+    }
     async fn runtime_class(&self, _name: &str) -> Result<RuntimeClass, Error> {
         nobody()
     }
@@ -217,6 +232,8 @@ pub struct Link {
     config_maps: Following<ConfigMap>,
     secrets: Following<Secret>,
     nodes: Following<Node>,
+    trust_bundles: Following<ClusterTrustBundle>,
+    certificate_requests: Following<PodCertificateRequest>,
 }
 
 /// The reflectors behind a link; runs until shutdown.
@@ -230,7 +247,7 @@ pub struct LinkTasks {
 pub fn connect(client: Client, node_name: &str) -> (Link, LinkTasks, mpsc::Receiver<Change>) {
     let (changes, feed) = mpsc::channel(limits::WORKER_INBOX);
     let mine = Scope { field_selector: format!("spec.nodeName={node_name}"), ..Default::default() };
-    let pods = Reflector::<Pod>::new(client.clone(), mine);
+    let pods = Reflector::<Pod>::new(client.clone(), mine.clone());
     let mut services = Reflector::digesting(client.clone(), Scope::default(), Packed::service)
         .index("namespace", |service| vec![service.namespace().to_owned()]);
     let link = Link {
@@ -238,6 +255,14 @@ pub fn connect(client: Client, node_name: &str) -> (Link, LinkTasks, mpsc::Recei
         config_maps: Following::new(client.clone(), changes.clone()),
         secrets: Following::new(client.clone(), changes.clone()),
         nodes: Following::new(client.clone(), changes.clone()),
+        trust_bundles: Following {
+            scope: Some(Scope::default()),
+            ..Following::new(client.clone(), changes.clone())
+        },
+        certificate_requests: Following {
+            scope: Some(mine),
+            ..Following::new(client.clone(), changes.clone())
+        },
         client,
     };
     (link, LinkTasks { pods, services, changes }, feed)
@@ -267,6 +292,8 @@ impl LinkTasks {
 /// Watches of single objects by name, which is all that a node may watch of Secrets and needs of Nodes.
 struct Following<K> {
     client: Client,
+    /// If set, this is watched instead, under the empty key.
+    scope: Option<Scope>,
     changes: mpsc::Sender<Change>,
     news: tokio::sync::watch::Sender<()>,
     followed: Mutex<HashMap<ObjectKey, Followed<K>>>,
@@ -285,14 +312,18 @@ impl<K> Drop for Followed<K> {
 
 impl<K: Resource> Following<K> {
     fn new(client: Client, changes: mpsc::Sender<Change>) -> Self {
-        Self { client, changes, news: Default::default(), followed: Mutex::default() }
+        Self { client, scope: None, changes, news: Default::default(), followed: Mutex::default() }
     }
 
     async fn get(&self, key: &ObjectKey, kind: &'static str) -> Result<Option<Arc<K>>, Unsynced> {
+        Ok(self.synced(key, kind).await?.get(key))
+    }
+
+    async fn synced(&self, key: &ObjectKey, kind: &'static str) -> Result<Store<K>, Unsynced> {
         let store = self.store(key);
         tokio::time::timeout(limits::REFERENCE_SYNC, store.wait_synced()).await.ok();
         // The wait also ends when the watch is stopped.
-        store.is_synced().then(|| store.get(key)).ok_or_else(|| Unsynced { kind, name: key.name.clone() })
+        store.is_synced().then_some(store).ok_or_else(|| Unsynced { kind, name: key.name.clone() })
     }
 
     fn store(&self, key: &ObjectKey) -> Store<K> {
@@ -306,7 +337,7 @@ impl<K: Resource> Following<K> {
             field_selector: format!("metadata.name={}", field_selector::escape(&key.name)),
             ..Default::default()
         };
-        let mut reflector = Reflector::<K>::new(self.client.clone(), scope);
+        let mut reflector = Reflector::<K>::new(self.client.clone(), self.scope.clone().unwrap_or(scope));
         let store = reflector.store();
         let mut events = reflector.subscribe();
         let stop = CancellationToken::new();
@@ -460,6 +491,21 @@ impl ApiLink for Link {
             ..Default::default()
         };
         self.client.create_subresource(&target, request).await
+    }
+
+    async fn trust_bundles(&self) -> Result<Vec<Arc<ClusterTrustBundle>>, Unsynced> {
+        Ok(self.trust_bundles.synced(&ObjectKey::default(), "clustertrustbundle").await?.list())
+    }
+
+    async fn request_certificate(
+        &self,
+        request: &PodCertificateRequest,
+    ) -> Result<PodCertificateRequest, Error> {
+        self.client.create(request).await
+    }
+
+    fn certificate_request(&self, key: &ObjectKey) -> Option<Arc<PodCertificateRequest>> {
+        self.certificate_requests.store(&ObjectKey::default()).get(key)
     }
 
     async fn runtime_class(&self, name: &str) -> Result<RuntimeClass, Error> {

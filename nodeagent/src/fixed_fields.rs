@@ -42,6 +42,7 @@ pub const KUBELET: &Table = &[
         "the pod network decides this",
         "hairpinMode=promiscuous-bridge|hairpin-veth podCIDR iptablesMasqueradeBit=14 iptablesDropBit=15",
     ),
+    ("pods set their own sysctls", "defaultPodSysctls"),
     ("maxPods limits the pods", "podsPerCore"),
     ("evictionHard must list every signal", "mergeDefaultEvictionSettings"),
     ("eviction checks memory periodically", "kernelMemcgNotification"),

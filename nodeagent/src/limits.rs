@@ -275,3 +275,11 @@ pub const ROTATION_BACKOFF: Backoff =
     Backoff { first: Duration::from_secs(30), longest: Duration::from_secs(900) };
 /// A signing request is replaced by a new one after this time (stock).
 pub const ROTATION_APPROVAL: Duration = Duration::from_secs(900);
+
+/// A PodCertificateRequest that the watch does not show for this long was deleted.
+pub(crate) const CERTIFICATE_REQUEST_UNSEEN: Duration = Duration::from_secs(60);
+/// One WebSocket message of exec, attach or port-forward. Some clients send a whole file as one.
+pub(crate) const STREAM_MESSAGE_BYTES: usize = 32 << 20;
+pub(crate) const STREAM_BUFFER_BYTES: usize = 32 << 10;
+/// The wait for a client to read the rest of a stream and close it. Closing first could discard that rest.
+pub(crate) const STREAM_LINGER: Duration = Duration::from_secs(60);

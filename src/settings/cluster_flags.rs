@@ -65,7 +65,7 @@ pub struct ClusterFlags {
     #[arg(long, value_name = "GATES", value_parser = gates::parse)]
     feature_gates: Option<String>,
 
-    /// API versions to enable or disable, such as scheduling.k8s.io/v1alpha2=true.
+    /// API versions to enable or disable, such as scheduling.k8s.io/v1beta1=true.
     #[arg(long, value_name = "VERSIONS")]
     runtime_config: Option<String>,
 

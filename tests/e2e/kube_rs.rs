@@ -12,17 +12,26 @@ use kube::{Client, Config};
 use super::clients::block_on;
 
 pub fn works(cluster: &mut Cluster) -> Result<()> {
+    with_client(cluster, exercise)
+}
+
+/// Runs `work` in the cluster's network namespace.
+pub fn with_client(cluster: &Cluster, work: impl AsyncFnOnce(Client) -> Result<()> + Send) -> Result<()> {
     let kubeconfig = Kubeconfig::read_from(cluster.kubeconfig()).context("read the kubeconfig")?;
     // The certificate provider is the process's choice; a second choice is refused, and that is fine.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    cluster.host().run_inside(|| block_on(exercise(kubeconfig)))?
+    cluster.host().run_inside(|| block_on(async { work(connect(kubeconfig).await?).await }))?
 }
 
-async fn exercise(kubeconfig: Kubeconfig) -> Result<()> {
+async fn connect(kubeconfig: Kubeconfig) -> Result<Client> {
     let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default())
         .await
         .context("use the kubeconfig")?;
-    let api: Api<ConfigMap> = Api::namespaced(Client::try_from(config).context("make a client")?, "default");
+    Client::try_from(config).context("make a client")
+}
+
+async fn exercise(client: Client) -> Result<()> {
+    let api: Api<ConfigMap> = Api::namespaced(client, "default");
 
     let mut made = ConfigMap::default();
     made.metadata.name = Some("from-kube-rs".to_owned());

@@ -25,6 +25,7 @@ mod openssl_certs;
 mod output;
 mod package;
 mod pod_bounds;
+mod pod_certificates;
 mod pods;
 mod policy;
 mod probes;
@@ -40,6 +41,7 @@ mod unfit;
 mod usage;
 mod verbs;
 mod volumes;
+mod websockets;
 mod workloads;
 
 use std::process::ExitCode;
@@ -98,6 +100,7 @@ fn main() -> ExitCode {
         shared.trial("jobs_run_to_their_end", batch::jobs_run_to_their_end),
         shared.trial("stateful_sets_keep_names", batch::stateful_sets_keep_names),
         shared.trial("node_claims_keep_their_data", volumes::claims_keep_their_data),
+        shared.trial("node_projects_certificates", pod_certificates::are_projected),
         shared.trial("node_refuses_pods_that_do_not_fit", resources::pods_that_do_not_fit_are_refused),
         shared.trial("node_resizes_containers_in_place", resources::containers_are_resized_in_place),
         shared.trial("node_pods_harm_only_themselves", pod_bounds::pods_harm_only_themselves),

@@ -61,7 +61,7 @@ const ROWS: &[Row] = &[
     Row("api-versions", &["apps/v1", "rbac.authorization.k8s.io/v1"]),
     Row("auth can-i create deployments", &["yes"]),
     Row("auth whoami", &["kubernetes-admin", "system:masters"]),
-    Row("version", &["Server Version: v1.36"]),
+    Row("version", &["Server Version: v1.37"]),
     Row("cluster-info", &["is running at"]),
     Row("label deployment hello tier=front", &["deployment.apps/hello labeled"]),
     Row("get deployment -l tier=front", &["hello"]),

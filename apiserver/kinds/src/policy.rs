@@ -10,6 +10,9 @@ use serde_json::Value;
 
 use crate::walk::{items, text};
 
+/// Ends the names of admission policies and webhook configurations that the API server loads from files.
+pub const STATIC_SUFFIX: &str = ".static.k8s.io";
+
 /// Upstream's bound for the `valueExpression` of an audit annotation.
 const AUDIT_EXPRESSION_BYTES: usize = 5 * 1024;
 

@@ -34,11 +34,13 @@ pub const BUILTIN: &[(&str, &str, Priority)] = &[
     ("discovery.k8s.io", "v1", of(16_200, 15)),
     ("flowcontrol.apiserver.k8s.io", "v1", of(16_100, 21)),
     ("resource.k8s.io", "v1", of(15_900, 15)),
+    ("storagemigration.k8s.io", "v1", of(15_800, 15)),
 ];
 /// The versions that `--runtime-config` can add. Each ranks below the stable version of its group.
 pub const OPTIONAL: &[(&str, &str, Priority)] = &[
     ("certificates.k8s.io", "v1beta1", of(17_300, 9)),
     ("certificates.k8s.io", "v1alpha1", of(17_300, 1)),
+    ("scheduling.k8s.io", "v1beta1", of(16_600, 9)),
     ("scheduling.k8s.io", "v1alpha2", of(16_600, 2)),
     ("internal.apiserver.k8s.io", "v1alpha1", of(16_000, 9)),
     ("resource.k8s.io", "v1beta2", of(15_900, 9)),

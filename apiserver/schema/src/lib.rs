@@ -3,7 +3,7 @@
 //! [`types`] is the arena of structs, lists and maps that [`load`] builds from the embedded tables. Over it work
 //! [`decode`] (bodies to objects, field validation), [`patch`] (JSON, merge and strategic merge patch) and
 //! [`managed_fields`] (server-side apply). All of them take and give `serde_json::Value` objects and do no I/O.
-//! A new API level is a new `types.txt` (see the server's `openapi/generate.rs`) and the few new lines of `merge_facts.txt`.
+//! docs/how-to/follow-upstream.md says how to regenerate the tables.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 

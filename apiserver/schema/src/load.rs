@@ -20,7 +20,7 @@ const MERGE_FACTS: &str = include_str!("merge_facts.txt");
 
 static BUILTIN: LazyLock<Schemas> = LazyLock::new(|| load(TYPES, MERGE_FACTS));
 
-/// Every built-in kind of API level 1.36; loaded on first use, in about a millisecond.
+/// Every built-in kind of API level 1.37; loaded on first use, in about a millisecond.
 pub fn builtin() -> &'static Schemas {
     &BUILTIN
 }

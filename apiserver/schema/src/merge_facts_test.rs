@@ -16,7 +16,7 @@ use super::types::{ListMerge, Struct, Type};
 #[test]
 fn merge_facts_are_those_of_k8s_openapi_but_for_known_differences() {
     let mut differences = Vec::new();
-    for file in sources(&crate_source().join("src").join("v1_36")) {
+    for file in sources(&crate_source().join("src").join("v1_37")) {
         let source = std::fs::read_to_string(&file).expect("a readable file");
         compare(&source, &mut differences);
     }

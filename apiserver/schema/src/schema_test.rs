@@ -74,7 +74,6 @@ fn the_facts_cover_every_served_kind() {
         "meta.v1.ServerAddressByClientCIDR",
         "meta.v1.WatchEvent",
         ".version.Info",
-        "NodeAllocatableResourceMapping",
     ];
     unknown.retain(|name| !expected.iter().any(|known| name.contains(known)));
     assert_eq!(unknown, [] as [&str; 0]);

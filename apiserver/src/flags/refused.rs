@@ -54,7 +54,7 @@ const REFUSALS: &[Refusal] = &[
     no(
         "emulation-forward-compatible",
         OFF,
-        "Balsa serves the Kubernetes 1.36 API and cannot emulate other versions",
+        "Balsa serves the Kubernetes 1.37 API and cannot emulate other versions",
     ),
     no("enable-garbage-collector", ON, "deletions always honour owner references and propagation policies"),
     no(
@@ -98,7 +98,7 @@ const REFUSALS: &[Refusal] = &[
     no(
         "runtime-config-emulation-forward-compatible",
         OFF,
-        "Balsa serves the Kubernetes 1.36 API and cannot emulate other versions",
+        "Balsa serves the Kubernetes 1.37 API and cannot emulate other versions",
     ),
     no(
         "service-account-extend-token-expiration",

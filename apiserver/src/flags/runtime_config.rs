@@ -1,4 +1,5 @@
-//! `--runtime-config KEY=true|false,…` chooses the alpha and beta kinds that are served. Stable kinds are always served.
+//! `--runtime-config KEY=true|false,…` chooses the alpha and beta kinds that are served. Stable kinds are always served,
+//! except for those that were beta in release 0.1.
 //!
 //! The most specific key decides: `GROUP/VERSION/RESOURCE`, then `GROUP/VERSION`, then `api/alpha` or `api/beta`, then `api/all`.
 
@@ -25,13 +26,13 @@ pub fn parse(part: &str) -> Result<Setting, String> {
         "v1" | "api/v1" => "/v1",
         key => key,
     };
-    let is_named = |kinds: &Kinds| kinds.all().iter().any(|kind| keys(kind).iter().any(|one| one == key));
-    if !is_on && is_named(kinds::builtin()) {
+    let named = || kinds::known().all().iter().filter(|kind| keys(kind).iter().any(|one| one == key));
+    if !is_on && named().any(|kind| maturity(kind.stored()) == "ga") {
         return Err("stable APIs are always served; keep users from an API with RBAC".to_owned());
     }
     // To switch off a version that only stock has changes nothing.
     let is_harmless = !is_on && KIND_TYPES.iter().any(|kind| key.split('/').next() == Some(kind.group));
-    if !is_harmless && !is_named(kinds::known()) {
+    if !is_harmless && named().next().is_none() {
         return Err(format!("there is no API {key} here; these can be switched on: {}", optional_versions()));
     }
     Ok(Setting { key: key.to_owned(), is_on })
@@ -45,10 +46,14 @@ pub fn served(settings: &[Setting], features: Features) -> Kinds {
 }
 
 fn is_served(kind: &Kind, settings: &[Setting], features: Features) -> bool {
-    let setting = keys(kind).iter().find_map(|key| settings.iter().rfind(|setting| setting.key == *key));
+    let setting =
+        |kind: &Kind| keys(kind).iter().find_map(|key| settings.iter().rfind(|setting| setting.key == *key));
+    // The scheduler reads `v1beta1`, also in a cluster whose flags name only `v1alpha2`.
+    let implied = || setting(kind.stored()).filter(|_| kind.group == "scheduling.k8s.io");
+    let setting = setting(kind).or_else(implied);
     let is_wanted = setting.map_or(maturity(kind) == "ga", |setting| setting.is_on);
     let Some(gate) = kind.traits.gate else { return is_wanted };
-    if is_wanted && !features.has(gate) {
+    if is_wanted && setting.is_some() && !features.has(gate) {
         tracing::warn!("{} is not served without --feature-gates={}=true", keys(kind)[0], gate.name());
     }
     is_wanted && features.has(gate)
@@ -81,16 +86,17 @@ mod tests {
             ("", "GenericWorkload=true", ""),
             ("api/ga=true,api/v1,api/beta=false,batch/v2alpha1=false", "", ""),
             ("scheduling.k8s.io/v1alpha2=true", "", ""),
-            ("scheduling.k8s.io/v1alpha2", "GenericWorkload=true", "podgroups workloads"),
+            ("scheduling.k8s.io/v1alpha2", "GenericWorkload=true", "podgroups workloads podgroups workloads"),
+            ("scheduling.k8s.io/v1beta1", "GenericWorkload=true", "podgroups workloads"),
             (
                 "scheduling.k8s.io/v1alpha2/workloads=false,scheduling.k8s.io/v1alpha2",
                 "GenericWorkload=true",
-                "podgroups",
+                "podgroups podgroups",
             ),
             (
                 "api/alpha=false,api/all=true",
                 "ClusterTrustBundle=true",
-                "clustertrustbundles devicetaintrules",
+                "clustertrustbundles podcertificaterequests devicetaintrules storageversionmigrations",
             ),
         ] {
             let settings: Vec<Setting> = flag.split(',').map(|part| parse(part).unwrap()).collect();

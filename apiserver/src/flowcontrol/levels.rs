@@ -98,7 +98,7 @@ impl Levels {
         self.states.values_mut().for_each(|state| state.is_leaving = true);
         for object in objects {
             let name = object.metadata.name.as_deref().unwrap_or_default();
-            let terms = match Terms::of(name, object.spec.as_ref()) {
+            let terms = match Terms::of(name, &object.spec) {
                 Ok(terms) => terms,
                 Err(why) => {
                     tracing::warn!(name, why, "a PriorityLevelConfiguration is left out");
@@ -124,7 +124,7 @@ impl Levels {
 
     /// None if its level is missing: requests then go on to the next schema.
     fn class(&self, schema: &FlowSchema) -> Option<Class> {
-        let spec = schema.spec.as_ref()?;
+        let spec = &schema.spec;
         let name = schema.metadata.name.as_deref().unwrap_or_default();
         let level = self.states.get(spec.priority_level_configuration.name.as_str())?;
         if level.is_leaving {

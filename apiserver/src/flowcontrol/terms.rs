@@ -23,11 +23,7 @@ const ANY: u32 = u32::MAX;
 
 impl Terms {
     /// An error for what validation would not let through.
-    pub(super) fn of(
-        name: &str,
-        spec: Option<&PriorityLevelConfigurationSpec>,
-    ) -> Result<Terms, &'static str> {
-        let spec = spec.ok_or("it has no spec")?;
+    pub(super) fn of(name: &str, spec: &PriorityLevelConfigurationSpec) -> Result<Terms, &'static str> {
         if (name == EXEMPT) != (spec.type_ == "Exempt") {
             return Err("only the level named exempt is, and it always is");
         }
@@ -42,7 +38,7 @@ impl Terms {
             });
         }
         let limited = spec.limited.as_ref().ok_or("spec.limited is missing")?;
-        let response = limited.limit_response.clone().unwrap_or_default();
+        let response = limited.limit_response.clone();
         let kind = match (response.type_.as_str(), response.queuing) {
             ("Reject", _) => Kind::Reject,
             ("Queue", Some(queuing)) => Kind::Queue(Shape {

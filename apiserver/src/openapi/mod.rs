@@ -41,7 +41,7 @@ use crate::backends::aggregated::Aggregated;
 pub use balsa_kinds::document::Document;
 
 /// The version that the documents describe.
-const API_LEVEL: &str = "v1.36.0";
+const API_LEVEL: &str = "v1.37.0";
 
 /// The documents about a set of kinds.
 pub struct OpenApi {

@@ -139,3 +139,46 @@ async fn the_empty_apply_of_a_migrator_rewrites_an_old_version_once() {
     admin.delete(path, &json!({})).await.ok();
     migrate(&new).await.refused_with("409 Conflict");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_group_reads_the_same_in_both_versions() {
+    let cluster = start("scheduling.k8s.io/v1alpha2", "GenericWorkload=true").await;
+    let (admin, beta, basic) =
+        (cluster.admin(), GROUPS.replace("v1alpha2", "v1beta1"), json!({ "basic": {} }));
+    let workload = named("w", json!({ "podGroupTemplates": [{ "name": "t", "schedulingPolicy": basic }] }));
+    admin.create(&beta.replace("podgroups", "workloads"), workload).await;
+    let reference = json!({ "workloadName": "w", "templateName": "t" });
+    let spec =
+        json!({ "workloadRef": reference, "schedulingPolicy": basic, "disruptionMode": { "single": {} } });
+    assert_eq!(admin.create(&beta, named("g", spec.clone())).await["spec"], spec);
+    let condition = json!({ "type": "PodGroupInitiallyScheduled", "status": "True", "reason": "R", "lastTransitionTime": "2020-01-01T00:00:00Z" });
+    admin.merge(&format!("{beta}/g/status"), &json!({ "status": { "conditions": [condition] } })).await.ok();
+    let alpha = admin.get(&format!("{GROUPS}/g")).await.ok();
+    assert_eq!(alpha["spec"]["podGroupTemplateRef"]["workload"]["podGroupTemplateName"], "t");
+    assert_eq!(alpha["spec"]["disruptionMode"], "Pod");
+    assert_eq!(alpha["status"]["conditions"][0]["type"], "PodGroupScheduled");
+    let moved = json!({ "spec": { "workloadRef": { "templateName": "u" } } });
+    assert_eq!(
+        admin.merge(&format!("{beta}/g"), &moved).await.json()["details"]["causes"][0]["field"],
+        "spec.workloadRef"
+    );
+}
+
+/// A server of release 0.1 knows no other version of these, and reads the same store during an upgrade.
+#[test]
+fn stored_versions_are_those_of_the_last_release() {
+    for (group, plural, version) in [
+        ("certificates.k8s.io", "clustertrustbundles", "v1beta1"),
+        ("certificates.k8s.io", "podcertificaterequests", "v1beta1"),
+        ("resource.k8s.io", "devicetaintrules", "v1beta2"),
+        ("scheduling.k8s.io", "podgroups", "v1alpha2"),
+        ("scheduling.k8s.io", "workloads", "v1alpha2"),
+        ("storagemigration.k8s.io", "storageversionmigrations", "v1beta1"),
+    ] {
+        assert_eq!(
+            balsa_kinds::kinds::lookup_resource(group, plural).unwrap().stored().version,
+            version,
+            "{plural}"
+        );
+    }
+}

@@ -18,6 +18,7 @@ pub mod disk;
 pub mod node;
 pub mod object;
 pub mod pod;
+pub mod promoted;
 pub mod service;
 pub mod target;
 pub mod volume;

@@ -6,6 +6,7 @@ use balsa_client::{DeleteOptions, ObjectKey, Resource, ResourceType, Subresource
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Preconditions};
 
 use crate::object::{key_of, meta_of, revision_of, uid_of};
+use crate::promoted;
 
 /// One object of any kind, by name and identity.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,7 +72,7 @@ impl KindRef {
     pub fn of<K: Resource>(meta: &ObjectMeta) -> Self {
         Self {
             group: K::GROUP.to_owned(),
-            version: K::VERSION.to_owned(),
+            version: promoted::version::<K>().to_owned(),
             kind: K::KIND.to_owned(),
             plural: K::URL_PATH_SEGMENT.to_owned(),
             namespaced: meta.namespace.is_some(),

@@ -40,7 +40,7 @@ const ROWS: &[[&str; 5]] = &[
     ["ttl-controller", "ttl", "ttl-controller", "ttlcontroller", ""],
     ["pod-garbage-collector-controller", "podgc", "pod-garbage-collector", "orphaned_pods_nodes", ""],
     ["clusterrole-aggregation-controller", "clusterrole-aggregation", "clusterrole-aggregation-controller", "ClusterRoleAggregator", ""],
-    ["disruption-controller", "disruption", "disruption-controller", "disruption", ""],
+    ["disruption-controller", "disruption", "disruption-controller", "disruption", "concurrent-disruption-syncs"],
     ["resourcequota-controller", "resourcequota", "resourcequota-controller", "resourcequota_primary", "concurrent-resource-quota-syncs"],
     ["validatingadmissionpolicy-status-controller", "", "validatingadmissionpolicy-status-controller", "validatingadmissionpolicy-status", "concurrent-validating-admission-policy-status-syncs"],
     ["legacy-serviceaccount-token-cleaner-controller", "legacy-service-account-token-cleaner", "legacy-service-account-token-cleaner", "legacy_token_cleaner", ""],
@@ -62,7 +62,7 @@ const ROWS: &[[&str; 5]] = &[
     ["persistentvolume-protection-controller", "pv-protection", "pv-protection-controller", "pvprotection", ""],
     ["volumeattributesclass-protection-controller", "", "volumeattributesclass-protection-controller", "vacprotection", ""],
     ["cloud-node-controller", "cloud-node", "node-controller", "Nodes", "concurrent-node-syncs"],
-    ["cloud-node-lifecycle-controller", "cloud-node-lifecycle", "node-controller", "cloud_node_lifecycle", ""],
+    ["cloud-node-lifecycle-controller", "cloud-node-lifecycle", "node-controller", "cloud_node_lifecycle", "concurrent-node-lifecycle-syncs"],
     ["service-lb-controller", "service", "service-controller", "service", "concurrent-service-syncs"],
     ["node-route-controller", "route", "route-controller", "Routes", ""],
 ];

@@ -11,6 +11,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::object::{key_of, name_of, namespace_of, revision_of};
+use crate::promoted;
 use crate::target::KindRef;
 
 /// The API server's response to a write.
@@ -48,7 +49,13 @@ impl<K: Resource> Writable for K {
     }
 
     fn encode(&self) -> Box<RawValue> {
-        serde_json::value::to_raw_value(self).expect("API objects are plain data")
+        let json = serde_json::value::to_raw_value(self).expect("API objects are plain data");
+        if promoted::version::<K>() == K::VERSION {
+            return json;
+        }
+        // `apiVersion` is the first member.
+        RawValue::from_string(json.get().replacen(K::API_VERSION, &self.kind_ref().api_version(), 1))
+            .expect("only a string has changed")
     }
 }
 

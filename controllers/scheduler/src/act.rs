@@ -14,7 +14,7 @@ use balsa_controller_runtime::world::action::{Note, Severity};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod};
-use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
+use k8s_openapi::api::scheduling::v1beta1::PodGroup;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};

@@ -48,7 +48,7 @@ pub struct SchedulerArgs {
     pub pod_max_in_unschedulable_pods_duration: Duration,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Feature gates of Kubernetes 1.36, as comma-separated NAME=true|false pairs
+    /// Feature gates of Kubernetes 1.37, as comma-separated NAME=true|false pairs
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }

@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use balsa_client::{Client, Event, Reflector, Resource, Scope};
+use balsa_client::{Client, Event, Reflector, Resource, ResourceType, Scope};
+use balsa_controller_runtime::promoted;
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::mpsc;
@@ -12,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::Policy;
 use crate::digest::Digest;
-use crate::limits::CHANGES_QUEUED;
+use crate::limits::{CHANGES_QUEUED, DISCOVERY_RETRY};
 use crate::state::{Intake, Kinds, State, watched_kinds};
 
 pub enum Fed {
@@ -56,8 +57,29 @@ impl Kinds for Feeds<'_> {
             digest(object)
         });
         tokio::spawn(forward(K::KIND, reflector.subscribe(), intake, self.changes.clone()));
-        tokio::spawn(reflector.run(self.shutdown.clone()));
+        let (client, changes, shutdown) = (self.client.clone(), self.changes.clone(), self.shutdown.clone());
+        tokio::spawn(self.shutdown.clone().run_until_cancelled_owned(async move {
+            let mut version = promoted::version::<K>();
+            if version != K::VERSION {
+                match promoted::served_version::<K>(&discover(&client).await) {
+                    Some(served) => version = served,
+                    // An older server has no such objects. The watch keeps asking, for the time after its upgrade.
+                    None => drop(changes.send(Fed::Synced(K::KIND)).await),
+                }
+            }
+            reflector.in_version(version).run(shutdown).await;
+        }));
         self.kinds.push(K::KIND);
+    }
+}
+
+async fn discover(client: &Client) -> Vec<ResourceType> {
+    loop {
+        match client.discover().await {
+            Ok(served) => return served,
+            Err(error) => tracing::debug!(%error, "discovery failed"),
+        }
+        tokio::time::sleep(DISCOVERY_RETRY).await;
     }
 }
 

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
+use k8s_openapi::api::scheduling::v1beta1::PodGroup;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::config::Policy;
@@ -16,7 +16,7 @@ use crate::limits::GANG_PASSES;
 use crate::resources::{CPU, MEMORY};
 use crate::snapshot::{Placement, Snapshot};
 
-pub const SCHEDULED: &str = "PodGroupScheduled";
+pub const SCHEDULED: &str = "PodGroupInitiallyScheduled";
 
 pub struct Trial<'a> {
     pub policy: &'a Policy,

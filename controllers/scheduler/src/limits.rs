@@ -78,3 +78,6 @@ pub const CLAIM_WRITE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Passes over the members of a gang. A further pass serves those whose affinity needs a member that came after them.
 pub const GANG_PASSES: usize = 3;
+
+/// The pause after a failed discovery.
+pub(crate) const DISCOVERY_RETRY: Duration = Duration::from_millis(500);

@@ -17,7 +17,7 @@ pub const DEFAULT_NAME: &str = "default-scheduler";
 
 const MULTI_POINT: &str = "multiPoint";
 const POINTS: &str = "multiPoint preEnqueue queueSort preFilter filter postFilter preScore score reserve permit preBind \
-    bind postBind placementGenerate placementScore";
+    bind postBind placementGenerate placementScore podGroupPostFilter";
 /// A plugin that runs at the first point also runs at the second, if it has that.
 const TIED_POINTS: [(&str, &str); 4] =
     [("filter", "preFilter"), ("filter", "reserve"), ("filter", "preBind"), ("score", "preScore")];

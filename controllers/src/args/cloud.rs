@@ -53,6 +53,9 @@ pub struct CloudArgs {
     /// Number of nodes to reconcile in parallel
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
     pub concurrent_node_syncs: u16,
+    /// Number of unready nodes to look up at the provider in parallel
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
+    concurrent_node_lifecycle_syncs: u16,
     /// Number of Services to reconcile in parallel
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..))]
     pub concurrent_service_syncs: u16,
@@ -81,7 +84,7 @@ pub struct CloudArgs {
     pub leader_elect_resource_name: String,
     #[command(flatten)]
     pub log: LogFlags,
-    /// Feature gates of Kubernetes 1.36, as comma-separated NAME=true|false pairs
+    /// Feature gates of Kubernetes 1.37, as comma-separated NAME=true|false pairs
     #[arg(long, default_value = "", value_parser = gates::parse)]
     pub feature_gates: String,
 }
@@ -126,6 +129,9 @@ impl CloudArgs {
         let with_workers = |entry: &Entry| match entry.workers_flag {
             "concurrent-node-syncs" => {
                 Controller { workers: self.concurrent_node_syncs.into(), ..entry.controller }
+            }
+            "concurrent-node-lifecycle-syncs" => {
+                Controller { workers: self.concurrent_node_lifecycle_syncs.into(), ..entry.controller }
             }
             "concurrent-service-syncs" => {
                 Controller { workers: self.concurrent_service_syncs.into(), ..entry.controller }

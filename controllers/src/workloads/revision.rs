@@ -19,8 +19,8 @@ pub const HASH: &str = "controller-revision-hash";
 
 /// A workload whose templates are kept.
 pub trait Revised: Resource {
-    fn template(&self) -> Option<&PodTemplateSpec>;
-    fn selector(&self) -> Option<&LabelSelector>;
+    fn template(&self) -> &PodTemplateSpec;
+    fn selector(&self) -> &LabelSelector;
     fn collisions(&self) -> i32;
     fn history_limit(&self) -> Option<i32>;
 }
@@ -29,17 +29,17 @@ pub trait Revised: Resource {
 macro_rules! revised {
     ($($kind:ident),*) => {
         $(impl Revised for $kind {
-            fn template(&self) -> Option<&PodTemplateSpec> {
-                self.spec.as_ref().map(|spec| &spec.template)
+            fn template(&self) -> &PodTemplateSpec {
+                &self.spec.template
             }
-            fn selector(&self) -> Option<&LabelSelector> {
-                self.spec.as_ref().map(|spec| &spec.selector)
+            fn selector(&self) -> &LabelSelector {
+                &self.spec.selector
             }
             fn collisions(&self) -> i32 {
                 self.status.as_ref().and_then(|status| status.collision_count).unwrap_or(0)
             }
             fn history_limit(&self) -> Option<i32> {
-                self.spec.as_ref()?.revision_history_limit
+                self.spec.revision_history_limit
             }
         })*
     };
@@ -57,8 +57,7 @@ pub struct History<'s, K> {
 
 impl<'s, K: Revised> History<'s, K> {
     pub fn of(world: &World, set: &'s K) -> Self {
-        let selector = set.selector().cloned().unwrap_or_default();
-        let claim = claim(set, &selector, &world.controller_revisions);
+        let claim = claim(set, set.selector(), &world.controller_revisions);
         let mut revisions = claim.owned;
         revisions.sort_by_key(|revision| revision.revision);
         Self { set, revisions, adoptions: claim.actions }
@@ -70,16 +69,14 @@ impl<'s, K: Revised> History<'s, K> {
 
     /// The revision of the present template; or the action that makes it so, when there is none or it is not the newest.
     pub fn current(&self) -> Result<&Arc<ControllerRevision>, Box<Action>> {
-        let newest = self.revisions.last().map_or(0, |revision| revision.revision);
+        let newest = self.revisions.last().and_then(|revision| revision.revision).unwrap_or(0);
         let (data, hash) = (data(self.set), hash(self.set));
-        let same = |revision: &&Arc<ControllerRevision>| {
-            revision.data.as_ref().is_some_and(|have| have.0 == data) || hash_of(revision) == hash
-        };
+        let same = |revision: &&Arc<ControllerRevision>| revision.data.0 == data || hash_of(revision) == hash;
         let Some(present) = self.revisions.iter().find(same) else {
             return Err(Box::new(Action::create(revision(self.set, &hash, data, newest + 1))));
         };
         // Of equal revisions the pods carry the oldest one. It needs no new number if its copy is the newest.
-        if present.revision < newest && !self.revisions.last().is_some_and(|last| same(&last)) {
+        if present.revision.unwrap_or(0) < newest && !self.revisions.last().is_some_and(|last| same(&last)) {
             return Err(Box::new(Action::patch(&**present, json!({ "revision": newest + 1 }))));
         }
         Ok(present)
@@ -101,13 +98,13 @@ pub fn hash_of(revision: &ControllerRevision) -> &str {
 
 /// The template that a revision keeps.
 pub fn template_of(revision: &ControllerRevision) -> Option<PodTemplateSpec> {
-    let mut template = revision.data.as_ref()?.0.pointer("/spec/template")?.clone();
+    let mut template = revision.data.0.pointer("/spec/template")?.clone();
     template.as_object_mut()?.remove("$patch");
     serde_json::from_value(template).ok()
 }
 
 fn hash(set: &impl Revised) -> String {
-    set.template().map(|template| template_hash(template, set.collisions())).unwrap_or_default()
+    template_hash(set.template(), set.collisions())
 }
 
 /// A patch that brings the template back, which is what a rollback applies.
@@ -118,7 +115,7 @@ fn data(set: &impl Revised) -> Value {
 }
 
 fn revision(set: &impl Revised, hash: &str, data: Value, number: i64) -> ControllerRevision {
-    let template = set.template().and_then(|template| template.metadata.as_ref());
+    let template = set.template().metadata.as_ref();
     let mut labels = template.and_then(|template| template.labels.clone()).unwrap_or_default();
     labels.insert(HASH.to_owned(), hash.to_owned());
     ControllerRevision {
@@ -130,8 +127,8 @@ fn revision(set: &impl Revised, hash: &str, data: Value, number: i64) -> Control
             owner_references: Some(vec![controller_reference(set)]),
             ..ObjectMeta::default()
         },
-        data: Some(RawExtension(data)),
-        revision: number,
+        data: RawExtension(data),
+        revision: Some(number),
     }
 }
 
@@ -146,7 +143,7 @@ mod tests {
             let revisions = [revision(&set, "a", data(&set), 1), revision(&set, "b", newer, 2)];
             let history =
                 History { set: &set, revisions: revisions.map(Arc::new).into(), adoptions: Vec::new() };
-            history.current().ok().map(|revision| revision.revision)
+            history.current().ok().and_then(|revision| revision.revision)
         };
         assert_eq!((current(data(&set)), current(json!({}))), (Some(1), None));
     }

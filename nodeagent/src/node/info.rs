@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{NodeAddress, NodeSystemInfo};
 use crate::runtime::archive::architecture;
 
 /// The API level that this agent speaks, as semantic version with our mark as build metadata.
-pub const KUBELET_VERSION: &str = concat!("v1.36.0+balsa.", env!("CARGO_PKG_VERSION"));
+pub const KUBELET_VERSION: &str = concat!("v1.37.0+balsa.", env!("CARGO_PKG_VERSION"));
 
 /// The wildcard address, and a documentation address that only the default route covers.
 const IPV4_ROUTE: (&str, &str) = ("0.0.0.0:0", "192.0.2.1:9");
@@ -73,6 +73,7 @@ pub fn system(container_runtime_version: &str) -> NodeSystemInfo {
         text.lines().next().unwrap_or_default().trim().to_owned()
     };
     NodeSystemInfo {
+        running_in_user_namespace: None,
         architecture: architecture().to_owned(),
         boot_id: line("/proc/sys/kernel/random/boot_id"),
         container_runtime_version: container_runtime_version.to_owned(),

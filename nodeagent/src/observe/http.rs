@@ -48,7 +48,7 @@ impl Target {
             port: port_number(&action.port, container)?,
             path: if path.starts_with('/') { path.to_owned() } else { format!("/{path}") },
             headers: headers.collect(),
-            user_agent: "kube-probe/1.36",
+            user_agent: "kube-probe/1.37",
         })
     }
 

@@ -45,3 +45,9 @@ fn volume_names(volume: &Volume, key: &dyn Fn(&str) -> ObjectKey, references: &m
         references.secrets.extend(source.secret.as_ref().map(|r| key(&r.name)));
     }
 }
+
+pub(crate) fn projects_certificates(pod: &Pod) -> bool {
+    let projected = facts::spec(pod).volumes.iter().flatten().filter_map(|volume| volume.projected.as_ref());
+    let mut sources = projected.flat_map(|volume| volume.sources.iter().flatten());
+    sources.any(|source| source.cluster_trust_bundle.is_some() || source.pod_certificate.is_some())
+}

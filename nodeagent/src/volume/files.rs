@@ -31,7 +31,9 @@ pub async fn set_up(
     let collected =
         payload::collect_within(&context, volume, site.files).await.map_err(|error| match error {
             CollectError::Source(error) => Reason::Payload(error),
-            CollectError::TooLarge | CollectError::Unsynced(_) => Reason::Refused(error.to_string()),
+            CollectError::TooLarge | CollectError::Unsynced(_) | CollectError::Certificate(_) => {
+                Reason::Refused(error.to_string())
+            }
         });
     let Some((kind, payload)) = collected? else { return Ok(None) };
     mounted.renew_at = mounted.renew_at.into_iter().chain(payload.renew_at).min();

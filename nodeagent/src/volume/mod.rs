@@ -17,6 +17,7 @@
 
 pub mod atomic;
 mod bind;
+mod certificate;
 mod claim;
 mod csi;
 pub(crate) mod empty_dir;
@@ -34,6 +35,7 @@ mod release;
 mod site;
 pub mod sub_path;
 pub mod token;
+mod trust_bundle;
 pub(crate) mod usage;
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::{
 };
 
 use super::token::{self, Tokens};
+use super::trust_bundle;
 use crate::api_link::{ApiLink, Unsynced};
 use crate::limits;
 use crate::pod::downward::{self, NodeFacts};
@@ -46,6 +47,8 @@ pub(super) enum CollectError {
     TooLarge,
     #[error(transparent)]
     Unsynced(#[from] Unsynced),
+    #[error("{0}")]
+    Certificate(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,6 +87,10 @@ struct Collected<'a> {
 }
 
 impl Collected<'_> {
+    fn renew_by(&mut self, time: Timestamp) {
+        self.payload.renew_at = Some(self.payload.renew_at.map_or(time, |earlier| earlier.min(time)));
+    }
+
     fn add(&mut self, path: String, file: File) -> Result<(), CollectError> {
         let bytes = path.len() + file.content.len() + limits::VOLUME_FILE_OVERHEAD_BYTES;
         if self.budget.0.fetch_add(bytes, Ordering::Relaxed) + bytes > limits::VOLUME_FILES_BYTES {
@@ -103,6 +110,7 @@ pub async fn collect(
     collect_within(context, volume, &Budget::default()).await.map_err(|error| match error {
         CollectError::Source(error) => error,
         CollectError::Unsynced(Unsynced { kind, name }) => Error::NotFound { kind, name },
+        CollectError::Certificate(name) => Error::NotFound { kind: "certificate", name },
         CollectError::TooLarge => Error::UnsupportedSource("of this size"),
     })
 }
@@ -266,7 +274,11 @@ async fn projected(
     files: &mut Collected<'_>,
 ) -> Result<(), CollectError> {
     let default_mode = source.default_mode.unwrap_or(DEFAULT_MODE);
-    for part in source.sources.iter().flatten() {
+    let owner = sole_user(context.pod);
+    let is_private = owner.is_some() || super::fs_group(context.pod).is_some();
+    let mode = if is_private { 0o600 } else { mode(default_mode) };
+    let credential = |text: String| File { content: text.into_bytes(), mode, owner };
+    for (position, part) in source.sources.iter().flatten().enumerate() {
         if let Some(from) = &part.config_map {
             let wanted = Wanted::new(&from.name, from.items.as_deref(), from.optional, Some(default_mode));
             config_map(context, &wanted, files).await?;
@@ -277,17 +289,29 @@ async fn projected(
             downward_files(context, from.items.as_deref(), default_mode, files)?;
         } else if let Some(from) = &part.service_account_token {
             let token = context.tokens.get(context.pod, volume, from).await.map_err(Error::Token)?;
-            files.payload.renew_at =
-                Some(files.payload.renew_at.map_or(token.renew_at, |earlier| earlier.min(token.renew_at)));
-            let owner = sole_user(context.pod);
-            let is_private = owner.is_some() || super::fs_group(context.pod).is_some();
-            let mode = if is_private { 0o600 } else { mode(default_mode) };
-            let file = File { content: token.token.into_bytes(), mode, owner };
-            files.add(from.path.clone(), file)?;
-        } else if part.cluster_trust_bundle.is_some() {
-            return Err(Error::UnsupportedSource("clusterTrustBundle").into());
-        } else if part.pod_certificate.is_some() {
-            return Err(Error::UnsupportedSource("podCertificate").into());
+            files.renew_by(token.renew_at);
+            files.add(from.path.clone(), credential(token.token))?;
+        } else if let Some(from) = &part.cluster_trust_bundle {
+            let anchors = trust_bundle::anchors(from, context.link.trust_bundles().await?);
+            files.add(from.path.clone(), credential(anchors.map_err(CollectError::Certificate)?))?;
+        } else if let Some(from) = &part.pod_certificate {
+            let issued = Box::pin(context.tokens.certificates.get(
+                context.link,
+                context.pod,
+                (volume, position),
+                from,
+            ));
+            let issued = issued.await.map_err(CollectError::Certificate)?;
+            files.renew_by(issued.renew_at);
+            for (path, text) in [
+                (&from.credential_bundle_path, issued.key.clone() + &issued.chain),
+                (&from.key_path, issued.key),
+                (&from.certificate_chain_path, issued.chain),
+            ] {
+                if let Some(path) = path.clone().filter(|path| !path.is_empty()) {
+                    files.add(path, credential(text))?;
+                }
+            }
         }
     }
     Ok(())

@@ -9,6 +9,7 @@ use k8s_openapi::api::authentication::v1::{BoundObjectReference, TokenRequest, T
 use k8s_openapi::api::core::v1::{Pod, ServiceAccountTokenProjection};
 use parking_lot::Mutex;
 
+use super::certificate::Certificates;
 use crate::api_link::ApiLink;
 use crate::pod::facts;
 use crate::{clock, limits};
@@ -35,11 +36,13 @@ pub struct Tokens {
     link: Arc<dyn ApiLink>,
     /// With the time of the request.
     held: Mutex<HashMap<Key, (Token, Timestamp)>>,
+    /// A pod's other credentials, which live as long as its tokens.
+    pub(super) certificates: Certificates,
 }
 
 impl Tokens {
     pub fn new(link: Arc<dyn ApiLink>) -> Self {
-        Self { link, held: Mutex::default() }
+        Self { link, held: Mutex::default(), certificates: Certificates::default() }
     }
 
     /// A token that is still good is kept when the API server cannot renew it now.
@@ -71,6 +74,7 @@ impl Tokens {
 
     pub fn forget(&self, pod_uid: &str) {
         self.held.lock().retain(|(uid, _, _), _| uid != pod_uid);
+        self.certificates.forget(pod_uid);
     }
 
     async fn request(&self, pod: &Pod, source: &ServiceAccountTokenProjection) -> Result<Token, Error> {
@@ -80,6 +84,7 @@ impl Tokens {
         let request = TokenRequest {
             spec: Some(TokenRequestSpec {
                 audiences: Some(source.audience.iter().cloned().collect()),
+                attestations: None,
                 expiration_seconds: Some(seconds),
                 bound_object_ref: Some(BoundObjectReference {
                     api_version: Some("v1".to_owned()),

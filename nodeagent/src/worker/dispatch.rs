@@ -352,7 +352,8 @@ impl Dispatch {
         for entry in self.pods.values() {
             let mut named = References::default();
             references::collect(&entry.pod, &mut named);
-            if named.config_maps.contains(key) || named.secrets.contains(key) {
+            let is_certificate = key.name.is_empty() && references::projects_certificates(&entry.pod);
+            if is_certificate || named.config_maps.contains(key) || named.secrets.contains(key) {
                 entry.handle.signals.try_send(Signal::ReferenceChanged).ok();
             }
         }

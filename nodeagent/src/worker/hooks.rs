@@ -53,7 +53,7 @@ impl Hooks<'_> {
     async fn get(&self, action: &HTTPGetAction) -> Result<(), String> {
         let target = http::Target::new(action, self.container, self.pod_ip)
             .ok_or_else(|| "the hook's port is not a port of the container".to_owned())?;
-        let target = http::Target { user_agent: "kube-lifecycle/1.36", ..target };
+        let target = http::Target { user_agent: "kube-lifecycle/1.37", ..target };
         let Err(error) = call(&target).await else { return Ok(()) };
         if !http::is_plain_answer(&error) || call(&target.without_tls()).await.is_err() {
             return Err(error);

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 
 use super::error::Error;
 
@@ -14,4 +15,10 @@ pub(super) fn encode<T: Serialize>(what: &'static str, value: &T) -> Result<Byte
     serde_json::to_vec(value)
         .map(Bytes::from)
         .map_err(|error| Error::Encode { what, message: error.to_string() })
+}
+
+pub(super) fn with_api_version(json: &[u8], api_version: &str) -> Result<String, Error> {
+    let mut object: Map<String, Value> = decode("watch event", json)?;
+    object.insert("apiVersion".to_owned(), api_version.into());
+    Ok(Value::Object(object).to_string())
 }

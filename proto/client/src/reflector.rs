@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::api::Client;
 use super::error::Error;
-use super::json::decode;
+use super::json::{decode, with_api_version};
 use super::object::{ObjectKey, PartialObject, Resource, ResourceType, target_of};
 use super::store::{self, IndexFn, Store, Writer};
 use super::watch::Subscription;
@@ -135,6 +135,16 @@ impl<K: Send + Sync + 'static> Reflector<K> {
             built: None,
             subscribers: Vec::new(),
         }
+    }
+
+    /// Watches another version of the resource, whose objects the Rust type can hold too.
+    pub fn in_version(self, version: &str) -> Self {
+        if version == self.target.version {
+            return self;
+        }
+        let (read, expected) = (self.read, format!("{}/{}", self.target.group, self.target.version));
+        let read = Box::new(move |json: &[u8]| read(with_api_version(json, &expected)?.as_bytes()));
+        Self { read, target: Target { version: version.to_owned(), ..self.target }, ..self }
     }
 
     /// Removes from each object, before it is stored, what no reader needs.

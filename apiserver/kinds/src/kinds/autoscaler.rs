@@ -73,8 +73,8 @@ fn default_behavior(behavior: &mut Value) {
 
 fn spec(spec: Cursor) {
     let (low, high) = (spec.at("minReplicas"), spec.at("maxReplicas"));
-    if low.is_set() && low.int() < 1 {
-        low.invalid("must be greater than or equal to 1");
+    if low.is_set() && low.int() < 0 {
+        low.invalid("must be greater than or equal to 0");
     }
     match high.int() {
         0 => high.missing("must be set and greater than 0"),

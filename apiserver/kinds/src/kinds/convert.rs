@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{Conversion, autoscaler_v1, event};
-use crate::walk::{remove, set};
+use crate::walk::{child, remove, set};
 
 /// events.k8s.io/v1 ↔ core/v1, which is the stored form.
 pub(super) const EVENTS: Conversion = Conversion {
@@ -34,23 +34,24 @@ pub(super) const AUTOSCALER: Conversion = Conversion {
     fields: &[],
 };
 
-/// The alpha version of DeviceTaintRule has the fields of the beta version, which is the stored one.
-pub(super) const TAINT_RULE: Conversion = Conversion {
-    hub_group: "resource.k8s.io",
-    hub_version: "v1beta2",
-    to_hub: |rule| set(rule, "apiVersion", "resource.k8s.io/v1beta2"),
-    from_hub: |rule| set(rule, "apiVersion", "resource.k8s.io/v1alpha3"),
-    fields: &[],
+pub(super) const MIGRATION: Conversion = same_fields("storagemigration.k8s.io", "v1beta1");
+pub(super) const TAINT_RULE: Conversion = same_fields("resource.k8s.io", "v1beta2");
+pub(super) const TRUST_BUNDLE: Conversion = same_fields("certificates.k8s.io", "v1beta1");
+
+/// `v1` cannot show the deprecated form of the key. The spec is immutable, so no update can lose it.
+pub(super) const POD_CERTIFICATE_REQUEST: Conversion = Conversion {
+    from_hub: |request| {
+        for field in ["pkixPublicKey", "proofOfPossession"] {
+            remove(child(request, "spec"), field);
+        }
+    },
+    ..TRUST_BUNDLE
 };
 
-/// The same holds for ClusterTrustBundle.
-pub(super) const TRUST_BUNDLE: Conversion = Conversion {
-    hub_group: "certificates.k8s.io",
-    hub_version: "v1beta1",
-    to_hub: |bundle| set(bundle, "apiVersion", "certificates.k8s.io/v1beta1"),
-    from_hub: |bundle| set(bundle, "apiVersion", "certificates.k8s.io/v1alpha1"),
-    fields: &[],
-};
+/// Only `apiVersion` differs, which [`super::Kind`] sets.
+pub(super) const fn same_fields(hub_group: &'static str, hub_version: &'static str) -> Conversion {
+    Conversion { hub_group, hub_version, to_hub: |_| {}, from_hub: |_| {}, fields: &[] }
+}
 
 /// `(events.k8s.io, core)`.
 const EVENT_FIELDS: &[(&str, &str)] = &[

@@ -2,8 +2,9 @@
 //! Unlike stock, the server warns the client about each.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
-use balsa_base::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{ExtraFeature, Feature, Features};
 use serde_json::Value;
 
 use super::Kind;
@@ -16,6 +17,41 @@ const OF_POD_GROUPS: &[(&str, &str)] = &[
     ("resourceClaims", "DRAWorkloadResourceClaims"),
     ("priorityClassName", "WorkloadAwarePreemption"),
     ("priority", "WorkloadAwarePreemption"),
+    ("preemptionPolicy", "PodGroupPreemptionPolicy"),
+];
+
+/// The parent, the name and the gate of a field.
+type Gated = (&'static str, &'static str, &'static str);
+
+const OF_CONTAINERS: &[Gated] = &[
+    ("lifecycle", "stopSignal", "ContainerStopSignals"),
+    ("lifecycle.postStart.httpGet", "protocol", "H2CContainerProbe"),
+    ("lifecycle.preStop.httpGet", "protocol", "H2CContainerProbe"),
+    ("livenessProbe.httpGet", "protocol", "H2CContainerProbe"),
+    ("readinessProbe.httpGet", "protocol", "H2CContainerProbe"),
+    ("startupProbe.httpGet", "protocol", "H2CContainerProbe"),
+    ("livenessProbe.grpc", "mode", "GRPCContainerProbeTLS"),
+    ("readinessProbe.grpc", "mode", "GRPCContainerProbeTLS"),
+    ("startupProbe.grpc", "mode", "GRPCContainerProbeTLS"),
+    ("volumeMounts[]", "bindMountOptions", "VolumeBindMountOptions"),
+];
+
+const FILE_OWNERS: &str = "AtomicWriteVolumeUserFields";
+const OF_VOLUMES: &[Gated] = &[
+    ("emptyDir", "mode", "EmptyDirVolumeMode"),
+    ("configMap", "defaultUser", FILE_OWNERS),
+    ("downwardAPI", "defaultUser", FILE_OWNERS),
+    ("projected", "defaultUser", FILE_OWNERS),
+    ("secret", "defaultUser", FILE_OWNERS),
+    ("configMap.items[]", "user", FILE_OWNERS),
+    ("downwardAPI.items[]", "user", FILE_OWNERS),
+    ("secret.items[]", "user", FILE_OWNERS),
+    ("projected.sources[].configMap.items[]", "user", FILE_OWNERS),
+    ("projected.sources[].downwardAPI.items[]", "user", FILE_OWNERS),
+    ("projected.sources[].secret.items[]", "user", FILE_OWNERS),
+    ("projected.sources[].clusterTrustBundle", "user", FILE_OWNERS),
+    ("projected.sources[].podCertificate", "user", FILE_OWNERS),
+    ("projected.sources[].serviceAccountToken", "user", FILE_OWNERS),
 ];
 
 pub fn drop_gated_fields(
@@ -25,7 +61,12 @@ pub fn drop_gated_fields(
     old: Option<&Value>,
     warnings: &Warnings,
 ) {
-    each_gated_field(kind, features, |at, field, gate| {
+    if kind.custom.is_some() {
+        return;
+    }
+    // Every write of a pod comes here, and few have any of these fields.
+    let nested = kind.pod_spec_path().map(|spec| nested_fields_in_use(new, spec)).unwrap_or_default();
+    let mut drop = |at: &str, field: &str, gate: &str| {
         let is_in_use = LazyCell::new(|| old.is_some_and(|old| uses(old, at, field)));
         each_mut(new, at, &mut |place| {
             if place.get(field).is_some() && !*is_in_use {
@@ -44,30 +85,47 @@ pub fn drop_gated_fields(
                 }
             });
         }
-    });
+    };
+    nested.iter().for_each(|(at, field, gate)| drop(at, field, gate));
+    each_gated_field(kind, features, drop);
+}
+
+/// The gated fields that the containers and volumes of a pod spec have.
+fn nested_fields_in_use(object: &mut Value, spec: &str) -> BTreeSet<(String, &'static str, &'static str)> {
+    let containers =
+        ["containers[]", "initContainers[]", "ephemeralContainers[]"].map(|list| (list, OF_CONTAINERS));
+    let mut found = BTreeSet::new();
+    for (list, fields) in containers.into_iter().chain([("volumes[]", OF_VOLUMES)]) {
+        each_mut(object, &format!("{spec}.{list}"), &mut |item| {
+            for (at, field, gate) in fields {
+                each_mut(item, at, &mut |place| {
+                    found.extend(place.get(field).map(|_| (format!("{spec}.{list}.{at}"), *field, *gate)));
+                });
+            }
+        });
+    }
+    found
 }
 
 /// `visit` gets the pattern of the field's parent, the field, and its gate.
 fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str, &str, &str)) {
-    if kind.custom.is_some() {
-        return;
-    }
-    if let Some(at) = kind.pod_spec_path().filter(|_| !features.has(Feature::GenericWorkload)) {
-        visit(at, "schedulingGroup", Feature::GenericWorkload.name());
-    }
     if let Some(at) = kind.pod_spec_path() {
-        for list in ["containers", "initContainers", "ephemeralContainers"] {
-            visit(&format!("{at}.{list}[].lifecycle"), "stopSignal", "ContainerStopSignals");
+        visit(at, "evictionResponders", "EvictionRequestAPI");
+        if !features.has(Feature::GenericWorkload) {
+            visit(at, "schedulingGroup", Feature::GenericWorkload.name());
         }
-        let sources = format!("{at}.volumes[].projected.sources[]");
-        visit(&sources, "clusterTrustBundle", "ClusterTrustBundleProjection");
+        let sources = || format!("{at}.volumes[].projected.sources[]");
+        if !features.has_extra(ExtraFeature::ClusterTrustBundleProjection) {
+            visit(&sources(), "clusterTrustBundle", "ClusterTrustBundleProjection");
+        }
         if !features.has(Feature::PodCertificateRequest) {
-            visit(&sources, "podCertificate", Feature::PodCertificateRequest.name());
+            visit(&sources(), "podCertificate", Feature::PodCertificateRequest.name());
         }
     }
     let taints = Feature::DraDeviceTaints;
     match kind.plural.as_str() {
         "pods" => {
+            visit("status", "volumeHealth", "CSIVolumeHealth");
             visit("status", "nodeAllocatableResourceClaimStatuses", "DRANodeAllocatableResources");
             for at in [
                 "status.containerStatuses[].volumeMounts[]",
@@ -77,26 +135,38 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
                 visit(at, "volumeStatus", "ImageVolumeWithDigest");
             }
         }
-        "csidrivers" => visit("spec", "preventPodSchedulingIfMissing", "VolumeLimitScaling"),
+        "persistentvolumeclaims" => visit("status", "healthStatus", "CSIVolumeHealth"),
+        "csinodes" => visit("status", "storageHealth", "CSIVolumeHealth"),
+        "jobs" => visit("spec", "scheduling", "WorkloadWithJob"),
+        "cronjobs" => visit("spec.jobTemplate.spec", "scheduling", "WorkloadWithJob"),
+        "resourcepoolstatusrequests" => {
+            visit("spec", "defaultPartitionTypeAttribute", "DRAPartitionableDevicesType")
+        }
         "leases" => {
             visit("spec", "strategy", "CoordinatedLeaderElection");
             visit("spec", "preferredHolder", "CoordinatedLeaderElection");
         }
         "nodes" => {
+            visit("spec", "podPreemptionPolicy", "InPlacePodVerticalScalingSchedulerPreemption");
             visit("spec", "configSource", "DynamicKubeletConfig");
             visit("status", "config", "DynamicKubeletConfig");
         }
         "podgroups" => {
+            visit("spec", "parentCompositePodGroupName", "CompositePodGroup");
             OF_POD_GROUPS.iter().for_each(|(field, gate)| visit("spec", field, gate));
             visit("status", "resourceClaimStatuses", "DRAWorkloadResourceClaims");
         }
         "workloads" => {
+            visit("spec", "compositePodGroupTemplates", "CompositePodGroup");
             let at = "spec.podGroupTemplates[]";
             OF_POD_GROUPS.iter().for_each(|(field, gate)| visit(at, field, gate));
             visit(at, "disruptionMode", "WorkloadAwarePreemption");
         }
         "resourceslices" => {
-            visit("spec.devices[]", "nodeAllocatableResourceMappings", "DRANodeAllocatableResources");
+            visit("spec", "partitionTypeAttribute", "DRAPartitionableDevicesType");
+            visit("spec", "skipNodeOperations", "DRAOptionalNodeOperations");
+            visit("spec.devices[].consumesCounters[]", "compatibilityGroups", "DRADeviceCompatibilityGroups");
+            visit("spec.devices[]", "nodeAllocatableResources", "DRANodeAllocatableResources");
             for list in ["bools", "ints", "strings", "versions"] {
                 visit("spec.devices[].attributes{}", list, "DRAListTypeAttributes");
             }
@@ -104,10 +174,15 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
                 visit("spec.devices[]", "taints", taints.name());
             }
         }
-        plural @ ("resourceclaims" | "resourceclaimtemplates") if !features.has(taints) => {
+        plural @ ("resourceclaims" | "resourceclaimtemplates") => {
+            visit("status.allocation.devices.results[]", "skipNodeOperations", "DRAOptionalNodeOperations");
             let spec = if plural == "resourceclaims" { "spec" } else { "spec.spec" };
             for request in ["exactly", "firstAvailable[]"] {
-                visit(&format!("{spec}.devices.requests[].{request}"), "tolerations", taints.name());
+                let at = format!("{spec}.devices.requests[].{request}");
+                visit(&at, "derivedAttributes", "DRADerivedAttributes");
+                if !features.has(taints) {
+                    visit(&at, "tolerations", taints.name());
+                }
             }
         }
         _ => {}

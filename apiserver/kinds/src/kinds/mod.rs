@@ -6,7 +6,7 @@
 //! The order on the write path is `default` → (`to_hub`) → `prepare_*` → admission → `validate*` → store → (`from_hub`).
 //! A built-in kind that shares its storage with another version ([`Conversion`]) is converted right after its own
 //! defaulting; everything from `prepare_*` on runs on [`Kind::working`]. Invariant: hooks are pure; time is an argument.
-//! Source: Kubernetes API level 1.36.
+//! Source: Kubernetes API level 1.37.
 
 mod address;
 mod address_warnings;
@@ -52,6 +52,7 @@ mod node_selector;
 mod optional;
 pub mod pod;
 mod pod_group;
+mod pod_group_beta;
 mod policy;
 mod quota;
 mod rbac;
@@ -79,6 +80,7 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 use crate::table::Printer;
+use crate::walk::set;
 
 pub use balsa_machinery::names;
 pub use custom::{ConversionWebhook, Custom, CustomNames};
@@ -216,7 +218,7 @@ impl Hooks {
     };
 }
 
-/// The stable kinds, which every server serves.
+/// The stable kinds, which a server serves by default.
 pub fn builtin() -> &'static Kinds {
     static BUILTIN: LazyLock<Kinds> = LazyLock::new(|| Kinds::new(table::all()));
     &BUILTIN
@@ -362,6 +364,7 @@ impl Kind {
     pub fn to_hub(&self, object: &mut Value) {
         if let Some(conversion) = &self.conversion {
             (conversion.to_hub)(object);
+            set(object, "apiVersion", self.stored().api_version());
         }
     }
 
@@ -369,6 +372,7 @@ impl Kind {
     pub fn from_hub(&self, object: &mut Value) {
         if let Some(conversion) = &self.conversion {
             (conversion.from_hub)(object);
+            set(object, "apiVersion", self.api_version());
         }
     }
 

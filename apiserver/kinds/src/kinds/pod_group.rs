@@ -26,13 +26,7 @@ pub(super) const HOOKS: Hooks = Hooks {
     },
     validate_update: unchanged_spec,
     validate_status: |new, _| judge(new, |new| conditions::validate(new.at("status.conditions"))),
-    warnings: |group| {
-        let is_other = !matches!(text(group, "/spec/disruptionMode"), "" | DISRUPTION_MODE);
-        names::complain_if(
-            is_other,
-            "spec.disruptionMode is dropped: the feature gate WorkloadAwarePreemption is off",
-        )
-    },
+    warnings: |group| dropped_mode(!matches!(text(group, "/spec/disruptionMode"), "" | DISRUPTION_MODE)),
     ..Hooks::NONE
 };
 
@@ -41,6 +35,13 @@ pub(super) const WORKLOAD: Hooks = Hooks {
     validate_update: unchanged_spec,
     ..Hooks::NONE
 };
+
+pub(super) fn dropped_mode(is_dropped: bool) -> Vec<String> {
+    names::complain_if(
+        is_dropped,
+        "spec.disruptionMode is dropped: the feature gate WorkloadAwarePreemption is off",
+    )
+}
 
 /// Checks `schedulingGroup` of a pod spec.
 pub(super) fn membership(group: Cursor) {

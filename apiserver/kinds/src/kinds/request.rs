@@ -1,13 +1,15 @@
 //! Rules that depend on the request as well as on the object: its verb, its API version, its time and the feature gates.
 
 use balsa_base::flags::kubernetes::{ExtraFeature, Features};
-use balsa_schema::error::FieldErrorKind;
+use balsa_machinery::names;
+use balsa_schema::error::{FieldError, FieldErrorKind};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::cursor::judge;
-use super::{Kind, address, event, ingress, job, pod, storage};
+use super::{Kind, address, event, ingress, job, pod, pod_group_beta, storage};
 use crate::check::Errors;
+use crate::policy::STATIC_SUFFIX;
 use crate::walk::{child, remove};
 
 impl Kind {
@@ -51,6 +53,19 @@ impl Kind {
             ("apps", "controllerrevisions", Some(_)) => {
                 errors.retain(|error| error.field != "data" || error.kind != FieldErrorKind::Required);
             }
+            ("scheduling.k8s.io", "podgroups", _) if !self.is_working_form() => {
+                errors.iter_mut().for_each(pod_group_beta::rename_field)
+            }
+            ("autoscaling", "horizontalpodautoscalers", _)
+                if !features.has_extra(ExtraFeature::HpaScaleToZero)
+                    && new["spec"]["minReplicas"] == 0
+                    && old.is_none_or(|old| old["spec"]["minReplicas"] != 0) =>
+            {
+                errors.push(FieldError::invalid("spec.minReplicas", 0, "must be greater than or equal to 1"));
+            }
+            ("admissionregistration.k8s.io", _, None) => {
+                errors.extend(judge(new, |new| new.at("metadata.name").name(reserved_name)))
+            }
             ("events.k8s.io", "events", _) => event::validate_grouped(new, old, errors),
             _ => {}
         }
@@ -60,4 +75,9 @@ impl Kind {
             errors.retain(|error| !address::is_strict_only(error));
         }
     }
+}
+
+pub(super) fn reserved_name(name: &str) -> Vec<String> {
+    let why = "are reserved for static manifest-based configurations and cannot be managed via the API";
+    names::complain_if(name.ends_with(STATIC_SUFFIX), &format!("names ending with {STATIC_SUFFIX:?} {why}"))
 }

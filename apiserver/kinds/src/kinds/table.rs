@@ -13,8 +13,8 @@ use super::row::{
 };
 use super::{
     Kind, Subresource, admission_policy, admission_webhook, autoscaler, convert, data, device, endpoints,
-    event, extension, flow_control, ingress, job, lease, limit_range, namespace, network, node, pod, policy,
-    quota, rbac, runtime_class, service, signing_request, storage, workload,
+    event, extension, flow_control, ingress, job, lease, limit_range, namespace, network, node, optional,
+    pod, policy, quota, rbac, runtime_class, service, signing_request, storage, workload,
 };
 use crate::table as print;
 
@@ -235,6 +235,7 @@ fn rows() -> Vec<Kind> {
         .in_all()
         .with_status(const { &[status("HorizontalPodAutoscaler")] })
         .hooks(autoscaler::HOOKS)
+        .counts_generations()
         .prints(print::AUTOSCALER),
         namespaced(
             "autoscaling",
@@ -245,6 +246,7 @@ fn rows() -> Vec<Kind> {
         .in_all()
         .with_status(const { &[status("HorizontalPodAutoscaler")] })
         .hooks(autoscaler::V1)
+        .counts_generations()
         .prints(print::AUTOSCALER)
         .converts(convert::AUTOSCALER),
         // batch
@@ -279,6 +281,8 @@ fn rows() -> Vec<Kind> {
         )
         .hooks(signing_request::HOOKS)
         .prints(print::SIGNING_REQUEST),
+        optional::trust_bundle("v1").converts(convert::TRUST_BUNDLE),
+        optional::pod_certificate_request("v1").converts(convert::POD_CERTIFICATE_REQUEST),
         // networking.k8s.io
         cluster("networking.k8s.io", "v1", Words("IngressClass", "ingressclasses", "ingressclass"))
             .counts_generations()
@@ -501,6 +505,7 @@ fn rows() -> Vec<Kind> {
         cluster("resource.k8s.io", "v1", Words("DeviceClass", "deviceclasses", "deviceclass"))
             .hooks(device::class::HOOKS)
             .counts_generations(),
+        optional::taint_rule("v1").converts(convert::TAINT_RULE),
         namespaced("resource.k8s.io", "v1", Words("ResourceClaim", "resourceclaims", "resourceclaim"))
             .with_status(const { &[status("ResourceClaim")] })
             .judges_changes_alone()
@@ -516,5 +521,7 @@ fn rows() -> Vec<Kind> {
             .counts_generations()
             .hooks(device::slice::HOOKS)
             .prints(print::RESOURCE_SLICE),
+        // storagemigration.k8s.io
+        optional::migration("v1").converts(convert::MIGRATION),
     ]
 }

@@ -150,12 +150,7 @@ fn bare_finalizers(finalizers: Cursor, old: &Value) {
 }
 
 fn static_name(name: Cursor) {
-    const SUFFIX: &str = ".static.k8s.io";
-    if name.text().ends_with(SUFFIX) {
-        name.warn(&format!(
-            "names ending with {SUFFIX:?} are reserved for static manifest-based configurations and cannot be managed via the API"
-        ));
-    }
+    super::request::reserved_name(name.text()).iter().for_each(|why| name.warn(why));
 }
 
 fn large_job(spec: Cursor) {

@@ -152,7 +152,13 @@ fn default_stateful_strategy(strategy: &mut Value) {
         child(strategy, "rollingUpdate");
     }
     if strategy["type"] == "RollingUpdate" {
-        fill(strategy, &[Rule("rollingUpdate", "partition", Number(0))]);
+        fill(
+            strategy,
+            &[
+                Rule("rollingUpdate", "partition", Number(0)),
+                Rule("rollingUpdate", "maxUnavailable", Number(1)),
+            ],
+        );
     }
 }
 

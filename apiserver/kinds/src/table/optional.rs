@@ -17,10 +17,16 @@ pub const POD_GROUP: Printer = Printer {
     ],
     row: |group, now| {
         let policy = if group["spec"]["schedulingPolicy"]["gang"].is_null() { "Basic" } else { "Gang" };
-        let workload = text_or(group, "/spec/podGroupTemplateRef/workload/workloadName", NONE);
+        let workload = match text(group, "/spec/workloadRef/workloadName") {
+            "" => text_or(group, "/spec/podGroupTemplateRef/workload/workloadName", NONE),
+            name => name.into(),
+        };
         let condition =
             |kind: &str| items(group, "/status/conditions").iter().find(|one| one["type"] == kind);
-        let status = match (condition("DisruptionTarget"), condition("PodGroupScheduled")) {
+        let status = match (
+            condition("DisruptionTarget"),
+            condition("PodGroupScheduled").or(condition("PodGroupInitiallyScheduled")),
+        ) {
             (Some(disruption), _) => text(disruption, "/reason"),
             (None, Some(scheduled)) if scheduled["status"] == "True" => "Scheduled",
             (None, Some(_)) => "Unschedulable",

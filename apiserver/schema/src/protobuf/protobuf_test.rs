@@ -14,7 +14,7 @@ use super::{Form, ProtobufError, envelope, to_value};
 use crate::types::{Scalar, Type};
 use crate::{Gvk, Typed};
 
-/// Every kind of API level 1.36 with every field set, as Go's k8s.io/api encodes it: texts are the names of their fields,
+/// Every kind of API level 1.37 with every field set, as Go's k8s.io/api encodes it: texts are the names of their fields,
 /// numbers those of the protobuf field, maps have the one key `key`. A gzip of messages with their length before them.
 const EVERY_FIELD: &[u8] = include_bytes!("testdata/every_field.gz");
 
@@ -128,8 +128,10 @@ fn compare(typed: Typed<'_>, value: &Value, name: &str, path: &str, problems: &m
     match typed.ty {
         Type::Struct(id) => {
             let Some(members) = value.as_object() else { return problems.push(format!("{path} is {value}")) };
-            // A schema within a schema was left out of the objects: it would never end.
-            let is_recursive = typed.schemas.struct_(id).name.ends_with("JSONSchemaProps");
+            // A struct within itself was left out of the objects: it would never end.
+            let is_recursive = ["JSONSchemaProps", "CompositePodGroupTemplate"]
+                .iter()
+                .any(|name| typed.schemas.struct_(id).name.ends_with(name));
             for field in &typed.schemas.struct_(id).fields {
                 match members.get(field.name.as_str()) {
                     Some(member) if is_recursive && member.is_null() => {}

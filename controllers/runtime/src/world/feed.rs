@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::graph::{GraphChange, Vertex};
 use super::{Change, Delta, Tabled, World};
 use crate::object::uid_of;
+use crate::promoted;
 use crate::target::{KindRef, kind_of};
 
 /// Starts feeds and remembers which have not shown everything yet.
@@ -44,17 +45,21 @@ impl Feeds {
 
     /// Feeds the table of `K`.
     pub fn table<K: Tabled>(&mut self) {
-        K::scopes().into_iter().for_each(|scope| self.part::<K>(scope));
+        self.table_in::<K>(promoted::version::<K>());
+    }
+
+    fn table_in<K: Tabled>(&mut self, version: &str) {
+        K::scopes().into_iter().for_each(|scope| self.part::<K>(scope, version));
     }
 
     /// The same, but a kind that the server has switched off is not waited for. Its feed keeps asking only if the kind is stable.
     pub fn table_if_served<K: Tabled>(&mut self, served: &[ResourceType]) {
+        if let Some(version) = promoted::served_version::<K>(served) {
+            return self.table_in::<K>(version);
+        }
         let is_stable = !K::VERSION.contains("alpha") && !K::VERSION.contains("beta");
         // Discovery names a kind in its preferred version only. A stable one is served beside that.
-        if served
-            .iter()
-            .any(|ty| ty.group == K::GROUP && ty.kind == K::KIND && (is_stable || ty.version == K::VERSION))
-        {
+        if is_stable && served.iter().any(|ty| ty.group == K::GROUP && ty.kind == K::KIND) {
             return self.table::<K>();
         }
         if is_stable {
@@ -64,14 +69,15 @@ impl Feeds {
         }
     }
 
-    fn part<K: Tabled>(&mut self, scope: Scope) {
+    fn part<K: Tabled>(&mut self, scope: Scope, version: &str) {
         if scope.namespace.is_empty() && scope.field_selector.is_empty() {
             K::table(&self.world).mark_whole();
         }
         let mut reflector = Reflector::digesting(self.client.clone(), scope, |mut object: K| {
             object.trim();
             Delivery { key: ObjectKey::of(&object), object: Mutex::new(Some(Arc::new(object))) }
-        });
+        })
+        .in_version(version);
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);

@@ -43,7 +43,7 @@ use k8s_openapi::api::rbac::v1::ClusterRole;
 use k8s_openapi::api::resource::v1::{DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice};
 use k8s_openapi::api::resource::v1alpha3::ResourcePoolStatusRequest;
 use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
-use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
+use k8s_openapi::api::scheduling::v1beta1::PodGroup;
 use k8s_openapi::api::storage::v1::{
     CSIDriver, CSIStorageCapacity, StorageClass, VolumeAttachment, VolumeAttributesClass,
 };
@@ -367,7 +367,9 @@ fn progress<'a, K: Tabled>(world: &'a World, group: &str, kind: &str) -> Option<
 }
 
 fn show<K: Tabled>(world: &World, json: &[u8], removed: bool, now: jiff::Timestamp) -> Change {
-    let mut object: K = serde_json::from_slice(json).expect("the caller gives a valid object");
+    let served = format!("\"{}/{}\"", K::GROUP, crate::promoted::version::<K>());
+    let json = String::from_utf8_lossy(json).replace(&served, &format!("{:?}", K::API_VERSION));
+    let mut object: K = serde_json::from_slice(json.as_bytes()).expect("the caller gives a valid object");
     object.trim();
     let (table, object) = (K::table(world), Arc::new(object));
     table.mark_whole();

@@ -74,6 +74,7 @@ fn result(pick: &Pick<'_>) -> DeviceRequestAllocationResult {
     let Candidate { offer, shares, .. } = pick.candidate();
     let consumed = shares.iter().map(|share| (share.name.to_owned(), Quantity(share.amount.to_string())));
     DeviceRequestAllocationResult {
+        skip_node_operations: None,
         request: pick.alternative.name.clone(),
         driver: offer.slice.spec.driver.clone(),
         pool: offer.slice.spec.pool.name.clone(),
@@ -98,11 +99,13 @@ fn configuration(claim: &ResourceClaim, picks: &[&Pick<'_>]) -> Vec<DeviceAlloca
             .filter(|other| other.request.device_class_name == alternative.request.device_class_name);
         let users: Vec<_> = users.map(|user| user.name.clone()).collect();
         if users[0] == alternative.name {
-            let entries = alternative.class.spec.config.iter().flatten();
+            let entries = alternative.class.spec.iter().flat_map(|spec| spec.config.iter().flatten());
             all.extend(entries.map(|entry| ("FromClass", Some(users.clone()), &entry.opaque)));
         }
     }
-    for entry in claim.spec.devices.iter().flat_map(|devices| devices.config.iter().flatten()) {
+    for entry in
+        claim.spec.iter().flat_map(|spec| &spec.devices).flat_map(|devices| devices.config.iter().flatten())
+    {
         if chosen.is_empty()
             || chosen.iter().any(|alternative| applies(entry.requests.as_deref(), &alternative.name))
         {

@@ -36,7 +36,9 @@ impl Demand {
     /// The error is the reason that a pod gives for waiting.
     pub fn new(claim: Arc<ResourceClaim>, devices: &Devices) -> Result<Self, String> {
         let (mut requests, mut least) = (Vec::new(), 0_usize);
-        for request in claim.spec.devices.iter().flat_map(|all| all.requests.iter().flatten()) {
+        for request in
+            claim.spec.iter().flat_map(|spec| &spec.devices).flat_map(|all| all.requests.iter().flatten())
+        {
             let ranked = spelled_out(request).enumerate();
             let alternatives = ranked.map(|(rank, named)| Alternative::new(named, rank, &claim, devices));
             let alternatives = alternatives.collect::<Result<Vec<_>, _>>()?;
@@ -66,8 +68,10 @@ impl Alternative {
         let class = devices.classes.get(class_name).cloned();
         let class =
             class.ok_or_else(|| format!("request {name}: device class {class_name} does not exist"))?;
-        let mut selectors =
-            devices.selectors.compile(&format!("class {class_name}"), class.spec.selectors.as_deref())?;
+        let mut selectors = devices.selectors.compile(
+            &format!("class {class_name}"),
+            class.spec.as_ref().and_then(|spec| spec.selectors.as_deref()),
+        )?;
         selectors.extend(
             devices
                 .selectors
@@ -78,7 +82,12 @@ impl Alternative {
             Some("All") => None,
             Some(mode) => return Err(format!("request {name}: unsupported count mode {mode}")),
         };
-        let constraints = claim.spec.devices.iter().flat_map(|all| all.constraints.iter().flatten()).cloned();
+        let constraints = claim
+            .spec
+            .iter()
+            .flat_map(|spec| &spec.devices)
+            .flat_map(|all| all.constraints.iter().flatten())
+            .cloned();
         let constraints =
             constraints.enumerate().filter(|(_, rule)| applies(rule.requests.as_deref(), &name)).collect();
         Ok(Self { name, rank, request, count, class, selectors, constraints })
@@ -102,6 +111,7 @@ fn spelled_out(request: &DeviceRequest) -> impl Iterator<Item = (String, ExactDe
             allocation_mode: sub.allocation_mode,
             capacity: sub.capacity,
             count: sub.count,
+            derived_attributes: sub.derived_attributes,
             device_class_name: sub.device_class_name,
             selectors: sub.selectors,
             tolerations: sub.tolerations,

@@ -52,7 +52,8 @@ pub fn claim_for(pod: &PodFacts, resources: &[Backed<'_>]) -> (ResourceClaim, Ve
     }
     requests.sort_by(|a, b| a.name.cmp(&b.name));
     let mut claim = ResourceClaim::default();
-    claim.spec.devices = Some(DeviceClaim { requests: Some(requests), ..DeviceClaim::default() });
+    claim.spec.get_or_insert_default().devices =
+        Some(DeviceClaim { requests: Some(requests), ..DeviceClaim::default() });
     claim.metadata.name = Some(name_for(pod));
     claim.metadata.namespace = Some(pod.key.namespace.clone());
     claim.metadata.owner_references =

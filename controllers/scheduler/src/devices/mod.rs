@@ -49,7 +49,10 @@ impl Devices {
             None => self
                 .classes
                 .iter()
-                .filter(|(_, class)| class.spec.extended_resource_name.as_deref() == Some(resource))
+                .filter(|(_, class)| {
+                    class.spec.as_ref().and_then(|spec| spec.extended_resource_name.as_deref())
+                        == Some(resource)
+                })
                 .min_by_key(|(_, class)| Reverse(created_at(&class.metadata))),
         };
         found.map(|(name, _)| name.as_str())

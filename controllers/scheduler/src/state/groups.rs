@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use balsa_base::flags::kubernetes::Feature;
 use balsa_client::ObjectKey;
-use k8s_openapi::api::scheduling::v1alpha2::PodGroup;
+use k8s_openapi::api::scheduling::v1beta1::PodGroup;
 use tokio::time::Instant;
 
 use super::State;

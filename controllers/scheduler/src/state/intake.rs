@@ -67,9 +67,9 @@ fn workload_kinds(kinds: &mut impl Kinds) {
     let controllers =
         workloads(|set: ReplicationController| Some(Selector::of_labels(set.spec?.selector.as_ref())));
     kinds.digested(controllers, State::take_controller);
-    let replica_sets = workloads(|set: ReplicaSet| Some(Selector::new(Some(&set.spec?.selector))));
+    let replica_sets = workloads(|set: ReplicaSet| Some(Selector::new(Some(&set.spec.selector))));
     kinds.digested(replica_sets, State::take_controller);
-    let stateful_sets = workloads(|set: StatefulSet| Some(Selector::new(Some(&set.spec?.selector))));
+    let stateful_sets = workloads(|set: StatefulSet| Some(Selector::new(Some(&set.spec.selector))));
     kinds.digested(stateful_sets, State::take_controller);
 }
 

@@ -66,7 +66,8 @@ fn generate(world: &World, pod: &Pod, wish: &PodResourceClaim) -> Vec<Action> {
     };
     let prefix: String =
         format!("{}-{}", name_of(&pod.metadata), wish.name).chars().take(PREFIX_CHARACTERS).collect();
-    let ObjectMeta { labels, annotations, .. } = template.spec.metadata.clone().unwrap_or_default();
+    let wanted = template.spec.clone().unwrap_or_default();
+    let ObjectMeta { labels, annotations, .. } = wanted.metadata.unwrap_or_default();
     let mut metadata = ObjectMeta {
         generate_name: Some(format!("{}-", prefix.trim_end_matches('.'))),
         namespace: pod.metadata.namespace.clone(),
@@ -76,7 +77,7 @@ fn generate(world: &World, pod: &Pod, wish: &PodResourceClaim) -> Vec<Action> {
         ..ObjectMeta::default()
     };
     annotate(&mut metadata, POD_CLAIM_NAME, &wish.name);
-    let create = Action::create(ResourceClaim { metadata, spec: template.spec.spec.clone(), status: None });
+    let create = Action::create(ResourceClaim { metadata, spec: wanted.spec, status: None });
     world.findings.create_failure(uid_of(&pod.metadata)).and_then(warn).into_iter().chain([create]).collect()
 }
 

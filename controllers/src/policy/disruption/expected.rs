@@ -103,18 +103,18 @@ fn tabled_scale(world: &World, pod: &Pod) -> Option<(String, i32)> {
     let owner = controller_of(&pod.metadata)?;
     if let Some(key) = controller_key::<StatefulSet>(&pod.metadata) {
         let set = world.stateful_sets.find(&key).filter(|set| uid_of(&set.metadata) == owner.uid)?;
-        return Some((owner.uid.clone(), set.spec.as_ref()?.replicas.unwrap_or(1)));
+        return Some((owner.uid.clone(), set.spec.replicas.unwrap_or(1)));
     }
     let key = controller_key::<ReplicaSet>(&pod.metadata)?;
     let set = world.replica_sets.find(&key).filter(|set| uid_of(&set.metadata) == owner.uid)?;
     let Some(above) = controller_of(&set.metadata) else {
-        return Some((owner.uid.clone(), set.spec.as_ref()?.replicas.unwrap_or(1)));
+        return Some((owner.uid.clone(), set.spec.replicas.unwrap_or(1)));
     };
     let Some(key) = controller_key::<Deployment>(&set.metadata) else {
-        return Some((owner.uid.clone(), set.spec.as_ref()?.replicas.unwrap_or(1)));
+        return Some((owner.uid.clone(), set.spec.replicas.unwrap_or(1)));
     };
     let deployment = world.deployments.find(&key).filter(|one| uid_of(&one.metadata) == above.uid)?;
-    Some((above.uid.clone(), deployment.spec.as_ref()?.replicas.unwrap_or(1)))
+    Some((above.uid.clone(), deployment.spec.replicas.unwrap_or(1)))
 }
 
 fn look_up(pod: &Pod, owner: &OwnerReference) -> Action {

@@ -40,9 +40,9 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
             let spared = spared.map(|pod| spared::key_of(pod));
             budgets_of(world, delta).into_iter().chain(spared).collect()
         }
-        Change::Deployment(delta) => resized(world, delta, |one| one.spec.as_ref()?.replicas),
-        Change::ReplicaSet(delta) => resized(world, delta, |one| one.spec.as_ref()?.replicas),
-        Change::StatefulSet(delta) => resized(world, delta, |one| one.spec.as_ref()?.replicas),
+        Change::Deployment(delta) => resized(world, delta, |one| one.spec.replicas),
+        Change::ReplicaSet(delta) => resized(world, delta, |one| one.spec.replicas),
+        Change::StatefulSet(delta) => resized(world, delta, |one| one.spec.replicas),
         _ => Vec::new(),
     }
 }

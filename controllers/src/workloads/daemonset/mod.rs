@@ -26,7 +26,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::DaemonSet(delta) => vec![delta.key()],
         Change::ControllerRevision(delta) => delta.controllers::<DaemonSet>(),
         Change::Pod(delta) => claimants(&world.daemon_sets, delta, |set, pod| {
-            set.spec.as_ref().is_some_and(|spec| matches(&spec.selector, pod.metadata.labels.as_ref()))
+            matches(&set.spec.selector, pod.metadata.labels.as_ref())
         }),
         Change::Node(delta) if matters(delta) => world.daemon_sets.keys(),
         _ => Vec::new(),

@@ -55,7 +55,7 @@ impl Judge {
 
 /// A pod of the set; with a node, one that only this node can take.
 pub fn pod_for(set: &DaemonSet, node: Option<&str>) -> Pod {
-    let template = set.spec.as_ref().map(|spec| spec.template.clone()).unwrap_or_default();
+    let template = set.spec.template.clone();
     let mut pod = pod_from(set, &template);
     let spec = pod.spec.get_or_insert_default();
     tolerate_trouble(spec);

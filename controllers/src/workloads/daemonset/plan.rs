@@ -38,7 +38,7 @@ impl Post {
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(set) = world.daemon_sets.find(key) else { return Vec::new() };
-    let Some(spec) = &set.spec else { return Vec::new() };
+    let spec = &set.spec;
     let claim = claim(&*set, &spec.selector, &world.pods);
     let mut actions = claim.actions;
     if is_deleting(&set.metadata) {

@@ -18,7 +18,7 @@ use crate::workloads::revision::HASH;
 use crate::workloads::template::delete_pod;
 
 pub fn plan(set: &DaemonSet, posts: &[Post], hash: &str, now: Timestamp) -> Vec<Action> {
-    let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.clone()).unwrap_or_default();
+    let strategy = set.spec.update_strategy.clone().unwrap_or_default();
     if strategy.type_.as_deref() == Some("OnDelete") {
         return Vec::new();
     }
@@ -115,12 +115,12 @@ pub fn is_current(pod: &Pod, hash: &str) -> bool {
 }
 
 pub fn min_ready_seconds(set: &DaemonSet) -> i32 {
-    set.spec.as_ref().and_then(|spec| spec.min_ready_seconds).unwrap_or(0)
+    set.spec.min_ready_seconds.unwrap_or(0)
 }
 
 /// Whether old and new pods may be on a node at the same time.
 pub fn allows_surge(set: &DaemonSet) -> bool {
-    let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.as_ref());
+    let strategy = set.spec.update_strategy.as_ref();
     Bounds::of(strategy.and_then(|strategy| strategy.rolling_update.as_ref()), 1).surge > 0
 }
 

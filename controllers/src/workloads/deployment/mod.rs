@@ -38,7 +38,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {
         Change::Deployment(delta) => vec![delta.key()],
         Change::ReplicaSet(delta) => claimants(&world.deployments, delta, |deployment, set| {
-            deployment.spec.as_ref().is_some_and(|spec| matches(&spec.selector, set.metadata.labels.as_ref()))
+            matches(&deployment.spec.selector, set.metadata.labels.as_ref())
         }),
         Change::Pod(delta) => waiting_for_end(world, delta).into_iter().collect(),
         _ => Vec::new(),

@@ -27,7 +27,7 @@ const NOT_COPIED: [&str; 6] = [
 
 /// The set to create, with `size` pods, as revision `revision`.
 pub fn new_set(deployment: &Deployment, size: i32, revision: i64) -> ReplicaSet {
-    let spec = deployment.spec.clone().unwrap_or_default();
+    let spec = deployment.spec.clone();
     let hash = template_hash(&spec.template, collision_count(deployment));
     let mut template = spec.template;
     let template_labels = template.metadata.get_or_insert_default().labels.get_or_insert_default();
@@ -47,12 +47,12 @@ pub fn new_set(deployment: &Deployment, size: i32, revision: i64) -> ReplicaSet 
             owner_references: Some(vec![controller_reference(deployment)]),
             ..ObjectMeta::default()
         },
-        spec: Some(ReplicaSetSpec {
+        spec: ReplicaSetSpec {
             replicas: Some(size),
             min_ready_seconds: min_ready_seconds(deployment),
             selector,
             template: Some(template),
-        }),
+        },
         status: None,
     }
 }

@@ -17,7 +17,7 @@ use crate::workloads::claim::claim;
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(deployment) = world.deployments.find(key) else { return Vec::new() };
-    let Some(spec) = &deployment.spec else { return Vec::new() };
+    let spec = &deployment.spec;
     let claim = claim(&*deployment, &spec.selector, &world.replica_sets);
     let mut actions = claim.actions;
     let mut replica_sets = ReplicaSets::sort(&deployment, claim.owned);

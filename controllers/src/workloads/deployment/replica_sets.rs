@@ -85,7 +85,7 @@ impl ReplicaSets {
 }
 
 pub fn spec_replicas(set: &ReplicaSet) -> i32 {
-    set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1)
+    set.spec.replicas.unwrap_or(1)
 }
 
 fn resize(deployment: &Deployment, sized: &SizedSet) -> Vec<Action> {
@@ -112,7 +112,7 @@ pub fn scaled_note(deployment: &Deployment, set: &str, before: i32, after: i32) 
 }
 
 fn position_of_new(deployment: &Deployment, sets: &[Arc<ReplicaSet>]) -> Option<usize> {
-    let template = &deployment.spec.as_ref()?.template;
+    let template = &deployment.spec.template;
     let equal = sets.iter().position(|set| has_template(set, template));
     equal.or_else(|| {
         let hash = template_hash(template, collision_count(deployment));
@@ -122,7 +122,7 @@ fn position_of_new(deployment: &Deployment, sets: &[Arc<ReplicaSet>]) -> Option<
 
 /// Equal but for the hash label that the set's template carries.
 fn has_template(set: &ReplicaSet, wanted: &PodTemplateSpec) -> bool {
-    let Some(mut have) = set.spec.as_ref().and_then(|spec| spec.template.clone()) else { return false };
+    let Some(mut have) = set.spec.template.clone() else { return false };
     without_hash(&mut have);
     let mut wanted = wanted.clone();
     without_hash(&mut wanted);

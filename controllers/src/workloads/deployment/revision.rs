@@ -53,7 +53,7 @@ fn set_patch(deployment: &Deployment, set: &ReplicaSet, wanted: i64) -> Option<V
     if !annotations.is_empty() {
         patch["metadata"] = json!({ "annotations": annotations });
     }
-    let seconds = set.spec.as_ref().and_then(|spec| spec.min_ready_seconds).filter(|seconds| *seconds != 0);
+    let seconds = set.spec.min_ready_seconds.filter(|seconds| *seconds != 0);
     if seconds != min_ready_seconds(deployment) {
         patch["spec"] = json!({ "minReadySeconds": min_ready_seconds(deployment) });
     }

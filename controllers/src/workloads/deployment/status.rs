@@ -84,6 +84,7 @@ pub fn counts(deployment: &Deployment, replica_sets: &ReplicaSets) -> Deployment
         updated_replicas: nonzero(updated),
         ready_replicas: nonzero(sum(|status| status.ready_replicas.unwrap_or(0))),
         available_replicas: nonzero(available),
+        terminating_replicas: Some(sum(|status| status.terminating_replicas.unwrap_or(0))),
         unavailable_replicas: nonzero((wanted - available).max(0)),
         ..deployment.status.clone().unwrap_or_default()
     }
@@ -114,11 +115,20 @@ fn set_replica_failure(replica_sets: &ReplicaSets, status: &mut DeploymentStatus
     let sets = replica_sets.new.iter().chain(&replica_sets.old);
     let mut conditions =
         sets.flat_map(|sized| sized.set.status.iter().flat_map(|status| status.conditions.iter().flatten()));
-    match conditions.find(|condition| condition.type_ == REPLICA_FAILURE) {
+    match conditions.find(|condition| condition.type_.as_deref() == Some(REPLICA_FAILURE)) {
         Some(failure) => {
             let reason = failure.reason.as_deref().unwrap_or_default();
             let message = failure.message.clone().unwrap_or_default();
-            put(status, condition(REPLICA_FAILURE, &failure.status, reason, message, now));
+            put(
+                status,
+                condition(
+                    REPLICA_FAILURE,
+                    failure.status.as_deref().unwrap_or_default(),
+                    reason,
+                    message,
+                    now,
+                ),
+            );
         }
         None => remove(status, REPLICA_FAILURE),
     }
@@ -197,7 +207,7 @@ fn deadline(deployment: &Deployment, status: &DeploymentStatus) -> Option<Timest
 }
 
 fn progressing(status: &DeploymentStatus) -> Option<&DeploymentCondition> {
-    status.conditions.iter().flatten().find(|condition| condition.type_ == PROGRESSING)
+    status.conditions.iter().flatten().find(|condition| condition.type_.as_deref() == Some(PROGRESSING))
 }
 
 fn condition(
@@ -208,8 +218,8 @@ fn condition(
     now: Timestamp,
 ) -> DeploymentCondition {
     DeploymentCondition {
-        type_: type_.to_owned(),
-        status: status.to_owned(),
+        type_: Some(type_.to_owned()),
+        status: Some(status.to_owned()),
         reason: Some(reason.to_owned()),
         message: Some(message),
         last_update_time: Some(api_time(now)),
@@ -218,7 +228,10 @@ fn condition(
 }
 
 fn remove(status: &mut DeploymentStatus, type_: &str) {
-    status.conditions.iter_mut().for_each(|all| all.retain(|condition| condition.type_ != type_));
+    status
+        .conditions
+        .iter_mut()
+        .for_each(|all| all.retain(|condition| condition.type_.as_deref() != Some(type_)));
 }
 
 /// Sets a condition, unless one with the same status and reason is there: then nothing happened.

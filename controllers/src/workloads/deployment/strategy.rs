@@ -8,29 +8,29 @@ use crate::percent::scaled;
 const UNLIMITED: i32 = i32::MAX;
 
 pub fn replicas(deployment: &Deployment) -> i32 {
-    deployment.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1)
+    deployment.spec.replicas.unwrap_or(1)
 }
 
 pub fn is_paused(deployment: &Deployment) -> bool {
-    deployment.spec.as_ref().and_then(|spec| spec.paused).unwrap_or(false)
+    deployment.spec.paused.unwrap_or(false)
 }
 
 pub fn is_recreate(deployment: &Deployment) -> bool {
-    let strategy = deployment.spec.as_ref().and_then(|spec| spec.strategy.as_ref());
+    let strategy = deployment.spec.strategy.as_ref();
     strategy.and_then(|strategy| strategy.type_.as_deref()) == Some("Recreate")
 }
 
 pub fn min_ready_seconds(deployment: &Deployment) -> Option<i32> {
-    deployment.spec.as_ref().and_then(|spec| spec.min_ready_seconds).filter(|seconds| *seconds != 0)
+    deployment.spec.min_ready_seconds.filter(|seconds| *seconds != 0)
 }
 
 pub fn progress_deadline_seconds(deployment: &Deployment) -> Option<i32> {
-    let seconds = deployment.spec.as_ref()?.progress_deadline_seconds?;
+    let seconds = deployment.spec.progress_deadline_seconds?;
     (seconds != UNLIMITED).then_some(seconds)
 }
 
 pub fn history_limit(deployment: &Deployment) -> Option<usize> {
-    let limit = deployment.spec.as_ref()?.revision_history_limit.unwrap_or(10);
+    let limit = deployment.spec.revision_history_limit.unwrap_or(10);
     if limit == UNLIMITED { None } else { usize::try_from(limit).ok() }
 }
 
@@ -52,7 +52,7 @@ fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     if is_recreate(deployment) {
         return (0, 0);
     }
-    let strategy = deployment.spec.as_ref().and_then(|spec| spec.strategy.as_ref());
+    let strategy = deployment.spec.strategy.as_ref();
     let bounds = strategy.and_then(|strategy| strategy.rolling_update.clone()).unwrap_or_default();
     let RollingUpdateDeployment { max_surge, max_unavailable } = bounds;
     let surge = scaled(max_surge.as_ref(), replicas(deployment), true);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{controller_of, is_deleting, namespace_of, uid_of};
-use balsa_controller_runtime::pod::is_active;
+use balsa_controller_runtime::pod::{is_active, is_terminated};
 use balsa_controller_runtime::world::action::Action;
 use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use jiff::Timestamp;
@@ -20,11 +20,13 @@ pub fn plan<K: PodSet>(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Ac
     let Some(set) = K::table(world).find(key) else { return Vec::new() };
     let Some(selector) = set.selector() else { return Vec::new() };
     let claim = claim(&*set, &selector, &world.pods);
+    let terminating =
+        claim.owned.iter().filter(|pod| is_deleting(&pod.metadata) && !is_terminated(pod)).count();
     let pods: Vec<_> = claim.owned.into_iter().filter(|pod| is_active(pod)).collect();
     let mut actions = claim.actions;
     let lacks_pods = (pods.len() as i32) < set.replicas();
     let failure = world.findings.create_failure(uid_of(set.metadata())).filter(|_| lacks_pods);
-    actions.extend(status::plan(&*set, &pods, failure, now));
+    actions.extend(status::plan(&*set, &pods, terminating, failure, now));
     if !is_deleting(set.metadata()) {
         actions.extend(scale(world, &*set, &pods));
     }

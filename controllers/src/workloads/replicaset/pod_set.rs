@@ -21,16 +21,16 @@ pub trait PodSet: Tabled + Clone + Debug {
 
 impl PodSet for ReplicaSet {
     fn selector(&self) -> Option<LabelSelector> {
-        self.spec.as_ref().map(|spec| spec.selector.clone())
+        Some(self.spec.selector.clone())
     }
     fn replicas(&self) -> i32 {
-        self.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1)
+        self.spec.replicas.unwrap_or(1)
     }
     fn template(&self) -> PodTemplateSpec {
-        self.spec.as_ref().and_then(|spec| spec.template.clone()).unwrap_or_default()
+        self.spec.template.clone().unwrap_or_default()
     }
     fn min_ready_seconds(&self) -> i32 {
-        self.spec.as_ref().and_then(|spec| spec.min_ready_seconds).unwrap_or(0)
+        self.spec.min_ready_seconds.unwrap_or(0)
     }
     fn status(&self) -> Option<ReplicaSetStatus> {
         self.status.clone()

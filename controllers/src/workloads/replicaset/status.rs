@@ -15,9 +15,17 @@ use super::pod_set::PodSet;
 pub const REPLICA_FAILURE: &str = "ReplicaFailure";
 
 /// `failure` is why the last pod could not be created.
-pub fn plan<K: PodSet>(set: &K, pods: &[Arc<Pod>], failure: Option<String>, now: Timestamp) -> Vec<Action> {
+pub fn plan<K: PodSet>(
+    set: &K,
+    pods: &[Arc<Pod>],
+    terminating: usize,
+    failure: Option<String>,
+    now: Timestamp,
+) -> Vec<Action> {
     let mut actions = Vec::new();
     let mut status = status_of(set, pods, now);
+    // A ReplicationController has no such field.
+    status.terminating_replicas = (K::KIND == "ReplicaSet").then_some(terminating as i32);
     set_failure(&mut status, failure, now);
     if set.status().as_ref() != Some(&status) {
         actions.push(Action::update_status(set.with_status(status)));
@@ -46,11 +54,12 @@ fn status_of(set: &impl PodSet, pods: &[Arc<Pod>], now: Timestamp) -> ReplicaSet
 
 fn set_failure(status: &mut ReplicaSetStatus, failure: Option<String>, now: Timestamp) {
     let mut conditions = status.conditions.take().unwrap_or_default();
-    let position = conditions.iter().position(|condition| condition.type_ == REPLICA_FAILURE);
+    let position =
+        conditions.iter().position(|condition| condition.type_.as_deref() == Some(REPLICA_FAILURE));
     match (failure, position) {
         (Some(message), None) => conditions.push(ReplicaSetCondition {
-            type_: REPLICA_FAILURE.to_owned(),
-            status: "True".to_owned(),
+            type_: Some(REPLICA_FAILURE.to_owned()),
+            status: Some("True".to_owned()),
             reason: Some("FailedCreate".to_owned()),
             message: Some(message),
             last_transition_time: Some(api_time(now)),

@@ -20,7 +20,7 @@ pub fn claim_name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: 
 }
 
 fn templates(set: &StatefulSet) -> impl Iterator<Item = &PersistentVolumeClaim> {
-    set.spec.iter().flat_map(|spec| spec.volume_claim_templates.iter().flatten())
+    set.spec.volume_claim_templates.iter().flatten()
 }
 
 /// What the claims of an ordinal allow.
@@ -64,7 +64,7 @@ fn is_stale(claim: &PersistentVolumeClaim, set: &StatefulSet, pod: Option<&Pod>,
 }
 
 fn create(set: &StatefulSet, template: &PersistentVolumeClaim, name: String, ordinal: i32) -> Action {
-    let selector = set.spec.as_ref().and_then(|spec| spec.selector.match_labels.clone());
+    let selector = set.spec.selector.match_labels.clone();
     let mut labels = template.metadata.labels.clone().unwrap_or_default();
     labels.extend(selector.into_iter().flatten());
     let (set_name, pod) = (name_of(&set.metadata), format!("{}-{ordinal}", name_of(&set.metadata)));
@@ -127,7 +127,7 @@ pub fn settle_owners(world: &World, set: &StatefulSet, pod: &Pod, ordinal: i32) 
 
 /// Who owns a claim, as the policy says: the set while its pod is wanted, the pod once it is not.
 fn owners(set: &StatefulSet, pod: Option<&Pod>, is_wanted: bool) -> Vec<OwnerReference> {
-    let policy = set.spec.as_ref().and_then(|spec| spec.persistent_volume_claim_retention_policy.as_ref());
+    let policy = set.spec.persistent_volume_claim_retention_policy.as_ref();
     let deletes = |word: Option<&String>| word.is_some_and(|word| word == "Delete");
     let with_set = deletes(policy.and_then(|policy| policy.when_deleted.as_ref()));
     let with_pod = deletes(policy.and_then(|policy| policy.when_scaled.as_ref()));

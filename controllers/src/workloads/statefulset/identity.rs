@@ -25,7 +25,7 @@ pub fn pod_name(set: &StatefulSet, ordinal: i32) -> String {
 
 /// Whether the set controls the pod or would adopt it: by its labels and its name.
 pub fn belongs(set: &StatefulSet, pod: &Pod) -> bool {
-    let Some(spec) = &set.spec else { return false };
+    let spec = &set.spec;
     namespace_of(&set.metadata) == namespace_of(&pod.metadata)
         && ordinal_of(name_of(&set.metadata), name_of(&pod.metadata)).is_some()
         && matches(&spec.selector, pod.metadata.labels.as_ref())
@@ -33,9 +33,8 @@ pub fn belongs(set: &StatefulSet, pod: &Pod) -> bool {
 
 /// The ordinals that a set wants.
 pub fn wanted(set: &StatefulSet) -> std::ops::Range<i32> {
-    let spec = set.spec.as_ref();
-    let start = spec.and_then(|spec| spec.ordinals.as_ref()?.start).unwrap_or(0);
-    start..start.saturating_add(spec.and_then(|spec| spec.replicas).unwrap_or(1).max(0))
+    let start = set.spec.ordinals.as_ref().and_then(|ordinals| ordinals.start).unwrap_or(0);
+    start..start.saturating_add(set.spec.replicas.unwrap_or(1).max(0))
 }
 
 /// A pod of `template`, which is that of the revision.
@@ -49,8 +48,7 @@ pub fn new_pod(set: &StatefulSet, template: &PodTemplateSpec, revision: &str, or
     labels.insert(HASH.to_owned(), revision.to_owned());
     let spec = pod.spec.get_or_insert_default();
     spec.hostname = Some(name.clone());
-    spec.subdomain =
-        set.spec.as_ref().and_then(|spec| spec.service_name.clone()).filter(|name| !name.is_empty());
+    spec.subdomain = set.spec.service_name.clone().filter(|name| !name.is_empty());
     spec.volumes = Some(volumes(set, spec.volumes.take().unwrap_or_default(), ordinal));
     spec.volumes = spec.volumes.take().filter(|volumes| !volumes.is_empty());
     pod.metadata.name = Some(name);
@@ -59,7 +57,7 @@ pub fn new_pod(set: &StatefulSet, template: &PodTemplateSpec, revision: &str, or
 
 /// The claims of the pod take the places of volumes with their names.
 fn volumes(set: &StatefulSet, given: Vec<Volume>, ordinal: i32) -> Vec<Volume> {
-    let templates = set.spec.iter().flat_map(|spec| spec.volume_claim_templates.iter().flatten());
+    let templates = set.spec.volume_claim_templates.iter().flatten();
     let mut volumes: Vec<Volume> = templates
         .map(|template| Volume {
             name: name_of(&template.metadata).to_owned(),

@@ -36,7 +36,7 @@ fn made_for(world: &World, claim: &PersistentVolumeClaim) -> Vec<ObjectKey> {
     let name = name_of(&claim.metadata);
     let sets = world.stateful_sets.in_namespace(namespace_of(&claim.metadata));
     let is_for = |set: &StatefulSet| {
-        let templates = set.spec.iter().flat_map(|spec| spec.volume_claim_templates.iter().flatten());
+        let templates = set.spec.volume_claim_templates.iter().flatten();
         templates.map(|template| name_of(&template.metadata)).any(|template| {
             let rest = name.strip_prefix(template).and_then(|rest| rest.strip_prefix('-'));
             rest.is_some_and(|pod| identity::ordinal_of(name_of(&set.metadata), pod).is_some())

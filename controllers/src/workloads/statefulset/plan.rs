@@ -32,7 +32,7 @@ pub struct Revisions {
 
 pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(set) = world.stateful_sets.find(key) else { return Vec::new() };
-    let Some(spec) = &set.spec else { return Vec::new() };
+    let spec = &set.spec;
     let claim = claim_if(&*set, &spec.selector, &world.pods, None, |pod| belongs(&set, pod));
     let mut actions = claim.actions;
     let mut history = History::of(world, &*set);
@@ -142,9 +142,10 @@ impl Step<'_> {
             return Next::Wait;
         };
         self.actions.extend(missing);
-        let pod = match (self.is_former(ordinal), &self.set.spec) {
-            (false, Some(spec)) => new_pod(self.set, &spec.template, &self.revisions.update, ordinal),
-            _ => new_pod(self.set, &self.former, &self.revisions.current, ordinal),
+        let pod = if self.is_former(ordinal) {
+            new_pod(self.set, &self.former, &self.revisions.current, ordinal)
+        } else {
+            new_pod(self.set, &self.set.spec.template, &self.revisions.update, ordinal)
         };
         let announce = self.announce("create", "SuccessfulCreate", "FailedCreate", name_of(&pod.metadata));
         self.actions.push(Action::Create { object: Box::new(pod), announce: Some(announce) });
@@ -165,7 +166,7 @@ impl Step<'_> {
     }
 
     fn partition(&self) -> Option<i32> {
-        let strategy = self.set.spec.as_ref()?.update_strategy.as_ref()?;
+        let strategy = self.set.spec.update_strategy.as_ref()?;
         strategy.rolling_update.as_ref().map(|rolling| rolling.partition.unwrap_or(0))
     }
 
@@ -200,7 +201,7 @@ impl Step<'_> {
     }
 
     fn most_unavailable(&self, replicas: usize) -> usize {
-        let strategy = self.set.spec.as_ref().and_then(|spec| spec.update_strategy.as_ref());
+        let strategy = self.set.spec.update_strategy.as_ref();
         let given = strategy.and_then(|strategy| strategy.rolling_update.as_ref()?.max_unavailable.as_ref());
         let total = i32::try_from(replicas).unwrap_or(i32::MAX);
         given.map_or(1, |given| usize::try_from(scaled(Some(given), total, false)).unwrap_or(1).max(1))
@@ -213,7 +214,7 @@ impl Step<'_> {
     }
 
     fn is_parallel(&self) -> bool {
-        let policy = self.set.spec.as_ref().and_then(|spec| spec.pod_management_policy.as_deref());
+        let policy = self.set.spec.pod_management_policy.as_deref();
         policy == Some("Parallel")
     }
 

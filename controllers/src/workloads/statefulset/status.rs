@@ -38,7 +38,7 @@ fn status_of(
     let is_running = |pod: &Pod| phase(pod) == "Running" && is_ready(pod);
     let (replicas, ready) = (pods.len() as i32, count(&is_running));
     let updated = of(&revisions.update);
-    let wanted = set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
+    let wanted = set.spec.replicas.unwrap_or(1);
     // A rollout is over when all pods are new and ready.
     let is_done = !is_on_delete(set) && [replicas, ready, updated].iter().all(|count| *count == wanted);
     let current = if is_done { &revisions.update } else { &revisions.current };
@@ -59,11 +59,11 @@ fn status_of(
 }
 
 pub fn min_ready_seconds(set: &StatefulSet) -> i32 {
-    set.spec.as_ref().and_then(|spec| spec.min_ready_seconds).unwrap_or(0)
+    set.spec.min_ready_seconds.unwrap_or(0)
 }
 
 /// Pods are replaced when somebody deletes them.
 pub fn is_on_delete(set: &StatefulSet) -> bool {
-    let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.as_ref());
+    let strategy = set.spec.update_strategy.as_ref();
     strategy.and_then(|strategy| strategy.type_.as_deref()) == Some("OnDelete")
 }

@@ -199,6 +199,7 @@ impl<'a> Usage<'a> {
         let mut tokens = Map::new();
         for wanted in self.policy.token_requests.iter().flatten() {
             let source = ServiceAccountTokenProjection {
+                user: None,
                 audience: Some(wanted.audience.clone()).filter(|audience| !audience.is_empty()),
                 expiration_seconds: wanted.expiration_seconds,
                 path: format!("{}/{}", self.driver.name, wanted.audience),

@@ -1,4 +1,4 @@
-//! Defaults of a pod and of a pod template. Source: core/v1 defaulting of API level 1.36.
+//! Defaults of a pod and of a pod template. Source: core/v1 defaulting of API level 1.37.
 
 use serde_json::{Map, Value, json};
 
@@ -71,7 +71,6 @@ pub(super) fn pod(pod: &mut Value) {
             }
         });
     }
-    super::pod_level::default(spec);
 }
 
 /// The `template` of a controller, at a place such as `/spec/template`.
@@ -117,10 +116,11 @@ fn service_account(spec: &mut Value) {
 
 /// Earlier releases stored some volume sources without their defaults. A workload with one of them gets these when it is
 /// read: else a Deployment would not recognize the template of the ReplicaSet that it has just made.
-/// The same holds for pod-level resources.
+/// The same holds for pod-level resources, and for the kinds that got new defaults in Kubernetes 1.37.
 pub fn may_lack_defaults(workload: &Value) -> bool {
     let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
-    if pod["spec"]["resources"].is_object() {
+    if pod["spec"]["resources"].is_object() || matches!(text(workload, "/kind"), "StatefulSet" | "CSIDriver")
+    {
         return true;
     }
     let mut volumes = workload["spec"]["template"]["spec"]["volumes"].as_array().into_iter().flatten();

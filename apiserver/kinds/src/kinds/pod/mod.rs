@@ -38,12 +38,12 @@ use super::Hooks;
 use super::cursor::{Cursor, judge, judge_change};
 use super::fields::mirror;
 use crate::check::Errors;
-use crate::walk::{int, items, set, text};
+use crate::walk::{child, int, items, set, text};
 
 pub(super) const HOOKS: Hooks = Hooks {
     default: defaults::pod,
     prepare_create,
-    prepare_update: |_, _| {},
+    prepare_update: pod_level::keep_if_absent,
     prepare_status: status::prepare,
     validate: |pod| judge(pod, validate::pod),
     validate_update: update::validate,
@@ -74,6 +74,11 @@ fn prepare_create(pod: &mut Value) {
 pub(super) fn finish_create(pod: &mut Value) {
     scheduling::merge_label_keys(pod);
     annotations::copy_app_armor(pod);
+    if pod["spec"]["resources"].is_object() {
+        pod_level::default(child(pod, "spec"));
+        let class = qos::class(pod);
+        set(child(pod, "status"), "qosClass", class);
+    }
 }
 
 /// Checks the annotations of a pod after a binding has added its own.

@@ -1,17 +1,18 @@
 //! `spec.resources`: the requests and limits that all containers of a pod share (KEP-2837).
 
-use balsa_machinery::quota::{Amounts, Side, amounts, is_pod_level, of_container, of_pod};
+use balsa_machinery::quota::{Amounts, Side, amount_of, amounts, is_pod_level, of_container, of_pod};
 use balsa_schema::error::FieldError;
 use serde_json::{Value, json};
 
 use super::resources;
 use crate::kinds::cursor::Cursor;
 use crate::kinds::resource_names;
-use crate::walk::{child, set_absent};
+use crate::walk::{child, items, set_absent};
 
 const HUGE_PAGES: &str = "hugepages-";
 
-/// A pod with limits requests what its containers request, or else its limit. The containers have their defaults already.
+/// A pod requests what its containers request, or else its limit. It gets a limit if all containers have one.
+/// This runs after admission, so that injected containers count.
 pub(super) fn default(spec: &mut Value) {
     let (requests, mut limits) = (amounts(spec, "/resources/requests"), amounts(spec, "/resources/limits"));
     if requests.is_empty() && limits.is_empty() {
@@ -23,11 +24,26 @@ pub(super) fn default(spec: &mut Value) {
     });
     fill(spec, Side::Limits, &pages);
     limits.append(&mut pages);
-    if !limits.is_empty() {
-        let mut requested = of_containers(spec, Side::Requests);
-        requested.retain(|name, _| !name.starts_with(HUGE_PAGES));
-        fill(spec, Side::Requests, &requested);
-        fill(spec, Side::Requests, &limits);
+    let mut requested = of_containers(spec, Side::Requests);
+    requested.retain(|name, _| !name.starts_with(HUGE_PAGES));
+    fill(spec, Side::Requests, &requested);
+    fill(spec, Side::Requests, &limits);
+    fill(spec, Side::Limits, &implied_limits(spec));
+}
+
+fn implied_limits(spec: &Value) -> Amounts {
+    let (mut limits, sums) = (amounts(spec, "/resources/requests"), of_containers(spec, Side::Limits));
+    let containers = ["/containers", "/initContainers", "/ephemeralContainers"].map(|list| items(spec, list));
+    limits.retain(|name, _| {
+        containers.into_iter().flatten().all(|one| !one["resources"]["limits"][name].is_null())
+    });
+    limits.into_iter().map(|(name, request)| (name.clone(), request.max(amount_of(&sums, &name)))).collect()
+}
+
+/// A client that does not know the field cannot remove it.
+pub(super) fn keep_if_absent(new: &mut Value, old: &Value) {
+    if let Some(resources) = old["spec"].get("resources") {
+        set_absent(child(new, "spec"), "resources", resources.clone());
     }
 }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::super::Part;
 use super::super::cursor::{Cursor, judge};
-use super::{annotations, ephemeral, qos, validate};
+use super::{annotations, ephemeral, pod_level, qos, validate};
 use crate::check::Errors;
 use crate::walk::{each_mut, entries, items, keep, text};
 
@@ -35,6 +35,8 @@ fn prepare(new: &mut Value, old: &Value, _: Timestamp) {
         });
     }
     keep(&mut pod["spec"], &new["spec"], "resources");
+    pod_level::keep_if_absent(&mut pod, old);
+    pod_level::default(&mut pod["spec"]);
     ephemeral::keep_identity(&mut pod, new);
     *new = pod;
 }

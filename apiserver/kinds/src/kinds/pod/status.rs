@@ -11,13 +11,13 @@ use crate::kinds::amounts::to_thousandths;
 use crate::kinds::cursor::Cursor;
 use crate::walk::{child, each_mut, int, items, keep, set, set_absent, text};
 
-/// A writer that leaves out the class or an observed generation does not take it away.
+/// A writer that leaves out the class, the claims or an observed generation does not take it away.
 pub(super) fn prepare(new: &mut Value, old: &Value) {
     for member in ["deletionTimestamp", "ownerReferences"] {
         keep(child(new, "metadata"), &old["metadata"], member);
     }
     let (status, before) = (child(new, "status"), &old["status"]);
-    for member in ["qosClass", "observedGeneration"] {
+    for member in ["qosClass", "observedGeneration", "resourceClaimStatuses", "extendedResourceClaimStatus"] {
         if let Some(value) = before.get(member) {
             set_absent(status, member, value.clone());
         }

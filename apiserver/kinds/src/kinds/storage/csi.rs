@@ -28,6 +28,7 @@ pub(in crate::kinds) const DRIVER: Hooks = Hooks {
                 Rule("spec", "volumeLifecycleModes", Texts(&["Persistent"])),
                 Rule("spec", "requiresRepublish", Flag(false)),
                 Rule("spec", "seLinuxMount", Flag(false)),
+                Rule("spec", "preventPodSchedulingIfMissing", Flag(false)),
             ],
         );
     },

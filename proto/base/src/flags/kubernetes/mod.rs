@@ -12,7 +12,7 @@ use super::refused::{Refusal, no};
 const OFF: &[&str] = &["false", ""];
 const LINES: &str = "logs are written to stderr without buffering";
 const METRICS: &str = "the set of metrics is fixed; filter metrics in your scraper";
-const VERSION: &str = "Balsa implements only the API of Kubernetes 1.36";
+const VERSION: &str = "Balsa implements only the API of Kubernetes 1.37";
 const PROFILES: &str = "Balsa has no Go profiler; use `perf record -p PID`";
 
 pub const REFUSALS: &[Refusal] = &[
@@ -26,8 +26,8 @@ pub const REFUSALS: &[Refusal] = &[
     no("allow-metric-labels-manifest", &[""], METRICS),
     no("disabled-metrics", &[""], METRICS),
     no("show-hidden-metrics-for-version", &[""], METRICS),
-    no("emulated-version", &["", "1.36", "kube=1.36"], VERSION),
-    no("min-compatibility-version", &["", "1.36", "kube=1.36"], VERSION),
+    no("emulated-version", &["", "1.36", "kube=1.36", "1.37", "kube=1.37"], VERSION),
+    no("min-compatibility-version", &["", "1.36", "kube=1.36", "1.37", "kube=1.37"], VERSION),
     no("profiling", OFF, PROFILES),
     no("contention-profiling", OFF, PROFILES),
 ];
