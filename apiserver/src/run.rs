@@ -130,6 +130,7 @@ async fn run_server(
         tasks.spawn(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
     }
     tasks.spawn(api.authenticator.clone().follow(files.authn, shutdown.clone()));
+    tasks.spawn(api.admission.manifests.clone().follow(shutdown.clone()));
     if let Some(file) = files.authz {
         tasks.spawn(api.authorizer.clone().follow(file, shutdown.clone()));
     }

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::TolerationSeconds;
+use super::manifests::Manifests;
 use super::plugin::{Plugin, Plugins, is_known};
 use super::pod_security::PodSecurityConfig;
 use super::quota::Limited;
@@ -22,6 +23,7 @@ pub struct AdmissionConfig {
     pub(super) limited: Limited,
     pub(super) mutating_logins: Logins,
     pub(super) validating_logins: Logins,
+    pub(crate) manifests: Manifests,
     pub toleration_seconds: TolerationSeconds,
     /// Set by `--allow-privileged=false`.
     pub refuses_privileged: bool,
@@ -54,6 +56,15 @@ struct PluginSection {
 struct WebhookSettings {
     #[serde(default)]
     kube_config_file: PathBuf,
+    #[serde(default)]
+    static_manifests_dir: PathBuf,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct PolicySettings {
+    #[serde(default)]
+    static_manifests_dir: PathBuf,
 }
 
 const API_VERSIONS: &[&str] = &["apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"];
@@ -112,17 +123,28 @@ impl AdmissionConfig {
         if refusals.is_empty() { Ok(()) } else { Err(refusals) }
     }
 
+    fn configure_webhooks(&mut self, plugin: &str, value: Value) -> Result<Logins, Vec<String>> {
+        let found: WebhookSettings = settings(value, ["WebhookAdmissionConfiguration", "WebhookAdmission"])?;
+        self.manifests.add(plugin, found.static_manifests_dir)?;
+        logins(&found.kube_config_file)
+    }
+
     fn configure(&mut self, plugin: &str, value: Value) -> Result<(), Vec<String>> {
         match plugin {
             "PodSecurity" => self.pod_security = PodSecurityConfig::parse(value)?,
             "ResourceQuota" => {
                 self.limited = settings(value, ["ResourceQuotaConfiguration", "Configuration"])?
             }
-            "MutatingAdmissionWebhook" => self.mutating_logins = logins(value)?,
-            "ValidatingAdmissionWebhook" => self.validating_logins = logins(value)?,
+            "MutatingAdmissionWebhook" => self.mutating_logins = self.configure_webhooks(plugin, value)?,
+            "ValidatingAdmissionWebhook" => {
+                self.validating_logins = self.configure_webhooks(plugin, value)?
+            }
+            "MutatingAdmissionPolicy" | "ValidatingAdmissionPolicy" => {
+                let found: PolicySettings = settings(value, [format!("{plugin}Configuration").as_str(); 2])?;
+                self.manifests.add(plugin, found.static_manifests_dir)?;
+            }
             _ => {
-                let why =
-                    "it takes no configuration; only PodSecurity, ResourceQuota and the webhook plugins do";
+                let why = "it takes no configuration; only PodSecurity, ResourceQuota and the webhook and policy plugins do";
                 return Err(vec![why.to_owned()]);
             }
         }
@@ -140,16 +162,14 @@ fn settings<T: serde::de::DeserializeOwned>(mut value: Value, kinds: [&str; 2]) 
     serde_json::from_value(value).map_err(|why| vec![why.to_string()])
 }
 
-fn logins(value: Value) -> Result<Logins, Vec<String>> {
-    let WebhookSettings { kube_config_file: path } =
-        settings(value, ["WebhookAdmissionConfiguration", "WebhookAdmission"])?;
+fn logins(path: &Path) -> Result<Logins, Vec<String>> {
     if path.as_os_str().is_empty() {
         return Ok(Logins::default());
     }
     if path.is_relative() {
         return Err(vec![format!("kubeConfigFile: Invalid value: {path:?}: must be an absolute file path")]);
     }
-    Logins::from_kubeconfig(&path).map_err(|error| vec![with_causes(&error)])
+    Logins::from_kubeconfig(path).map_err(|error| vec![with_causes(&error)])
 }
 
 /// A YAML file; JSON is YAML.

@@ -10,10 +10,12 @@
 mod claim_resize;
 mod claim_status;
 mod config;
+mod declared_features;
 mod default_class;
 mod devices;
 mod followed;
 mod limit_ranger;
+mod manifests;
 mod matching;
 mod namespace_lifecycle;
 mod node_restriction;
@@ -249,6 +251,9 @@ pub async fn validate(
     }
     if runs(Plugin::JobValidation) {
         pod_group::keep_gang_size(ctx, object, old)?;
+    }
+    if ctx.config.runs_extra(plugin::DECLARED_FEATURE_VALIDATOR) {
+        declared_features::validate(ctx, object, old)?;
     }
     if ctx.config.runs_extra(plugin::POD_RESIZE_VALIDATOR) {
         pod_resize::validate(ctx, object, old)?;

@@ -74,10 +74,11 @@ const PLUGINS: &[(Plugin, &str, bool)] = &[
     (ValidatingAdmissionWebhook, "ValidatingAdmissionWebhook", true),
 ];
 
+pub(super) const DECLARED_FEATURE_VALIDATOR: &str = "NodeDeclaredFeatureValidator";
 pub(super) const POD_RESIZE_VALIDATOR: &str = "PodResizeValidator";
 
 /// The plugins that have no variant in [`Plugin`], and whether each runs unless it is disabled.
-const EXTRA: &[(&str, bool)] = &[(POD_RESIZE_VALIDATOR, true)];
+const EXTRA: &[(&str, bool)] = &[(DECLARED_FEATURE_VALIDATOR, true), (POD_RESIZE_VALIDATOR, true)];
 
 /// Names of the stock server that nothing here answers to. To disable one of them is no mistake.
 const ABSENT: &[(&str, &str)] = &[
@@ -87,7 +88,6 @@ const ABSENT: &[(&str, &str)] = &[
     ("ImagePolicyWebhook", "a ValidatingWebhookConfiguration for pods does the same"),
     ("NamespaceAutoProvision", "namespaces are made by those who may create them"),
     ("NamespaceExists", "NamespaceLifecycle checks the same"),
-    ("NodeDeclaredFeatureValidator", "it needs the feature gate NodeDeclaredFeatures, which is off"),
     ("OwnerReferencesPermissionEnforcement", "it is not there yet"),
     ("PodNodeSelector", "it is not there yet"),
     ("PodTolerationRestriction", "it is not there yet"),

@@ -200,9 +200,9 @@ impl Api {
     }
 }
 
-/// A broken webhook must neither keep the server from starting nor keep itself from being removed.
+/// A broken webhook must not keep the server from starting.
 fn is_for_webhooks(ctx: &AdmissionContext<'_>) -> bool {
-    !ctx.options.is_own() && ctx.kind.group != "admissionregistration.k8s.io"
+    !ctx.options.is_own()
 }
 
 fn identity(object: &Value) -> [Value; 2] {

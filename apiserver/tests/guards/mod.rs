@@ -1,6 +1,7 @@
 //! Admission as clients meet it: quotas under requests in parallel, Pod Security, and policies.
 
 mod claims;
+mod manifests;
 mod mutations;
 mod parameters;
 mod pods;

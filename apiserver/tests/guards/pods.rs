@@ -194,3 +194,28 @@ async fn a_resize_beyond_the_node_is_refused() {
     assert_eq!(refused.json()["details"]["causes"][0]["reason"], "NodeCapacity");
     resize("2").await.ok();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_level_resize_needs_a_node_that_declares_it() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    admin.create(crate::ACCOUNTS, crate::bare("default")).await;
+    let resources = |cpu: &str| json!({ "requests": { "cpu": cpu } });
+    for (name, features, code) in
+        [("old", json!([]), 403), ("new", json!(["InPlacePodLevelResourcesVerticalScaling"]), 200)]
+    {
+        let status = json!({ "declaredFeatures": features, "allocatable": { "cpu": "4" } });
+        admin.create("/api/v1/nodes", json!({ "metadata": { "name": name }, "status": status })).await;
+        let spec = json!({ "nodeName": name, "resources": resources("1"), "containers": [{ "name": "c", "image": "i" }] });
+        admin.create(PODS, named(name, spec)).await;
+        let reply = admin
+            .merge(&format!("{PODS}/{name}/resize"), &json!({ "spec": { "resources": resources("2") } }))
+            .await;
+        assert_eq!(
+            (reply.code, reply.text().contains("requires features")),
+            (code, code == 403),
+            "{}",
+            reply.text()
+        );
+    }
+}

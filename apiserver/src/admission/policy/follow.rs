@@ -51,7 +51,7 @@ impl FollowedPolicies {
         registry: &Registry,
         write: Write<'_>,
     ) -> Result<(), ApiError> {
-        let policies = self.0.current(ctx.reader)?;
+        let policies = self.0.current(ctx)?;
         if policies.is_empty() {
             return Ok(());
         }

@@ -55,16 +55,6 @@ pub struct Denial {
     pub reason: String,
 }
 
-/// Kinds that no policy judges, since a wrong one could not be taken back.
-const EXEMPT: [&str; 6] = [
-    "validatingwebhookconfigurations",
-    "mutatingwebhookconfigurations",
-    "validatingadmissionpolicies",
-    "validatingadmissionpolicybindings",
-    "mutatingadmissionpolicies",
-    "mutatingadmissionpolicybindings",
-];
-
 /// Questions, which policies could keep the cluster from asking.
 const REVIEWS: [(&str, &str); 6] = [
     ("authentication.k8s.io", "selfsubjectreviews"),
@@ -101,9 +91,7 @@ impl Policies {
     /// The policies that are for a request, once for each binding and parameter.
     fn choose<'a>(&'a self, request: &Request<'_>, params: &dyn Params) -> Vec<Choice<'a>> {
         let mut all = Vec::new();
-        if request.form.group == "admissionregistration.k8s.io" && EXEMPT.contains(&request.form.resource)
-            || REVIEWS.contains(&(request.form.group, request.form.resource))
-        {
+        if REVIEWS.contains(&(request.form.group, request.form.resource)) {
             return all;
         }
         for (policy, bindings) in &self.policies {

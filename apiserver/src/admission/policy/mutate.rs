@@ -55,7 +55,7 @@ impl FollowedMutations {
         old: Option<&Value>,
         passes: &mut Passes,
     ) -> Result<(), ApiError> {
-        let policies = self.0.current(ctx.reader)?;
+        let policies = self.0.current(ctx)?;
         if policies.is_empty() {
             return Ok(());
         }

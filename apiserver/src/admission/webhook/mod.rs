@@ -63,7 +63,7 @@ impl Webhooks {
         old: Option<&Value>,
         passes: &mut Passes,
     ) -> Result<(), ApiError> {
-        let hooks = self.changing.current(ctx.reader)?;
+        let hooks = self.changing.current(ctx)?;
         if hooks.is_empty() {
             return Ok(());
         }
@@ -106,7 +106,7 @@ impl Webhooks {
         registry: &Registry,
         write: Write<'_>,
     ) -> Result<(), ApiError> {
-        let hooks = self.judging.current(ctx.reader)?;
+        let hooks = self.judging.current(ctx)?;
         if hooks.is_empty() {
             return Ok(());
         }
