@@ -1,7 +1,6 @@
 //! REST writes: create, update, patch, delete and the subresources that are written to.
 
-use std::sync::Arc;
-
+use balsa_base::flags::kubernetes::ExtraFeature;
 use balsa_kinds::kinds::Kind;
 use balsa_kinds::warnings::fitting;
 use balsa_schema::FieldValidation;
@@ -14,7 +13,6 @@ use serde_json::Value;
 use super::resource::Request;
 use super::{lists, reading, render};
 use crate::body::Answer;
-use crate::cache::CachedObject;
 use crate::limits;
 use crate::negotiate::{Wanted, accepts_gzip};
 use crate::pipeline::body::{Decoded, of_subresource};
@@ -22,7 +20,8 @@ use crate::pipeline::{Api, Target, Writer};
 use crate::request::{DeleteOptions, Preconditions};
 use crate::verbs::patch::{self, Patch, PatchType};
 use crate::verbs::{
-    apply, binding, create, delete, delete_collection, eviction, finalize, list, reviews, scale, update,
+    apply, binding, create, delete, delete_collection, delete_unreadable, eviction, finalize, list, reviews,
+    scale, update,
 };
 
 pub(crate) const PATCH_TYPES: &[&str] = &[
@@ -211,12 +210,16 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let options = delete_options(request)?;
     let mut writer = writer(request)?;
     writer.dry_run |= !options.dry_run.is_empty();
+    if ignores_read_errors(api, request)? {
+        Box::pin(delete_unreadable::delete(api, target, &writer, &options)).await?;
+        return render::status(wanted.encoding, &success(target, ""));
+    }
     let deleted = delete::delete(api, target, &writer, &options).await?;
     let is_returned = RETURNED_WHEN_DELETED
         .iter()
         .any(|(group, plurals)| plurals.iter().any(|plural| target.kind.is(group, plural)));
     if deleted.gone && !is_returned {
-        return render::status(wanted.encoding, &success(target, &deleted.object));
+        return render::status(wanted.encoding, &success(target, &deleted.object.uid));
     }
     // kube-apiserver answers 202 only to this deprecated option.
     let waits = !deleted.gone && options.orphan_dependents == Some(false);
@@ -224,12 +227,12 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
     render::answer(code, &target.kind, wanted, &deleted.object)
 }
 
-fn success(target: &Target, object: &Arc<CachedObject>) -> Status {
+fn success(target: &Target, uid: &str) -> Status {
     Status::success(Some(StatusDetails {
         name: target.name.clone(),
         group: target.kind.group.to_string(),
         kind: target.kind.plural.to_string(),
-        uid: object.uid.to_string(),
+        uid: uid.to_owned(),
         ..Default::default()
     }))
 }
@@ -242,9 +245,24 @@ pub async fn delete_collection(api: &Api, target: &Target, request: &Request) ->
     let selection = reading::selection(target, &request.query)?;
     let page = reading::list_options(&request.query)?;
     options.check()?;
+    if ignores_read_errors(api, request)? {
+        return Err(delete_unreadable::refusal(
+            "is not allowed with DELETECOLLECTION, try again after removing the option",
+        ));
+    }
     let listed = list::list(api, target, &selection, &page).await?;
     let listed = delete_collection::delete_listed(api, target, &writer, listed, &options).await?;
     lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))
+}
+
+fn ignores_read_errors(api: &Api, request: &Request) -> Result<bool, ApiError> {
+    let is_asked = if request.body.is_empty() {
+        request.query.optional_flag(delete_unreadable::OPTION) == Some(true)
+    } else {
+        let json = crate::pipeline::body::as_json(&request.body, content_type(request))?;
+        serde_json::from_slice(&json).is_ok_and(|asked: delete_unreadable::Asked| asked.is_set)
+    };
+    Ok(is_asked && api.features.has_extra(ExtraFeature::AllowUnsafeMalformedObjectDeletion))
 }
 
 /// The body wins over the query.

@@ -6,6 +6,7 @@ pub mod component_status;
 pub mod create;
 pub mod delete;
 pub mod delete_collection;
+pub(crate) mod delete_unreadable;
 pub mod eviction;
 pub mod finalize;
 pub mod get;

@@ -74,6 +74,32 @@ async fn a_list_is_never_silently_shorter() {
     assert_eq!(admin.get("/readyz").await.code, 200);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unsafe_delete_takes_its_own_right_and_removes_only_what_is_unreadable() {
+    let cluster = Cluster::start().await;
+    let (admin, editor) = (cluster.admin(), cluster.user("editor", &[]));
+    admin
+        .grant(
+            "editor",
+            "editor",
+            None,
+            json!([{ "apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "delete"] }]),
+        )
+        .await;
+    admin.post(MAPS, &config_map("good", json!({}))).await.ok();
+    cluster.etcdctl(&["put", "/registry/configmaps/default/bad"], b"damaged");
+    let (bad, force) =
+        (format!("{MAPS}/bad"), json!({ "ignoreStoreReadErrorWithClusterBreakingPotential": true }));
+    editor.until_code(&bad, 500).await;
+    editor.delete(&bad, &force).await.refused_with("cannot unsafe-delete-ignore-read-errors");
+    assert_eq!(admin.delete(&format!("{MAPS}/good"), &force).await.code, 409);
+    assert_eq!(admin.delete(MAPS, &force).await.code, 422);
+    admin.delete(&format!("{bad}?dryRun=All"), &force).await.ok();
+    assert_eq!(admin.delete(&bad, &json!({})).await.code, 500);
+    admin.delete(&bad, &force).await.ok();
+    assert!(names(&admin.until_code(MAPS, 200).await.json()).contains(&"good"));
+}
+
 /// Limits, addresses and ports that it holds count all the same.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_be_read_is_not_taken_for_absent_by_writes() {
