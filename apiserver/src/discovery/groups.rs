@@ -40,9 +40,8 @@ pub fn groups<'a>(kinds: &'a Kinds, aggregated: &'a Aggregated) -> Vec<Group<'a>
         }
     }
     if metrics::is_served(kinds, aggregated) {
-        let version =
-            Version { name: metrics::VERSION, answers: Answers::Metrics, priority: metrics::PRIORITY };
-        versions.entry(metrics::GROUP).or_default().push(version);
+        let version = |name| Version { name, answers: Answers::Metrics, priority: metrics::PRIORITY };
+        versions.entry(metrics::GROUP).or_default().extend(metrics::VERSIONS.map(version));
     }
     for followed in aggregated.all() {
         let (name, priority) = (followed.backend.version.as_str(), followed.priority);

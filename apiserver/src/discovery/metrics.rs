@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use crate::backends::aggregated::Aggregated;
 
 pub const GROUP: &str = "metrics.k8s.io";
-pub const VERSION: &str = "v1beta1";
-pub const API_VERSION: &str = "metrics.k8s.io/v1beta1";
+pub const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 /// The priority of metrics-server's APIService.
 pub const PRIORITY: Priority = Priority { group: 100, version: 100 };
 /// Without `delete` and `watch`, namespace deletion and the garbage collector skip the resources.
@@ -25,18 +24,19 @@ pub static RESOURCES: [Resource; 2] = [
     Resource { plural: "pods", kind: "PodMetrics", is_namespaced: true },
 ];
 
-/// An APIService or a CRD of the same group and version takes precedence.
+/// An APIService or a CRD of either version takes precedence, so that both never show different sources.
 pub fn is_served(kinds: &Kinds, aggregated: &Aggregated) -> bool {
     aggregated.has_builtin_metrics
-        && aggregated.get(GROUP, VERSION).is_none()
-        && !kinds.has_version(GROUP, VERSION)
+        && VERSIONS
+            .iter()
+            .all(|version| aggregated.get(GROUP, version).is_none() && !kinds.has_version(GROUP, version))
 }
 
-pub(super) fn resource_list() -> Value {
+pub(super) fn resource_list(api_version: &str) -> Value {
     let resources = RESOURCES.each_ref().map(|Resource { plural, kind, is_namespaced }| {
         json!({ "name": plural, "singularName": "", "namespaced": is_namespaced, "kind": kind, "verbs": VERBS })
     });
-    json!({ "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": API_VERSION, "resources": resources })
+    json!({ "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": api_version, "resources": resources })
 }
 
 pub(super) fn aggregated_resources() -> Value {

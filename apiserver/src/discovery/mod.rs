@@ -103,8 +103,9 @@ fn build(kinds: &Kinds, groups: &[Group<'_>]) -> BTreeMap<(String, Form), Docume
         if !name.is_empty() {
             plain(format!("/apis/{name}"), plain::group(group));
         }
-        if group.versions.iter().any(|version| matches!(version.answers, Answers::Metrics)) {
-            plain(format!("/apis/{}", metrics::API_VERSION), metrics::resource_list());
+        for version in group.versions.iter().filter(|version| matches!(version.answers, Answers::Metrics)) {
+            let api_version = format!("{}/{}", metrics::GROUP, version.name);
+            plain(format!("/apis/{api_version}"), metrics::resource_list(&api_version));
         }
         let own = group.versions.iter().filter(|version| matches!(version.answers, Answers::Here));
         for version in own.map(|version| version.name) {

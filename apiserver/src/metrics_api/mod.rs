@@ -32,7 +32,7 @@ pub(crate) use scraper::Scraper;
 
 pub(crate) fn serves(registry: &Registry, info: &RequestInfo) -> bool {
     info.api_group == metrics::GROUP
-        && info.api_version == metrics::VERSION
+        && metrics::VERSIONS.contains(&info.api_version.as_str())
         && metrics::is_served(&registry.kinds, &registry.aggregated)
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::figures::{Figures, Usage};
 use crate::body::Answer;
 use crate::cache::CachedObject;
-use crate::discovery::metrics::{API_VERSION, Resource};
+use crate::discovery::metrics::{GROUP, Resource};
 use crate::http::render;
 use crate::negotiate::{View, Wanted};
 use crate::request::RequestInfo;
@@ -37,9 +37,9 @@ impl<'a> Item<'a> {
         Some(Self { object, total, containers })
     }
 
-    fn value(&self, resource: &Resource) -> Value {
+    fn value(&self, resource: &Resource, api_version: &str) -> Value {
         let mut value = json!({
-            "kind": resource.kind, "apiVersion": API_VERSION,
+            "kind": resource.kind, "apiVersion": api_version,
             "metadata": { "name": self.object.name, "creationTimestamp": meta::format_time(Timestamp::now()) },
             "timestamp": meta::format_time(Timestamp::from_millisecond(self.total.at_millis).unwrap_or_default()),
             "window": format!("{}s", self.total.window_millis as f64 / 1e3),
@@ -58,8 +58,8 @@ impl<'a> Item<'a> {
         value
     }
 
-    fn view(&self, resource: &Resource, wanted: Wanted) -> Value {
-        let value = self.value(resource);
+    fn view(&self, resource: &Resource, api_version: &str, wanted: Wanted) -> Value {
+        let value = self.value(resource, api_version);
         match wanted.view {
             View::Object => value,
             View::Metadata => {
@@ -80,9 +80,10 @@ pub(super) fn answer(
     info: &RequestInfo,
     wanted: Wanted,
 ) -> Result<Answer, ApiError> {
-    let views = found.iter().map(|item| item.view(resource, wanted));
+    let requested = format!("{GROUP}/{}", info.api_version);
+    let views = found.iter().map(|item| item.view(resource, &requested, wanted));
     let (api_version, kind) = match wanted.view {
-        View::Object => (API_VERSION, resource.kind),
+        View::Object => (requested.as_str(), resource.kind),
         View::Metadata | View::Table(_) => (wanted.meta_version, "PartialObjectMetadata"),
     };
     let kind = format!("{kind}{}", if info.is_named { "" } else { "List" });
