@@ -16,6 +16,8 @@ pub struct NodeFacts {
     pub uid: String,
     pub labels: Option<Labels>,
     pub is_cordoned: bool,
+    /// The only declared feature that a new pod can need.
+    pub restarts_all_containers: bool,
     pub taints: Vec<Taint>,
     pub allocatable: Resources,
     /// Each name of each image, with its bytes.
@@ -27,6 +29,7 @@ pub struct NodeFacts {
 impl NodeFacts {
     /// The facts that filters read.
     pub fn new(node: &Node) -> Self {
+        let mut declared = node.status.iter().flat_map(|status| status.declared_features.iter().flatten());
         let offered =
             node.status.as_ref().and_then(|status| status.allocatable.as_ref().or(status.capacity.as_ref()));
         Self {
@@ -36,6 +39,7 @@ impl NodeFacts {
             is_cordoned: node.spec.as_ref().and_then(|spec| spec.unschedulable) == Some(true),
             taints: node.spec.as_ref().and_then(|spec| spec.taints.clone()).unwrap_or_default(),
             allocatable: Resources::parse(offered),
+            restarts_all_containers: declared.any(|name| name == "RestartAllContainersOnContainerExits"),
             images: Box::default(),
             whole: Value::Null,
         }

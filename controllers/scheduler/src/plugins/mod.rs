@@ -7,11 +7,13 @@ mod dynamic_resources;
 mod image_locality;
 mod inter_pod_affinity;
 mod node_affinity;
+mod node_declared_features;
 mod node_ports;
 mod node_resources_fit;
 mod node_unschedulable;
 mod node_volume_limits;
 mod pod_topology_spread;
+mod shape;
 mod taint_toleration;
 mod volume_binding;
 mod volume_matching;
@@ -48,7 +50,7 @@ const FILTERS: &str = "preFilter filter";
 const BOTH: &str = "preFilter filter preScore score";
 
 /// The default profile, in the order of kube-scheduler.
-pub static ALL: [Definition; 21] = [
+pub static ALL: [Definition; 22] = [
     row(GATES, "preEnqueue", 1, plain::<BuiltIn>),
     row("PrioritySort", "queueSort", 1, plain::<BuiltIn>),
     row("NodeUnschedulable", "filter", 1, plain::<node_unschedulable::NodeUnschedulable>),
@@ -77,6 +79,7 @@ pub static ALL: [Definition; 21] = [
     // Stock has no such plugin. It does nothing without an expression.
     row(CEL_SCORE, "score", 1, cel_score::build),
     row("DefaultBinder", "bind", 1, plain::<BuiltIn>),
+    row("NodeDeclaredFeatures", FILTERS, 1, plain::<node_declared_features::NodeDeclaredFeatures>),
 ];
 
 /// Stands for a step of the scheduler itself, which a profile switches by a plugin's name.

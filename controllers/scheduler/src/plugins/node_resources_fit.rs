@@ -7,14 +7,12 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
+use super::shape::Shape;
 use crate::facts::{NodeInfo, PodFacts};
 use crate::parse::{decode, ensure};
 use crate::plugin::{BEST, Cause, Event, Plugin, Prepared, Rejection, Verdict, filter};
 use crate::resources::{CPU, MEMORY, Resources, is_extended};
 use crate::snapshot::Snapshot;
-
-/// The highest score in a shape.
-const SHAPE_BEST: i64 = 10;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -52,14 +50,7 @@ pub struct Weighted {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Ratio {
-    shape: Vec<Point>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Point {
-    utilization: i64,
-    score: i64,
+    shape: Shape,
 }
 
 /// A request that the filter checks.
@@ -94,12 +85,7 @@ pub fn build(args: Value) -> Built {
         shape.is_empty() != (strategy.r#type == Scoring::RequestedToCapacityRatio),
         "scoringStrategy: the type RequestedToCapacityRatio needs a shape, and no other type takes one",
     )?;
-    let is_in_range =
-        |point: &Point| (0..=100).contains(&point.utilization) && (0..=SHAPE_BEST).contains(&point.score);
-    ensure(
-        shape.iter().all(is_in_range) && shape.is_sorted_by(|a, b| a.utilization < b.utilization),
-        "scoringStrategy: in a shape, utilization must rise within 0 to 100, and score be from 0 to 10",
-    )?;
+    shape.check().map_err(|why| format!("scoringStrategy: {why}"))?;
     Ok(Arc::new(plugin))
 }
 
@@ -191,7 +177,7 @@ impl Strategy {
                 Scoring::LeastAllocated => (total - used) * BEST / total,
                 Scoring::MostAllocated => used * BEST / total,
                 Scoring::RequestedToCapacityRatio => {
-                    match self.requested_to_capacity_ratio.at(used * 100 / total) {
+                    match self.requested_to_capacity_ratio.shape.at(used * 100 / total) {
                         // As in stock, such a resource does not lower the mean.
                         0 => continue,
                         score => score,
@@ -202,16 +188,5 @@ impl Strategy {
             weights += resource.weight;
         }
         sum / weights.max(1)
-    }
-}
-
-impl Ratio {
-    /// Straight lines join the points; outside of them the score stays level.
-    fn at(&self, utilization: i64) -> i64 {
-        let next = self.shape.partition_point(|point| point.utilization < utilization);
-        let (from, to) = (&self.shape[next.saturating_sub(1)], &self.shape[next.min(self.shape.len() - 1)]);
-        let scale = BEST / SHAPE_BEST;
-        let rise = scale * (to.score - from.score) * (utilization - from.utilization);
-        scale * from.score + rise / (to.utilization - from.utilization).max(1)
     }
 }

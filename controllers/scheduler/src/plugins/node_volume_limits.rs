@@ -1,12 +1,14 @@
 //! NodeVolumeLimits: a node attaches no more volumes of a CSI driver than its CSINode allows.
+//!
+//! A driver with `preventPodSchedulingIfMissing` must also be installed there.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::PersistentVolume;
 
 use crate::facts::{Footprint, NodeInfo, PodFacts};
-use crate::plugin::{Cause, Event, Plugin, Prepared, conflict, filter};
+use crate::plugin::{Cause, Event, Plugin, Prepared, Rejection, conflict, filter};
 use crate::snapshot::Snapshot;
 use crate::snapshot::storage::Storage;
 
@@ -32,7 +34,20 @@ impl Plugin for NodeVolumeLimits {
         if wanted.is_empty() {
             return Ok(None);
         }
+        let must_exist = |name: &&str| {
+            snapshot
+                .storage
+                .drivers
+                .named(name)
+                .is_some_and(|driver| driver.spec.prevent_pod_scheduling_if_missing == Some(true))
+        };
+        let required: BTreeSet<_> = wanted.iter().map(|volume| volume.driver).filter(must_exist).collect();
         filter(move |node| {
+            if let Some(driver) =
+                required.iter().find(|driver| !is_installed(driver, node, &snapshot.storage))
+            {
+                return Err(Rejection::lasting(format!("{driver} CSI driver is not installed on the node")));
+            }
             conflict(exceeds(&wanted, node, &snapshot.storage), "node(s) exceed max volume count")
         })
     }
@@ -45,6 +60,13 @@ impl Plugin for NodeVolumeLimits {
         let Event::PodLeft(other, _) = event else { return event.concerns_claims_of(pod) };
         !other.claims.is_empty()
     }
+}
+
+fn is_installed(driver: &str, node: &NodeInfo, storage: &Storage) -> bool {
+    storage
+        .csi_nodes
+        .named(&node.name)
+        .is_some_and(|node| node.spec.drivers.iter().any(|one| one.name == driver))
 }
 
 fn exceeds(wanted: &HashSet<Attached<'_>>, node: &NodeInfo, storage: &Storage) -> bool {

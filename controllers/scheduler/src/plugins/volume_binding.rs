@@ -3,6 +3,7 @@
 //! For a claim of a `WaitForFirstConsumer` class, the decision either points a free volume at the claim or names the node on
 //! the claim. The volume binder and the provisioner do the rest, and the pod is bound when all its claims are.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Built;
-use super::volume_matching::{Choice, Unbound, affinity_of};
+use super::shape::Shape;
+use super::volume_matching::{Choice, Unbound, affinity_of, bytes_of};
 use crate::facts::{ClaimUse, NodeInfo, PodFacts};
 use crate::limits::WAIT_MAX;
 use crate::parse::{decode, ensure};
@@ -25,6 +27,7 @@ use crate::snapshot::{Assumption, Snapshot};
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 struct VolumeBinding {
     bind_timeout_seconds: Option<u64>,
+    shape: Option<Shape>,
 }
 
 #[derive(Default)]
@@ -36,11 +39,9 @@ struct Claims<'a> {
 }
 
 pub fn build(args: Value) -> Built {
-    ensure(
-        args["shape"].is_null(),
-        "shape is not supported: nodes are not scored by free storage; leave it out",
-    )?;
-    Ok(Arc::new(decode::<VolumeBinding>(args)?))
+    let plugin: VolumeBinding = decode(args)?;
+    plugin.shape.iter().try_for_each(Shape::check)?;
+    Ok(Arc::new(plugin))
 }
 
 impl Plugin for VolumeBinding {
@@ -50,6 +51,12 @@ impl Plugin for VolumeBinding {
         }
         let claims = Claims::of(pod, &snapshot.storage)?;
         filter(move |node| claims.choose(node).map(drop))
+    }
+
+    fn score(&self, pod: &PodFacts, nodes: &[&NodeInfo], snapshot: &Snapshot) -> Option<Vec<i64>> {
+        let claims = Claims::of(pod, &snapshot.storage).ok().filter(|claims| !claims.unbound.is_empty())?;
+        let default = Shape::default();
+        Some(nodes.iter().map(|node| claims.score(node, self.shape.as_ref().unwrap_or(&default))).collect())
     }
 
     fn reserve(
@@ -105,6 +112,24 @@ impl<'a> Claims<'a> {
         }
         claims.unbound.sort_by_key(|unbound| unbound.bytes);
         Ok(claims)
+    }
+
+    /// The mean over the storage classes. If any claim gets an existing volume, only such claims count (KEP-4049).
+    fn score(&self, node: &NodeInfo, shape: &Shape) -> i64 {
+        let choices = self.choose(node).unwrap_or_default();
+        let provisions_all = choices.iter().all(Option::is_none);
+        let mut classes: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
+        for (unbound, choice) in self.unbound.iter().zip(choices) {
+            let free = || unbound.free_bytes(node).filter(|_| provisions_all);
+            let Some(bytes) = choice.map(|volume| bytes_of(volume)).or_else(free) else { continue };
+            let (requested, capacity) = classes.entry(name_of(&unbound.class.metadata)).or_default();
+            *requested += unbound.bytes as f64;
+            *capacity = bytes as f64 + if provisions_all { 0.0 } else { *capacity };
+        }
+        let scores = classes
+            .values()
+            .map(|(requested, capacity)| shape.at((100.0 * requested / capacity).min(100.0) as i64));
+        scores.sum::<i64>() / classes.len().max(1) as i64
     }
 
     /// One choice for each unbound claim.

@@ -25,14 +25,14 @@ const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bin
 pub struct Unbound<'a> {
     pub claim: &'a Arc<PersistentVolumeClaim>,
     pub bytes: i64,
-    class: &'a StorageClass,
+    pub class: &'a StorageClass,
     /// The volumes that suit the claim, smallest first, and their positions by node label.
     volumes: Vec<&'a Arc<PersistentVolume>>,
     positions: LabelIndex<usize>,
     /// The binder will give the claim a volume that is kept for it, so none may be provisioned.
     has_kept_volume: bool,
-    /// The places where the driver has room for the claim; `None` if it does not report that.
-    room: Option<LabelIndex<Selector>>,
+    /// The places where the driver has room for the claim, with their free bytes; `None` if it does not report that.
+    room: Option<LabelIndex<(Selector, i64)>>,
 }
 
 /// An existing volume, or `None` for one that is to be provisioned.
@@ -59,6 +59,12 @@ impl<'a> Unbound<'a> {
         Self { claim, bytes, class, volumes, positions, has_kept_volume, room: room(class, bytes, storage) }
     }
 
+    /// The most that the driver reports for a place with room on this node.
+    pub fn free_bytes(&self, node: &NodeInfo) -> Option<i64> {
+        let places = self.room.as_ref()?.candidates(node.labels()).flatten();
+        places.filter(|(place, _)| place.matches(node.labels())).map(|(_, bytes)| *bytes).max()
+    }
+
     /// `taken` are the choices for the pod's other claims.
     pub fn choose(&self, node: &NodeInfo, taken: &[Choice<'a>]) -> Result<Choice<'a>, Rejection> {
         if let Some(selected) = annotation(&self.claim.metadata, SELECTED_NODE) {
@@ -74,9 +80,7 @@ impl<'a> Unbound<'a> {
             return Ok(Some(self.volumes[*smallest]));
         }
         require(!self.has_kept_volume && provisions_at(self.class, node), NO_VOLUME)?;
-        let has_room = self.room.as_ref().is_none_or(|room| {
-            room.candidates(node.labels()).flatten().any(|place| place.matches(node.labels()))
-        });
+        let has_room = self.room.is_none() || self.free_bytes(node).is_some();
         require(has_room, "node(s) did not have enough free storage").map(|()| None)
     }
 }
@@ -85,7 +89,7 @@ pub fn affinity_of(volume: &PersistentVolume) -> Option<&NodeSelector> {
     volume.spec.as_ref()?.node_affinity.as_ref()?.required.as_ref()
 }
 
-fn bytes_of(volume: &PersistentVolume) -> i64 {
+pub fn bytes_of(volume: &PersistentVolume) -> i64 {
     volume
         .spec
         .as_ref()
@@ -127,14 +131,15 @@ fn provisions_at(class: &StorageClass, node: &NodeInfo) -> bool {
     class.provisioner != "kubernetes.io/no-provisioner" && (terms.is_empty() || terms.iter().any(allows))
 }
 
-fn room(class: &StorageClass, bytes: i64, storage: &Storage) -> Option<LabelIndex<Selector>> {
+fn room(class: &StorageClass, bytes: i64, storage: &Storage) -> Option<LabelIndex<(Selector, i64)>> {
     storage.drivers.named(&class.provisioner).filter(|driver| driver.spec.storage_capacity == Some(true))?;
     let mut room = LabelIndex::default();
     for capacity in storage.capacities.group(name_of(&class.metadata)) {
         let largest = capacity.maximum_volume_size.as_ref().or(capacity.capacity.as_ref());
         if largest.is_some_and(|largest| parse(largest).value() >= bytes) {
             let place = Selector::new(capacity.node_topology.as_ref());
-            room.insert(place.anchors(), &place);
+            let free = capacity.capacity.as_ref().map_or(0, |free| parse(free).value());
+            room.insert(place.anchors(), &(place.clone(), free));
         }
     }
     Some(room)

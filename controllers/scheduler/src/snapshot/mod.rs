@@ -83,7 +83,10 @@ impl Snapshot {
         }
         let (old, offered) = (self.slots[id].node.clone(), self.slots[id].allocatable.clone());
         let is_alike = old.as_ref().is_some_and(|old| {
-            old.labels == node.labels && old.taints == node.taints && old.is_cordoned == node.is_cordoned
+            old.labels == node.labels
+                && old.taints == node.taints
+                && old.is_cordoned == node.is_cordoned
+                && old.restarts_all_containers == node.restarts_all_containers
         });
         if !is_alike {
             self.views = topology::Views::default();
