@@ -10,6 +10,8 @@ use k8s_openapi::api::autoscaling::v2::{
 pub const ABLE: &str = "AbleToScale";
 pub const ACTIVE: &str = "ScalingActive";
 pub const LIMITED: &str = "ScalingLimited";
+/// Tells a target that the autoscaler has emptied from one that a user has paused.
+pub const AT_ZERO: &str = "ScaledToZero";
 
 pub struct Report<'a> {
     pub autoscaler: &'a HorizontalPodAutoscaler,
@@ -33,11 +35,28 @@ impl<'a> Report<'a> {
             conditions.len() - 1
         });
         let condition = &mut conditions[at];
+        condition.observed_generation = self.autoscaler.metadata.generation;
         if condition.status != status {
             (condition.status, condition.last_transition_time) =
                 (status.to_owned(), Some(api_time(self.now)));
         }
         (condition.reason, condition.message) = (Some(reason.to_owned()), Some(message.into()));
+    }
+
+    pub fn set_at_zero(&mut self, is_zero: bool) {
+        if is_zero {
+            self.set(AT_ZERO, "True", "ScaledToZero", "the metrics ask for no replicas");
+        } else {
+            self.set(AT_ZERO, "False", "NotScaledToZero", "the target has replicas");
+        }
+    }
+
+    pub fn is_true(&self, type_: &str) -> bool {
+        self.status
+            .conditions
+            .iter()
+            .flatten()
+            .any(|condition| condition.type_ == type_ && condition.status == "True")
     }
 
     /// Sets a condition to False, with an event.

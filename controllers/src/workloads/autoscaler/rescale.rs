@@ -48,6 +48,7 @@ impl Question for Rescale {
                     change,
                 ));
                 report.set(ABLE, "True", "SucceededRescale", format!("the target was scaled to {replicas}"));
+                report.set_at_zero(replicas == 0);
                 report.status.desired_replicas = replicas;
                 report.status.last_scale_time = Some(api_time(now));
             }

@@ -20,7 +20,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelecto
 use super::behavior::{Behavior, History};
 use super::measure::{Meter, resource_of};
 use super::replicas::Workload;
-use super::report::{ABLE, ACTIVE, Report};
+use super::report::{ABLE, ACTIVE, AT_ZERO, Report};
 use super::rescale::Rescale;
 
 pub struct Round(pub Arc<HorizontalPodAutoscaler>);
@@ -49,6 +49,8 @@ impl Question for Round {
                 // The proposal counts even if the write fails.
                 report.actions.push(Action::remember(&*self.0, history.clone()));
                 match wish {
+                    // The condition is stored first: else a failed write would leave the target at zero for good.
+                    Some((0, _)) if current > 0 && !report.is_true(AT_ZERO) => report.set_at_zero(true),
                     Some(wish) if wish.0 != current => {
                         let Report { status, mut actions, .. } = report;
                         actions.push(Action::ask(Rescale {
@@ -61,7 +63,12 @@ impl Question for Round {
                         }));
                         return Ok(actions);
                     }
-                    Some(_) => report.status.desired_replicas = current,
+                    Some(_) => {
+                        report.status.desired_replicas = current;
+                        if current > 0 && report.is_true(AT_ZERO) {
+                            report.set_at_zero(false);
+                        }
+                    }
                     None => {}
                 }
             }
@@ -93,7 +100,7 @@ async fn decide(
     let (autoscaler, flags, current) = (report.autoscaler, &world.settings.autoscaler, replicas_of(scale));
     let behavior = Behavior { spec: &autoscaler.spec, flags, current };
     let (least, most) = behavior.bounds();
-    if current == 0 && least > 0 {
+    if current == 0 && !report.is_true(AT_ZERO) {
         report.set(ACTIVE, "False", "ScalingDisabled", "scaling is off while the target has no replicas");
         return Some((0, String::new()));
     } else if current > most {
