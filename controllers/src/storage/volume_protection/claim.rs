@@ -44,7 +44,10 @@ pub(super) fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
 pub(super) fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let Some(claim) = world.volume_claims.find(key) else { return Vec::new() };
     if !waits(&*claim, FINALIZER) {
-        return adopted(&*claim, FINALIZER).into_iter().collect();
+        return adopted(&*claim, FINALIZER)
+            .or_else(|| super::unused::plan(world, &claim, now))
+            .into_iter()
+            .collect();
     }
     if world.pods.by_index(CLAIM, &key.to_string()).iter().any(|pod| uses(pod, &claim)) {
         return Vec::new();

@@ -12,6 +12,7 @@
 
 mod attributes_class;
 mod claim;
+mod unused;
 mod volume;
 
 use balsa_controller_runtime::driver::Controller;
