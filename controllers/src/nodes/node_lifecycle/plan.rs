@@ -5,6 +5,8 @@ use std::sync::Arc;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{api_time, is_deleting, time_until};
 use balsa_controller_runtime::pod::is_ready;
+use balsa_controller_runtime::questions::IfUnchanged;
+use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::world::action::{Action, Severity, patch_conditions};
 use balsa_controller_runtime::world::{NODE, World};
 use jiff::Timestamp;
@@ -22,11 +24,11 @@ pub fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     let mut actions = Vec::new();
     match time_until(silent_at(world, key, now), now) {
         Some(after) => actions.push(Action::LookAgain { after }),
-        None => actions.extend(silence(&node, key, now)),
-    }
-    if actions.iter().any(Action::writes) {
-        // The taints follow from the conditions just written, and are guarded by the same resourceVersion.
-        return actions;
+        None => match silence(&node, key, now) {
+            writes if writes.is_empty() => {}
+            // The taints follow from the conditions just written, and are guarded by the same resourceVersion.
+            writes => return unless_renewed(world, key, writes),
+        },
     }
     let is_lost = conditions::ready(&node).is_some_and(|ready| ready.status != "True");
     let evicts = is_lost
@@ -61,6 +63,14 @@ fn silent_at(world: &World, key: &ObjectKey, now: Timestamp) -> Timestamp {
     let grace =
         if is_starting { settings.node_startup_grace_period } else { settings.node_monitor_grace_period };
     heard_at.saturating_add(grace).unwrap_or(Timestamp::MAX)
+}
+
+/// A stalled watch of leases must not make every node look lost.
+fn unless_renewed(world: &World, key: &ObjectKey, then: Vec<Action>) -> Vec<Action> {
+    match world.leases.get("kube-node-lease", &key.name) {
+        Some(lease) => vec![Action::ask(IfUnchanged { target: Target::exactly(&*lease), then })],
+        None => then,
+    }
 }
 
 fn silence(node: &Node, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
