@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::endpoints::is_ready;
 use super::packed::{BY_SERVICE, Packed};
-use super::plan::{PROXY_NAME, SOURCE_RANGES, address};
+use super::plan::{HEADLESS, PROXY_NAME, SOURCE_RANGES, address};
 
 const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
 
@@ -79,7 +79,9 @@ pub fn service_addresses(service: &Service) -> Vec<IpAddr> {
 fn trimmed(meta: ObjectMeta) -> ObjectMeta {
     let [labels, annotations] = [meta.labels, meta.annotations].map(|map| {
         let mut map = map?;
-        map.retain(|key, _| [SERVICE_NAME_LABEL, PROXY_NAME, SOURCE_RANGES].contains(&key.as_str()));
+        map.retain(|key, _| {
+            [SERVICE_NAME_LABEL, HEADLESS, PROXY_NAME, SOURCE_RANGES].contains(&key.as_str())
+        });
         (!map.is_empty()).then_some(map)
     });
     ObjectMeta { name: meta.name, namespace: meta.namespace, labels, annotations, ..ObjectMeta::default() }

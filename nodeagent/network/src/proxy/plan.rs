@@ -15,6 +15,8 @@ use super::model::{Family, Front, Model, Protocol, Route};
 const DEFAULT_AFFINITY_SECONDS: u32 = 10_800;
 /// The older spelling of `loadBalancerSourceRanges`.
 pub const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
+/// An EndpointSlice with this label is only for DNS.
+pub(super) const HEADLESS: &str = "service.kubernetes.io/headless";
 /// A Service with this label belongs to another proxy.
 pub const PROXY_NAME: &str = "service.kubernetes.io/service-proxy-name";
 
@@ -37,6 +39,8 @@ pub fn plan<'a>(
     slices: impl Iterator<Item = &'a EndpointSlice> + Clone,
     node: &NodeView,
 ) -> Model {
+    let slices = slices
+        .filter(|slice| slice.metadata.labels.as_ref().is_none_or(|labels| !labels.contains_key(HEADLESS)));
     let mut model = Model::default();
     let cluster_ips = service_addresses(service).into_iter();
     let has_other_server = |own: &IpAddr| {

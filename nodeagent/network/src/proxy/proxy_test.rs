@@ -204,3 +204,14 @@ fn many_source_ranges_are_one_rule_and_stay_when_endpoints_change() {
     assert_eq!(first.lines().filter(|line| line.contains("/25")).count(), 1);
     assert!(!second.contains("/25") && iptables_rules < 50, "{iptables_rules} rules\n{second:.2000}");
 }
+
+#[test]
+fn a_headless_slice_gets_no_traffic() {
+    let mut slice = pods(&["10.244.0.1"]);
+    slice
+        .metadata
+        .labels
+        .get_or_insert_default()
+        .insert("service.kubernetes.io/headless".into(), String::new());
+    assert_eq!(routes(http("web", json!({})), slice), web(json!({}), &[]));
+}
