@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use balsa_wire::cri::{Container, ContainerState, PodSandbox, PodSandboxState};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, PodStatus};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -36,6 +37,7 @@ struct Metrics {
     active_pods: Labelled<Gauge>,
     running_pods: Gauge,
     containers: Labelled<Gauge>,
+    terminations: Family<[(&'static str, String); 3], Counter>,
     relist_seconds: Histogram,
     relisted_at: Gauge,
     probe_lateness: Histogram,
@@ -61,6 +63,12 @@ impl Metrics {
             active_pods: add(to, "kubelet_active_pods", "Pods of this node", Family::default()),
             running_pods: add(to, "kubelet_running_pods", "Pods with a ready sandbox", Gauge::default()),
             containers: add(to, "kubelet_running_containers", "Containers by state", Family::default()),
+            terminations: add(
+                to,
+                "kubelet_terminated_containers",
+                "Containers that have ended",
+                Family::default(),
+            ),
             relist_seconds: add(
                 to,
                 "kubelet_pleg_relist_duration_seconds",
@@ -106,6 +114,32 @@ pub fn relisted(sandboxes: &[PodSandbox], containers: &[Container], took: Durati
     METRICS.relisted_at.set(jiff::Timestamp::now().as_second());
 }
 
+/// Counts the containers that have ended between two statuses of a pod.
+pub(crate) fn count_terminations(old: &PodStatus, new: &PodStatus) {
+    for (container_type, old, new) in [
+        ("container", &old.container_statuses, &new.container_statuses),
+        ("init_container", &old.init_container_statuses, &new.init_container_statuses),
+        ("ephemeral_container", &old.ephemeral_container_statuses, &new.ephemeral_container_statuses),
+    ] {
+        for end in ends(new).filter(|end| ends(old).all(|known| known.container_id != end.container_id)) {
+            let labels = [
+                ("container_type", container_type.to_owned()),
+                ("exit_code", end.exit_code.to_string()),
+                ("reason", end.reason.clone().unwrap_or_default()),
+            ];
+            METRICS.terminations.get_or_create(&labels).inc();
+        }
+    }
+}
+
+/// The latest end of each container. One that restarts at once has it only in its last state.
+fn ends(statuses: &Option<Vec<ContainerStatus>>) -> impl Iterator<Item = &ContainerStateTerminated> {
+    statuses
+        .iter()
+        .flatten()
+        .filter_map(|it| it.state.iter().chain(&it.last_state).find_map(|state| state.terminated.as_ref()))
+}
+
 pub fn probe_began(late: Duration) {
     METRICS.probe_lateness.observe(late.as_secs_f64());
 }
@@ -127,4 +161,24 @@ pub fn text(pods: &Pods) -> String {
     prometheus_client::encoding::text::encode(&mut text, &METRICS.registry)
         .expect("writing to a string cannot fail");
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn each_end_of_a_container_counts_once() {
+        let mut old = PodStatus::default();
+        for (field, id) in [("state", "a"), ("state", "a"), ("lastState", "a"), ("lastState", "b")] {
+            let end = json!({"terminated": {"containerID": id, "exitCode": 77, "reason": "Counted"}});
+            let new = from_value(json!({"containerStatuses": [{field: end}]})).unwrap();
+            count_terminations(&old, &new);
+            old = new;
+        }
+        let series = r#"kubelet_terminated_containers_total{container_type="container",exit_code="77",reason="Counted"} 2"#;
+        assert!(text(&Pods::default()).contains(series));
+    }
 }

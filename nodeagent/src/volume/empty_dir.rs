@@ -73,6 +73,8 @@ fn make(path: &Path, source: &EmptyDirVolumeSource, fs_group: Option<u32>) -> Re
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn open_to_all(path: &Path, fs_group: Option<u32>) -> std::io::Result<()> {
     let mode = if fs_group.is_some() { 0o2777 } else { 0o777 };
+    // A tmpfs keeps its sticky bit, as with the kubelet.
+    let mode = mode | (path.metadata()?.permissions().mode() & 0o1000);
     chown(path, None, fs_group)?;
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))
 }

@@ -459,6 +459,7 @@ impl Worker {
             }
             self.shared.statuses.set(target, &status).await;
         }
+        crate::metrics::count_terminations(&self.status, &status);
         self.status = status;
     }
 

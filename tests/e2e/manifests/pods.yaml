@@ -54,7 +54,7 @@ spec:
           cd /all; stat -L -c '%a %n' token ca.crt password name; cat name; echo
           cat /deep/a/color; echo
           for dir in /labels /all /deep /secret; do touch $dir/x 2>/dev/null && echo "$dir can be written"; done
-          grep -c ' /memory tmpfs .*size=8192k' /proc/mounts
+          test -k /memory && grep -c ' /memory tmpfs .*size=8192k' /proc/mounts
           grep -E ' (/secret|/all|/labels) ' /proc/mounts | cut -d ' ' -f 1 | uniq
           touch /scratch/x && ls /part; cat /one/file.txt
           echo from-the-container > /host/file
