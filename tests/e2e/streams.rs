@@ -20,6 +20,7 @@ pub fn streams_reach_containers(cluster: &mut Cluster) -> Result<()> {
     port_forward(cluster, "pod/web", "forwarded\n")?;
     attach(cluster)?;
     copy(cluster)?;
+    super::kube_rs::with_client(cluster, super::websockets::work)?;
     exit_codes_and_refusals(cluster)?;
     debug(cluster)?;
     cluster.kubectl_ok(&["delete", "-f", MANIFEST, "--now", "--timeout=60s"]).map(drop)

@@ -7,6 +7,7 @@ use crate::runtime::Runtime;
 
 /// A stock control plane keeps pods that need one of these away from nodes that do not declare it. Sorted.
 const DECLARED: &[&str] = &[
+    "ExtendWebSocketsToKubelet",
     "InPlacePodLevelResourcesVerticalScaling",
     "InPlacePodVerticalScalingInitContainers",
     "RestartAllContainersOnContainerExits",

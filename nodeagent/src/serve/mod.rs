@@ -19,9 +19,11 @@ pub mod logs;
 pub(crate) mod proxy_ports;
 pub mod rotate;
 pub mod route;
+mod spdy;
 pub mod stream;
 pub mod tls;
 pub(crate) mod tls_policy;
+mod websocket;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

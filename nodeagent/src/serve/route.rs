@@ -18,6 +18,7 @@ use serde_json::json;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::auth::{self, User};
+use super::websocket::Protocol;
 use super::{Context, Restrictions, logs, stream};
 use crate::observe::probe_metrics;
 use crate::pod::facts::{self, Pods};
@@ -106,7 +107,9 @@ pub(super) async fn answer_within(
     request: Request<Incoming>,
 ) -> Response<Body> {
     let path = request.uri().path().to_owned();
-    if path == "/healthz" || path == "/healthz/ping" {
+    // Release 0.1 answers without credentials. Those who send some are authorized, as by the kubelet.
+    let is_anonymous = user.is_none() && !request.headers().contains_key(http::header::AUTHORIZATION);
+    if is_anonymous && (path == "/healthz" || path == "/healthz/ping") {
         return Response::new(full("ok"));
     }
     let by_token = match user {
@@ -124,6 +127,7 @@ pub(super) async fn answer_within(
     let words: Vec<&str> = asked.words.iter().map(String::as_str).collect();
     let is_get = request.method() == Method::GET;
     let result = match words.as_slice() {
+        ["healthz"] | ["healthz", "ping"] => Ok(Response::new(full("ok"))),
         ["pods"] => Ok(pods(&context)),
         ["stats", "summary"] => summary(&context, &asked).await,
         ["metrics"] => Ok(metrics(&context).await),
@@ -303,13 +307,13 @@ async fn exec(context: &Context, name: Name<'_>, asked: &Asked, request: Request
     let id = running(context, name).await?;
     let command = asked.all("command");
     let url = context.runtime.exec_url(&id, command, asked.streams()).await.map_err(broken)?;
-    Ok(stream::tunnel(request, &url).await)
+    Ok(stream::join(request, &url, Protocol::Channels(asked.streams())).await)
 }
 
 async fn attach(context: &Context, name: Name<'_>, asked: &Asked, request: Request<Incoming>) -> Answer {
     let id = running(context, name).await?;
     let url = context.runtime.attach_url(&id, asked.streams()).await.map_err(broken)?;
-    Ok(stream::tunnel(request, &url).await)
+    Ok(stream::join(request, &url, Protocol::Channels(asked.streams())).await)
 }
 
 async fn port_forward(

@@ -1,7 +1,6 @@
 //! Exec, attach and port-forward: the runtime gives the URL of its streaming server, and the client's upgraded
 //! connection is joined with one to there, byte for byte. So SPDY and WebSocket work alike, in every version that the
-//! runtime speaks. containerd before 2.0 refuses kubectl's first try (`v5.channel.k8s.io`, and WebSocket for port-forward)
-//! with 403, and kubectl goes on with SPDY.
+//! runtime speaks. kubectl's WebSocket protocols are translated instead, because containerd 1.6 lacks them.
 
 use balsa_base::http_client;
 use bytes::Bytes;
@@ -13,6 +12,7 @@ use tokio::net::TcpStream;
 use tracing::debug;
 
 use super::route::{Body, full, refusal, sentence};
+use super::websocket::Protocol;
 
 /// Headers that make an upgrade; everything else stays on its side.
 fn is_forwarded(name: &HeaderName) -> bool {
@@ -28,18 +28,26 @@ fn forwarded(headers: &HeaderMap) -> HeaderMap {
 }
 
 /// Joins `request` with the stream behind `url`.
-pub async fn tunnel(mut request: Request<Incoming>, url: &str) -> Response<Body> {
+pub async fn tunnel(request: Request<Incoming>, url: &str) -> Response<Body> {
+    join(request, url, Protocol::PortForward).await
+}
+
+/// The same, and translates `protocol` if the client offers it.
+pub(super) async fn join(mut request: Request<Incoming>, url: &str, protocol: Protocol) -> Response<Body> {
     if !request.headers().contains_key(header::UPGRADE) {
         return sentence(StatusCode::BAD_REQUEST, "unable to upgrade: missing upgrade headers in request");
     }
-    let answer = match dial(url, request.method().clone(), forwarded(request.headers())).await {
+    let accepted = protocol.accept(request.headers());
+    let is_translated = accepted.is_some();
+    let headers = if is_translated { protocol.spdy_headers() } else { forwarded(request.headers()) };
+    let answer = match dial(url, request.method().clone(), headers).await {
         Ok(answer) => answer,
         Err(error) => {
             return refusal(StatusCode::BAD_GATEWAY, &format!("cannot reach the runtime's stream: {error}"));
         }
     };
     let status = answer.status();
-    let headers = forwarded(answer.headers());
+    let headers = accepted.unwrap_or_else(|| forwarded(answer.headers()));
     if status != StatusCode::SWITCHING_PROTOCOLS {
         let body = answer.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
         let mut response = Response::new(full(body));
@@ -51,7 +59,11 @@ pub async fn tunnel(mut request: Request<Incoming>, url: &str) -> Response<Body>
         let joined = async {
             let (client, runtime) = tokio::try_join!(client, hyper::upgrade::on(answer))?;
             let (mut client, mut runtime) = (TokioIo::new(client), TokioIo::new(runtime));
-            tokio::io::copy_bidirectional(&mut client, &mut runtime).await.ok();
+            if !is_translated {
+                tokio::io::copy_bidirectional(&mut client, &mut runtime).await.ok();
+            } else if let Err(error) = protocol.translate(client, runtime).await {
+                debug!(%error, "a translated stream broke");
+            }
             Ok::<_, hyper::Error>(())
         };
         if let Err(error) = joined.await {
