@@ -22,6 +22,19 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Each mix of programs acknowledges at least this many writes.
 const WRITES_PER_STEP: usize = 100;
 
+/// In the versions of release 0.1.
+const OPTIONAL_OBJECTS: &str = "
+apiVersion: scheduling.k8s.io/v1alpha2
+kind: PodGroup
+metadata: {name: group}
+spec: {schedulingPolicy: {gang: {minCount: 2}}}
+---
+apiVersion: resource.k8s.io/v1beta2
+kind: DeviceTaintRule
+metadata: {name: rule}
+spec: {taint: {key: k, effect: None}}
+";
+
 pub fn older(site: &Site) -> Result<PathBuf> {
     std::env::var_os("BALSA_OLDER").map_or_else(|| build(site, "old"), |path| Ok(path.into()))
 }
@@ -66,6 +79,50 @@ fn one_machine_with_pods_goes_there_and_back() -> Result<()> {
         until("the level rises", || {
             says(&m1.balsa("status -o json")?, &format!("\"level\": {}", level::LEVEL))
         })
+    })
+}
+
+#[test]
+fn control_planes_go_one_by_one_while_a_worker_stays_behind() -> Result<()> {
+    harness::run(|site| {
+        let (old, new) = (&older(site)?, &build(site, "newer")?);
+        let all @ [m1, m2, x1, w1] =
+            &[site.machine("m1")?, site.machine("m2")?, site.machine("x1")?, site.machine("w1")?];
+        for machine in all {
+            let installed = site.scratch().join(format!("balsa-of-{}", machine.name()));
+            std::fs::copy(old, &installed)?;
+            machine.set_program(&installed);
+        }
+        m1.start("up --feature-gates=GenericWorkload=true --runtime-config=api/alpha=true,api/beta=true")?;
+        for (machine, flags) in [(m2, "--control-plane"), (x1, "--witness"), (w1, "")] {
+            machine.start(&m1.join_line(flags)?)?;
+        }
+        m1.kubectl("cordon m1 m2")?;
+        m1.run_hello()?;
+        let manifest = site.scratch().join("optional.yaml");
+        std::fs::write(&manifest, OPTIONAL_OBJECTS)?;
+        m1.kubectl(&format!("create -f {}", manifest.display()))?;
+        let before = w1.containers()?;
+        under_writes(&[m1, m2], || {
+            for (replicas, machine) in (4..).zip([m1, x1, m2]) {
+                machine.set_program(new);
+                machine.balsa("upgrade")?;
+                runs(machine, new)?;
+                // The other server reads what the newer one has written.
+                m1.kubectl(&format!("label --overwrite -f {} step={replicas}", manifest.display()))?;
+                m2.kubectl_says(
+                    &format!("get --show-labels -f {}", manifest.display()),
+                    &format!("step={replicas}"),
+                )?;
+                m1.kubectl(&format!("scale deployment/hello --replicas={replicas}"))?;
+                until("hello has grown", || m1.kubectl("rollout status deployment/hello --timeout=10s"))?;
+            }
+            Ok(())
+        })?;
+        m2.kubectl("get --raw /apis/resource.k8s.io/v1/devicetaintrules/rule")?;
+        m2.kubectl("exec deployment/hello -- true")?;
+        ensure!(w1.containers()?.is_superset(&before), "the upgrade ended containers");
+        Ok(())
     })
 }
 
