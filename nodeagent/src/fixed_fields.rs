@@ -33,7 +33,7 @@ pub const KUBELET: &Table = &[
         "Go's debugging endpoints do not exist",
         "enableProfilingHandler=true enableDebugFlagsHandler=true enableContentionProfiling",
     ),
-    ("the node's own logs are not served", "enableSystemLogHandler=true enableSystemLogQuery"),
+    ("/logs/ serves only the files of /var/log", "enableSystemLogHandler=true enableSystemLogQuery"),
     ("maxParallelImagePulls limits pulls", "registryPullQPS=5 registryBurst=10"),
     ("API Priority and Fairness limits requests", "kubeAPIQPS=50 kubeAPIBurst=100"),
     ("the agent chooses its encoding", "contentType=application/vnd.kubernetes.protobuf"),

@@ -100,6 +100,9 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
         "enableServer" if value == false => config.resources.exposure.has_no_server = true,
+        "enableSystemLogHandler" if value == false => {
+            config.resources.exposure.restrictions.refuses_system_logs = true
+        }
         "enableDebuggingHandlers" if value == false => {
             config.resources.exposure.restrictions.refuses_debugging = true
         }

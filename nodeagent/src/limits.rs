@@ -283,3 +283,6 @@ pub(crate) const STREAM_MESSAGE_BYTES: usize = 32 << 20;
 pub(crate) const STREAM_BUFFER_BYTES: usize = 32 << 10;
 /// The wait for a client to read the rest of a stream and close it. Closing first could discard that rest.
 pub(crate) const STREAM_LINGER: Duration = Duration::from_secs(60);
+
+/// Entries of one directory that `/logs/` lists.
+pub(crate) const LISTED_LOG_FILES: usize = 10_000;

@@ -21,6 +21,7 @@ pub mod rotate;
 pub mod route;
 mod spdy;
 pub mod stream;
+mod system_logs;
 pub mod tls;
 pub(crate) mod tls_policy;
 mod websocket;
@@ -65,6 +66,8 @@ pub struct Context {
 pub(crate) struct Restrictions {
     /// `enableDebuggingHandlers: false`
     pub refuses_debugging: bool,
+    /// `enableSystemLogHandler: false`
+    pub refuses_system_logs: bool,
     /// `authentication.webhook.enabled: false`
     pub refuses_tokens: bool,
 }

@@ -1,5 +1,6 @@
 //! Paths of the agent's own API to verbs.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,8 +17,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::io::ReaderStream;
 
 use super::auth::{self, User};
+use super::system_logs::{self, Entry};
 use super::websocket::Protocol;
 use super::{Context, Restrictions, logs, stream};
 use crate::observe::probe_metrics;
@@ -136,10 +139,14 @@ pub(super) async fn answer_within(
         }
         ["metrics", "probes"] => Ok(samples(probe_metrics::text(&known_pods(&context)))),
         ["metrics", "resource"] => Ok(samples(resource_metrics::text(context.runtime.as_ref()).await)),
-        // Every path below reaches into a container.
+        // Every path below reaches into a container or the host.
         _ if restrictions.refuses_debugging => {
             Err((StatusCode::METHOD_NOT_ALLOWED, "Debug endpoints are disabled.".to_owned()))
         }
+        ["logs", ..] if restrictions.refuses_system_logs => {
+            Err((StatusCode::METHOD_NOT_ALLOWED, "logs endpoint is disabled.".to_owned()))
+        }
+        ["logs", path @ ..] if is_get => system_log(path.join("/"), &asked).await,
         ["containerLogs", namespace, pod, container] if is_get => {
             let logs = container_logs(&context, (namespace, pod, container), &asked).await;
             Ok(logs.unwrap_or_else(|(status, text)| failure(status, &text)))
@@ -218,6 +225,30 @@ async fn metrics(context: &Context) -> Response<Body> {
 
 fn samples(text: String) -> Response<Body> {
     typed(resource_metrics::CONTENT_TYPE, full(text))
+}
+
+async fn system_log(path: String, asked: &Asked) -> Answer {
+    if !asked.all("query").is_empty() {
+        return Err((
+            StatusCode::BAD_REQUEST,
+            "log queries are not supported: ask for /logs/FILE".to_owned(),
+        ));
+    }
+    let open = tokio::task::spawn_blocking(move || system_logs::open(system_logs::ROOT.as_ref(), &path));
+    match open.await.map_err(broken)? {
+        Ok(Entry::Directory(page)) => Ok(typed("text/html; charset=utf-8", full(page))),
+        Ok(Entry::File(file)) => {
+            let chunks = ReaderStream::new(tokio::fs::File::from_std(file));
+            let frames = chunks.map(|chunk| {
+                Ok(Frame::data(chunk.unwrap_or_else(|error| format!("\ncannot read on: {error}\n").into())))
+            });
+            Ok(typed("text/plain; charset=utf-8", BodyExt::boxed(StreamBody::new(frames))))
+        }
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            Err(not_found("404 page not found".to_owned()))
+        }
+        Err(error) => Err(broken(error)),
+    }
 }
 
 fn find_pod(context: &Context, namespace: &str, name: &str) -> Result<Arc<Pod>, (StatusCode, String)> {
