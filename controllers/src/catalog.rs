@@ -214,7 +214,7 @@ mod tests {
             "route is skipped: `balsa cloud-controllers` runs it",
             "svm is skipped: it needs --feature-gates=StorageVersionMigrator=true",
         ];
-        assert_eq!(skipped("*,route,-service,svm,job", Features::default()), lines);
+        assert_eq!(skipped("*,route,-service,svm,job", Features::of("StorageVersionMigrator=false")), lines);
         assert!(skipped("*,svm", Features::of("StorageVersionMigrator=true")).is_empty());
     }
 }

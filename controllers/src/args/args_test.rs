@@ -61,8 +61,8 @@ async fn kubeadms_command_lines_start_both_components() {
     let controllers = machine.controllers("").unwrap();
     assert_eq!(
         controllers.controllers.len(),
-        catalog::PRESENT.len() - 7,
-        "six gates are off, and selinux-warning"
+        catalog::PRESENT.len() - 4,
+        "three gates are off, and selinux-warning"
     );
     assert_eq!(controllers.settings.signing.authorities.len(), 4);
     assert!(controllers.uses_service_accounts && controllers.settings.token_key.is_some());
@@ -154,13 +154,13 @@ legacySATokenCleaner: { cleanUpPeriod: 1h }";
     let machine = Machine::new();
     let ControllersConfig { settings, controllers, cluster_name, .. } =
         machine.configured(fields, "").unwrap();
-    assert_eq!((controllers.len(), controllers[0].workers, &*cluster_name), (1, 9, "file"));
+    assert_eq!((controllers.len(), controllers[0].workers, &*cluster_name), (2, 9, "file"));
     assert_eq!((settings.service_cidrs.len(), settings.node_cidr_mask_size_ipv6), (2, 80));
     assert_eq!(settings.legacy_token_clean_up_period.as_secs(), 3600);
     let line = "--cluster-name=kubernetes --leader-elect-renew-deadline=30s --service-cluster-ip-range=10.0.0.0/16 \
-                --feature-gates=StorageVersionMigrator=true --use-service-account-credentials -v 2";
+                --feature-gates=StorageVersionMigrator=false --use-service-account-credentials -v 2";
     let config = machine.configured(fields, line).unwrap();
-    assert_eq!((config.controllers.len(), &*config.cluster_name), (2, "kubernetes"));
+    assert_eq!((config.controllers.len(), &*config.cluster_name), (1, "kubernetes"));
     assert!(config.settings.service_cidrs.len() == 1 && config.uses_service_accounts);
     assert_eq!(config.leader_election.unwrap().timing.renew_deadline.as_secs(), 30);
 }

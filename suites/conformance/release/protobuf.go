@@ -98,7 +98,9 @@ func (w *walker) fill(value reflect.Value, name string, number int) string {
 		value.Set(reflect.MakeSlice(value.Type(), 1, 1))
 		element := w.fill(value.Index(0), name, number)
 		if _, isMessage := value.Type().MethodByName("Marshal"); isMessage {
-			return "@" + messageName(value.Type())
+			message := messageName(value.Type())
+			w.messages[message] = message + " items\n 1 items []" + element + "\n"
+			return "@" + message
 		}
 		return "[]" + element
 	case reflect.Map:

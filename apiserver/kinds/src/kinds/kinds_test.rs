@@ -204,6 +204,8 @@ fn the_selectable_fields_are_the_stock_ones() {
         "replicasets status.replicas",
         "jobs status.successful",
         "certificatesigningrequests spec.signerName",
+        "clustertrustbundles spec.signerName",
+        "podcertificaterequests spec.signerName spec.podName spec.nodeName",
         "resourceslices spec.driver spec.nodeName",
     ];
     assert_eq!(found.collect::<Vec<_>>(), expect);

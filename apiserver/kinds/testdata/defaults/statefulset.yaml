@@ -47,6 +47,7 @@ spec:
       terminationGracePeriodSeconds: 30
   updateStrategy:
     rollingUpdate:
+      maxUnavailable: 1
       partition: 0
     type: RollingUpdate
   volumeClaimTemplates:

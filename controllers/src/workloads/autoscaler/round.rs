@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey, SubresourceRef};
+use balsa_controller_runtime::object::api_time;
 use balsa_controller_runtime::object::{key_of, label, name_of, namespace_of, uid_of};
 use balsa_controller_runtime::target::{Target, kind_of};
 use balsa_controller_runtime::world::World;
@@ -50,7 +51,10 @@ impl Question for Round {
                 report.actions.push(Action::remember(&*self.0, history.clone()));
                 match wish {
                     // The condition is stored first: else a failed write would leave the target at zero for good.
-                    Some((0, _)) if current > 0 && !report.is_true(AT_ZERO) => report.set_at_zero(true),
+                    Some((0, _)) if current > 0 && !report.is_true(AT_ZERO) => {
+                        report.set_at_zero(true);
+                        report.status.last_scale_time = Some(api_time(now));
+                    }
                     Some(wish) if wish.0 != current => {
                         let Report { status, mut actions, .. } = report;
                         actions.push(Action::ask(Rescale {
@@ -65,7 +69,7 @@ impl Question for Round {
                     }
                     Some(_) => {
                         report.status.desired_replicas = current;
-                        if current > 0 && report.is_true(AT_ZERO) {
+                        if current > 0 && report.status.last_scale_time.is_some() {
                             report.set_at_zero(false);
                         }
                     }

@@ -160,20 +160,23 @@ mod tests {
     #[test]
     fn the_resources_of_the_whole_pod_change_but_do_not_go() {
         let mut old = pod(json!({"cpu": "100m"}));
-        old["spec"]["resources"] = json!({"requests": {"cpu": "1"}});
+        old["spec"]["resources"] = json!({"requests": {"cpu": "1", "memory": "1"}});
         for (wanted, expected) in [
-            (json!({"requests": {"cpu": "2"}}), ""),
+            (json!({"requests": {"cpu": "2", "memory": "1"}}), ""),
             (
-                json!({"requests": {"cpu": "1m"}}),
+                json!({"requests": {"cpu": "1m", "memory": "1"}}),
                 "must be greater than or equal to aggregate container requests of 100m",
             ),
-            (json!({"requests": {"memory": "1"}}), "pod-level resource requests cannot be removed"),
-            (Value::Null, "pod-level resources cannot be removed"),
+            (json!({"requests": {"cpu": "1"}}), "pod-level resource requests cannot be removed"),
+            (Value::Null, ""),
         ] {
             let mut new = old.clone();
             new["spec"]["resources"] = wanted.clone();
             prepare(&mut new, &old, Timestamp::UNIX_EPOCH);
-            assert_eq!(new["spec"]["resources"], wanted);
+            assert_eq!(
+                new["spec"]["resources"],
+                *if wanted.is_null() { &old["spec"]["resources"] } else { &wanted }
+            );
             assert_eq!(
                 String::from_iter(validate_resize(&new, &old).into_iter().map(|error| error.detail)),
                 expected
