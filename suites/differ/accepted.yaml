@@ -71,9 +71,6 @@
 - divergence: '`status.qosClass` of a new pod'
   matches: '^pods: status\.qosClass has another value \| (create|apply)'
   stops: true
-- divergence: '`maxUnavailable` of a StatefulSet'
-  matches: '^statefulsets: spec\.updateStrategy\.rollingUpdate\.maxUnavailable (is extra|Invalid is (refused|reported in excess)) '
-  stops: true
 - divergence: the default of a schema whose `type` is unknown
   matches: '^customresourcedefinitions: \S+\.default TypeInvalid is not reported \| .* in body must be of type .* \| 422 '
 - divergence: '`managedFields` in the response to a review'

@@ -17,7 +17,6 @@ pub(super) const HOOKS: Hooks = Hooks {
 };
 
 const MODE: &str = "disruptionMode";
-const MODE_PATHS: [&str; 2] = ["spec.disruptionMode", "spec.podGroupTemplates[].disruptionMode"];
 const ALPHA_CONDITION: &str = "PodGroupScheduled";
 const BETA_CONDITION: &str = "PodGroupInitiallyScheduled";
 
@@ -26,11 +25,7 @@ fn to_alpha(object: &mut Value) {
         rename(&mut reference, "templateName", "podGroupTemplateName");
         set(child(object, "spec"), "podGroupTemplateRef", json!({"workload": reference}));
     }
-    for path in MODE_PATHS {
-        each_mut(object, path, &mut |mode| {
-            *mode = json!(if mode["all"].is_null() { "Pod" } else { "PodGroup" })
-        });
-    }
+    convert_modes(object, |mode| json!(if mode["all"].is_null() { "Pod" } else { "PodGroup" }));
     rename_condition(object, BETA_CONDITION, ALPHA_CONDITION);
 }
 
@@ -40,12 +35,18 @@ fn to_beta(object: &mut Value) {
         rename(&mut reference, "podGroupTemplateName", "templateName");
         set(child(object, "spec"), "workloadRef", reference);
     }
-    for path in MODE_PATHS {
-        each_mut(object, path, &mut |mode| {
-            *mode = if mode == "PodGroup" { json!({"all": {}}) } else { json!({"single": {}}) };
+    convert_modes(object, |mode| if mode == "PodGroup" { json!({"all": {}}) } else { json!({"single": {}}) });
+    rename_condition(object, ALPHA_CONDITION, BETA_CONDITION);
+}
+
+fn convert_modes(object: &mut Value, convert: fn(&Value) -> Value) {
+    for path in ["spec", "spec.podGroupTemplates[]"] {
+        each_mut(object, path, &mut |group| {
+            if let Some(mode) = group.get_mut(MODE) {
+                *mode = convert(mode);
+            }
         });
     }
-    rename_condition(object, ALPHA_CONDITION, BETA_CONDITION);
 }
 
 fn rename_condition(group: &mut Value, from: &str, to: &str) {
