@@ -245,7 +245,7 @@ async fn start_link(
             .resources
             .exposure
             .proxy_ports
-            .start(proxy, &client, &config.node_name, tasks, shutdown)
+            .start(proxy, config.services.proxy_mode, &client, &config.node_name, tasks, shutdown)
             .await?;
     }
     let policies = balsa_network::start_policies(&network, &client, tasks, shutdown).await;

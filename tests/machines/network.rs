@@ -192,6 +192,7 @@ fn a_hardened_node_gets_its_serving_certificate() -> Result<()> {
         eventually("system:node:m1", || m1.sh(connect))?;
         m1.sh(&format!("! {connect} -cipher AESGCM"))?;
         says(&m1.sh("busybox wget -Y off -qO- http://127.0.0.1:10249/metrics")?, "kubeproxy_sync")?;
+        says(&m1.sh("busybox wget -Y off -qO- http://127.0.0.1:10249/proxyMode")?, "tables")?;
         says(&m1.sh("iptables -t mangle -S")?, "KUBE-IPTABLES-HINT")
     })
 }

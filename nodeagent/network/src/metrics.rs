@@ -1,15 +1,17 @@
 //! Records the metrics of the service proxy and of DNS, under the names of kube-proxy and CoreDNS.
 
 use std::sync::LazyLock;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
 static SECONDS: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(exponential_buckets(0.001, 2.0, 15)));
 static FAILURES: LazyLock<Counter> = LazyLock::new(Counter::default);
+static SYNCED_AT: LazyLock<Gauge> = LazyLock::new(Gauge::default);
 static DNS_SECONDS: LazyLock<Histogram> =
     LazyLock::new(|| Histogram::new(exponential_buckets(0.00025, 2.0, 16)));
 static DNS_REQUESTS: LazyLock<Counter> = LazyLock::new(Counter::default);
@@ -25,6 +27,8 @@ pub fn register(registry: &mut Registry) {
     registry.register(name, "Time to update the service rules", SECONDS.clone());
     let name = "kubeproxy_sync_proxy_rules_nftables_sync_failures";
     registry.register(name, "Failed updates of the service rules", FAILURES.clone());
+    let name = "kubeproxy_sync_proxy_rules_last_timestamp_seconds";
+    registry.register(name, "Time of the last successful update of the service rules", SYNCED_AT.clone());
 }
 
 pub(crate) fn dns_answered(took: Duration, code: u16) {
@@ -37,4 +41,12 @@ pub(crate) fn dns_answered(took: Duration, code: u16) {
 pub(crate) fn proxy_synced(took: Duration, has_failed: bool) {
     SECONDS.observe(took.as_secs_f64());
     FAILURES.inc_by(has_failed.into());
+    if !has_failed {
+        SYNCED_AT.set(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed());
+    }
+}
+
+/// When the service rules were last applied, in seconds since the Unix epoch.
+pub fn proxy_synced_at() -> i64 {
+    SYNCED_AT.get()
 }

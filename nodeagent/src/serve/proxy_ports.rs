@@ -6,7 +6,8 @@
 use std::net::SocketAddr;
 
 use balsa_client::{Client, Reflector, Scope};
-use balsa_network::proxy::Balanced;
+use balsa_network::proxy::{Balanced, ProxyMode};
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -33,6 +34,7 @@ impl Ports {
     pub async fn start(
         self,
         proxy: watch::Receiver<Balanced>,
+        mode: ProxyMode,
         client: &Client,
         node_name: &str,
         tasks: &TaskTracker,
@@ -40,7 +42,11 @@ impl Ports {
     ) -> Result<(), Error> {
         if let Some(address) = self.metrics {
             let listener = self.open("metricsBindAddress", address).await?;
-            tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve(listener, address, metrics)));
+            tasks.spawn(
+                shutdown
+                    .clone()
+                    .run_until_cancelled_owned(serve(listener, address, move |path| metrics(path, mode))),
+            );
         }
         if let Some(address) = self.health {
             let listener = self.open("healthzBindAddress", address).await?;
@@ -56,7 +62,12 @@ impl Ports {
                     "/livez" => is_live,
                     _ => return None,
                 };
-                let body = json!({ "healthy": is_live, "nodeEligible": is_eligible });
+                let updated =
+                    Timestamp::from_second(balsa_network::metrics::proxy_synced_at()).unwrap_or_default();
+                let body = json!({
+                    "lastUpdated": updated.to_string(), "currentTime": Timestamp::now().to_string(),
+                    "healthy": is_live, "nodeEligible": is_eligible,
+                });
                 Some((if passes { 200 } else { 503 }, body.to_string()))
             };
             tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve(listener, address, page)));
@@ -96,7 +107,16 @@ fn is_eligible(node: Node) -> bool {
     node.metadata.deletion_timestamp.is_none() && taints.iter().all(|taint| taint.key != REMOVAL_TAINT)
 }
 
-fn metrics(path: &str) -> Page {
+fn metrics(path: &str, mode: ProxyMode) -> Page {
+    if path == "/proxyMode" {
+        let name = match mode {
+            ProxyMode::Auto | ProxyMode::Nftables => "nftables",
+            ProxyMode::Iptables => "iptables",
+            ProxyMode::Ipvs => "ipvs",
+            ProxyMode::None => "none",
+        };
+        return Some((200, name.to_owned()));
+    }
     if path != "/metrics" {
         return healthz::alive(path);
     }
