@@ -37,15 +37,18 @@ const AGNHOST_FILES: &[(&str, &str)] = &[
     ),
 ];
 
-const RECIPES: [Recipe; 12] = [
+const RECIPES: [Recipe; 16] = [
     Recipe { entrypoint: &["/agnhost"], files: AGNHOST_FILES, ..recipe("agnhost", &["pause"]) },
     // Specs expect the error texts of busybox from `/bin/sh`. `sh` stays bash, for the reason that `root::LINKS` gives.
     Recipe {
         links: &[("bin/sh", "busybox"), ("usr/local/bin/sh", "/bin/bash")],
         ..recipe("busybox", &["sh"])
     },
+    Recipe { entrypoint: &["/hostpathplugin"], ..recipe("csi-node-driver-registrar", &[]) },
+    recipe("distroless-iptables", &["sh"]),
     recipe("etcd", &["/usr/local/bin/etcd"]),
     recipe("glibc-dns-testing", &["bash"]),
+    Recipe { entrypoint: &["/hostpathplugin"], ..recipe("hostpathplugin", &[]) },
     Recipe {
         files: &[
             ("data.json", "{\"image\": \"kitten.jpg\"}\n"),
@@ -61,6 +64,7 @@ const RECIPES: [Recipe; 12] = [
     recipe("nonewprivs", &["nnp"]),
     Recipe { user: "1234", ..recipe("nonroot", &["sh"]) },
     Recipe { entrypoint: &["/pause"], ..recipe("pause", &[]) },
+    Recipe { entrypoint: &["/regression-issue-74839"], ..recipe("regression-issue-74839", &[]) },
     Recipe { entrypoint: &["/consumer"], ..recipe("resource-consumer", &[]) },
     Recipe { entrypoint: &["/sample-apiserver"], ..recipe("sample-apiserver", &[]) },
 ];
@@ -72,7 +76,13 @@ pub(super) const REGISTRY: &str = "registry.k8s.io/";
 pub fn ensure(suite: &Suite) -> Result<PathBuf> {
     let (archive, stamp) = (suite.folder().join("images.tar"), suite.folder().join("images.stamp"));
     let names = suite.image_names()?;
-    let made_by = [suite.version(), &names.join("\n"), include_str!("images.rs"), include_str!("root.rs")];
+    let made_by = [
+        suite.version(),
+        &names.join("\n"),
+        include_str!("images.rs"),
+        include_str!("root.rs"),
+        include_str!("../../conformance/csi/main.go"),
+    ];
     let made_by = made_by.join("\n");
     if archive.exists() && std::fs::read_to_string(&stamp).is_ok_and(|text| text == made_by) {
         return Ok(archive);
@@ -111,7 +121,7 @@ fn make(suite: &Suite, names: &[String], work: &Path, archive: &Path) -> Result<
             let descriptor = layer(&own, &content.join(&file), &served)?;
             layers.push((file, descriptor));
         }
-        for name in names.iter().filter(|name| is_of(recipe, name)) {
+        for name in names.iter().filter(|name| is_called(name, recipe.name)) {
             let file = format!("{}.json", name.replace(['/', ':'], "-"));
             let config = config(recipe, name, &layers).to_string();
             root::write(&content.join(&file), config.as_bytes(), 0o644)?;
@@ -146,9 +156,14 @@ pub(crate) fn pack_folders(parent: &Path) -> Result<Vec<PathBuf>> {
     Ok(archives)
 }
 
-fn is_of(recipe: &Recipe, name: &str) -> bool {
+/// Whether a spec expects this image to exist, and the archive does not have it.
+pub(super) fn lacks(name: &str) -> bool {
+    name.starts_with(REGISTRY) && !RECIPES.iter().any(|recipe| is_called(name, recipe.name))
+}
+
+pub(super) fn is_called(name: &str, short: &str) -> bool {
     let last = name.rsplit('/').next().and_then(|last| last.split(':').next());
-    name.starts_with(REGISTRY) && last == Some(recipe.name)
+    name.starts_with(REGISTRY) && last == Some(short)
 }
 
 fn config(recipe: &Recipe, name: &str, layers: &[(String, Value)]) -> Value {

@@ -17,3 +17,5 @@ pub mod run;
 pub mod spec;
 pub mod suite;
 pub mod table;
+
+mod wider;

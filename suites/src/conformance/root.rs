@@ -14,18 +14,21 @@ use balsa_lab::upstream::module;
 use super::suite::Suite;
 
 /// What specs run in containers beyond busybox, and files that they read.
-const PACKAGES: [&str; 13] = [
+const PACKAGES: [&str; 16] = [
     "base-files",
     "bash",
     "bind9-dnsutils",
     "busybox-static",
+    "conntrack",
     "curl",
+    "dnsmasq-base",
     "etcd-server",
     "iperf",
     "iproute2",
     "libc-bin",
     "netcat-openbsd",
     "nginx",
+    "socat",
     "stress",
     // The wget of Debian's busybox crashes when a spec passes `-T`.
     "wget",
@@ -35,7 +38,9 @@ const PACKAGES: [&str; 13] = [
 const UNUSED: [&str; 3] = ["usr/share/doc", "usr/share/locale", "usr/share/man"];
 
 /// The suite's programs: where images have them, and which mode they need.
-const PROGRAMS: [(&str, &str, u32); 5] = [
+const PROGRAMS: [(&str, &str, u32); 7] = [
+    ("csi", "hostpathplugin", 0o755),
+    ("regression-issue-74839", "regression-issue-74839", 0o755),
     ("agnhost", "agnhost", 0o755),
     ("resource-consumer", "consumer", 0o755),
     ("consume-cpu", "consume-cpu", 0o755),
@@ -66,6 +71,8 @@ const FILES: [(&str, &str); 3] = [
     ("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n"),
 ];
 
+/// Specs use CoreDNS only to serve the `hosts` entries of a Corefile.
+const COREDNS: &str = "#!/bin/sh\ngrep -E '^\\s*[0-9a-f.:]{3,} ' \"$2\" >/tmp/hosts\nexec dnsmasq -d --no-resolv --no-hosts --addn-hosts=/tmp/hosts\n";
 const PATH: [&str; 4] = ["bin", "sbin", "usr/bin", "usr/sbin"];
 
 /// Fills the empty folder `root`; `downloads` is for the packages.
@@ -89,6 +96,7 @@ pub fn make(suite: &Suite, root: &Path, downloads: &Path) -> Result<()> {
         b"#!/bin/bash\n[ $# != 0 ] || exec env\n[ -v \"$1\" ] && echo \"${!1}\"\n",
         0o755,
     )?;
+    write(&root.join("coredns"), COREDNS.as_bytes(), 0o755)?;
     let sources = module("Dir", "k8s.io/kubernetes")?;
     for name in ["localhost.crt", "localhost.key"] {
         let path = Path::new(&sources).join("test/images/agnhost/porter").join(name);

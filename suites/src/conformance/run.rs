@@ -19,11 +19,11 @@ use super::outcomes::Outcomes;
 use super::progress::Progress;
 use super::spec::{self, Spec};
 use super::suite::{LABEL, Suite};
-use super::{images, registry};
+use super::{images, registry, wider};
 
 /// Until the nodes are ready, which import images first.
 const START_MAX: Duration = Duration::from_secs(300);
-const WORKERS: u8 = 2;
+pub(super) const WORKERS: u8 = 2;
 /// Specs side by side: most of their time is spent waiting.
 const PROCESSES: usize = 6;
 
@@ -66,13 +66,21 @@ pub(crate) fn run_chosen(
     specs.retain(is_chosen);
     ensure!(!specs.is_empty(), "no spec of {} with the labels {labels} matches", suite.version());
     eprintln!("making images");
-    let archive = images::ensure(&suite)?;
+    let (mut archives, is_wider) = (vec![images::ensure(&suite)?], labels != LABEL);
+    let sidecars = tempfile::tempdir_in(folder).context("make a folder for images")?;
+    if is_wider {
+        archives.extend(wider::sidecar_images(&suite, sidecars.path())?);
+    }
+    let workers = if is_wider { wider::WORKERS } else { WORKERS };
     eprintln!("starting a cluster for {} specs of {}", specs.len(), suite.version());
-    let (_data, mut cluster) = start_cluster(&folder.join("cluster"), vec![archive], StockParts::new())?;
+    let (_data, mut cluster) = start_cluster(&folder.join("cluster"), workers, archives, StockParts::new())?;
+    if is_wider {
+        wider::prepare(&suite, &cluster)?;
+    }
     let _registry = registry::serve(images::served_folder(&suite), &cluster)?;
     let (serial, shared) = specs.into_iter().partition(|spec| spec.is_serial);
     let phases = [
-        Phase { name: "shared", processes: PROCESSES, specs: shared },
+        Phase { name: "shared", processes: if is_wider { 2 * PROCESSES } else { PROCESSES }, specs: shared },
         Phase { name: "serial", processes: 1, specs: serial },
     ];
     let mut done = Vec::new();
@@ -89,9 +97,10 @@ pub(crate) fn run_chosen(
     Ok(done)
 }
 
-/// Returns a ready cluster of one master and two workers, and the folder of its data, which must outlive it.
+/// Returns a ready cluster with one control plane, and the folder of its data, which must outlive it.
 pub(super) fn start_cluster(
     logs: &Path,
+    workers: u8,
     images: Vec<PathBuf>,
     stock: StockParts,
 ) -> Result<(TempDir, KubeCluster)> {
@@ -99,13 +108,16 @@ pub(super) fn start_cluster(
     let data = sweep::temp_dir().context("make a data directory")?;
     std::fs::create_dir_all(logs).with_context(|| format!("create {}", logs.display()))?;
     let setup = Setup {
-        topology: Topology { kind: Kind::Stacked, members: 1, workers: WORKERS },
+        topology: Topology { kind: Kind::Stacked, members: 1, workers },
         data: data.path().to_owned(),
         folder: logs.to_owned(),
         disk: Disk::Plain,
         store: Target::Balsa,
         images,
     };
+    if workers == wider::WORKERS {
+        wider::configure_workers(&setup.topology, data.path())?;
+    }
     let mut cluster = KubeCluster::start_mixed(setup, Network::create()?, stock)?;
     cluster.wait_ready(START_MAX)?;
     Ok((data, cluster))
@@ -123,7 +135,7 @@ impl Phase {
         ginkgo.arg(format!("--output-dir={}", folder.display())).arg(format!("--json-report={report}"));
         ginkgo.args(self.specs.iter().map(|spec| format!("--focus={}$", quoted(&spec.name))));
         ginkgo.arg(suite.program("e2e.test")).args(["--", "--provider=skeleton"]);
-        ginkgo.arg(format!("--num-nodes={WORKERS}"));
+        ginkgo.arg(format!("--num-nodes={}", cluster.setup().topology.workers));
         ginkgo.arg(format!("--kubeconfig={}", cluster.kubeconfig().display()));
         ginkgo.arg(format!("--kubectl-path={}", suite.program("kubectl").display()));
         follow(&mut ginkgo, &log, self.specs.len())?;

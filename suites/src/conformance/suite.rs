@@ -10,11 +10,13 @@ use balsa_lab::upstream;
 use super::spec::{self, Spec};
 
 /// The module lists these, too: `conformance/suite.go`.
-const PROGRAMS: [&str; 7] = [
+const PROGRAMS: [&str; 9] = [
+    "./csi",
     "github.com/onsi/ginkgo/v2/ginkgo",
     "k8s.io/kubernetes/cmd/kubectl",
     "k8s.io/kubernetes/test/images/agnhost",
     "k8s.io/kubernetes/test/images/nonewprivs",
+    "k8s.io/kubernetes/test/images/regression-issue-74839",
     "k8s.io/kubernetes/test/images/resource-consumer",
     "k8s.io/kubernetes/test/images/resource-consumer/consume-cpu",
     "k8s.io/sample-apiserver",

@@ -2,9 +2,9 @@
 //!
 //! So tests with fixed ports can run side by side, a panic costs one test, and no server is left running.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
@@ -12,14 +12,12 @@ use anyhow::{Context, Result};
 use balsa_lab::process::{output, run};
 use balsa_lab::scenario::run::INTERRUPTED;
 
+use super::isolated::isolated;
 use super::results::Results;
 use crate::conformance::spec::{self, Spec};
 
 /// Most of a test's time is spent waiting.
 const SIDE_BY_SIDE: usize = 3;
-/// The default route leads nowhere. kube-apiserver does not start without one.
-const ENTER: &str = r#"ip link set lo up; ip link add out type veth peer name end; ip address add 192.0.2.1/24 dev out
-    ip link set out up; ip link set end up; ip route add default via 192.0.2.2; "$@"; exit"#;
 
 /// An outside module, as one of the modules in `suites/` requires it.
 pub struct Module {
@@ -129,29 +127,15 @@ impl Test {
         let scratch = tempfile::tempdir().context("create a temporary directory")?;
         let report = scratch.path().join("ginkgo.json");
         let log = logs.join(format!("{}.log", self.title().replace('/', "-")));
-        let file = File::create(&log).with_context(|| format!("create {}", log.display()))?;
-        let mut command = Command::new("unshare");
-        command
-            .args(["--net", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", ENTER, "sh"])
-            .arg(&self.binary);
+        let mut command = isolated(&self.binary, scratch.path(), &log)?;
         command
             .args(["-test.v", "-test.timeout=10m", &format!("-test.run=^{}$", self.name)])
             .args(&self.arguments);
         if self.has_ginkgo {
             command.args(["-ginkgo.no-color", "-ginkgo.json-report"]).arg(&report);
         }
-        // The user's variables could name a cluster or a proxy.
-        command
-            .env_clear()
-            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
-            .envs(self.variables.clone());
-        command.env("HOME", scratch.path()).env("TMPDIR", scratch.path()).current_dir(&self.source);
-        let status = command
-            .stdin(Stdio::null())
-            .stdout(file.try_clone()?)
-            .stderr(file)
-            .status()
-            .context("run unshare")?;
+        let status =
+            command.envs(self.variables.clone()).current_dir(&self.source).status().context("run unshare")?;
         let verdicts = verdicts(&self.name, &String::from_utf8_lossy(&fs::read(log)?), status.success());
         let mut specs = if report.try_exists()? { spec::read(&report)? } else { Vec::new() };
         specs.iter_mut().for_each(|spec| spec.name = format!("{}: {}", self.package, spec.name));

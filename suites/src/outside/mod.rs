@@ -4,6 +4,8 @@ mod controller_runtime;
 mod etcd;
 mod expected;
 mod go_test;
+mod isolated;
+mod kubectl_cmd;
 mod results;
 
 use std::path::{Path, PathBuf};
@@ -21,10 +23,21 @@ use etcd::Client;
 use expected::Expected;
 use results::Results;
 
+const BEYOND_CONFORMANCE: &str = "!Conformance && !Slow && !Serial && !Disruptive && !Flaky && !Alpha && !BetaOffByDefault \
+    && Feature: isEmpty && Provider: isEmpty";
+/// Most of these specs need a cloud.
+const IN_TREE_DRIVERS: &str = "In-tree Volumes";
+
 #[derive(Clone, Copy, ValueEnum)]
 enum Name {
     /// Kubernetes' conformance suite, on a cluster with two workers
     Conformance,
+    /// Kubernetes' other e2e specs that need no cloud or optional feature, on three workers in three zones
+    E2e,
+    /// The e2e specs of NetworkPolicy
+    NetworkPolicy,
+    /// kubectl's test/cmd
+    KubectlCmd,
     /// The packages of controller-runtime that start a control plane, on `balsa sandbox assets`
     ControllerRuntime,
     /// etcd's tests/common, with etcdctl
@@ -99,7 +112,10 @@ pub fn run(options: &Options) -> Result<bool> {
 fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Results) -> Result<()> {
     let etcd = |package, client| etcd::tests(builds, folder, package, client, options.upstream);
     let mut tests = match options.name {
-        Name::Conformance => return run_conformance(options, &builds.join("conformance"), results),
+        Name::Conformance => return run_e2e(options, LABEL, builds, results),
+        Name::E2e => return run_e2e(options, BEYOND_CONFORMANCE, builds, results),
+        Name::NetworkPolicy => return run_e2e(options, "Feature: consistsOf NetworkPolicy", builds, results),
+        Name::KubectlCmd => return kubectl_cmd::run(options, builds, folder, results),
         Name::ControllerRuntime => controller_runtime::tests(builds, folder, options.upstream)?,
         Name::EtcdCommon => etcd("common", Client::Etcdctl)?,
         Name::EtcdE2e => etcd("e2e", Client::Etcdctl)?,
@@ -113,10 +129,13 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
     Ok(())
 }
 
-fn run_conformance(options: &Options, folder: &Path, results: &mut Results) -> Result<()> {
+fn run_e2e(options: &Options, labels: &str, builds: &Path, results: &mut Results) -> Result<()> {
+    let folder = &builds.join("conformance");
     ensure!(!options.upstream, "the lab cannot run upstream's kubelet: see ./dev conformance --mixes");
     std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
-    for spec in run_chosen(folder, LABEL, None, |spec| options.chooses(&spec.name, results))? {
+    for spec in run_chosen(folder, labels, None, |spec| {
+        !spec.name.contains(IN_TREE_DRIVERS) && options.chooses(&spec.name, results)
+    })? {
         if !spec.problem.as_ref().is_some_and(|problem| problem.starts_with("interrupted")) {
             results.record(spec.name.clone(), vec![spec])?;
         }

@@ -95,7 +95,10 @@ fn mount_folders(data: &Path) -> Result<()> {
     }
     bind(data, Path::new(DATA))?;
     hide_real_node().context("give the machine its own /var/lib")?;
-    OWN_FOLDERS.iter().try_for_each(|(place, name)| bind(&Path::new(DATA).join(name), Path::new(place)))
+    OWN_FOLDERS.iter().try_for_each(|(place, name)| bind(&Path::new(DATA).join(name), Path::new(place)))?;
+    // As systemd does. These are new peer groups, so no mount reaches the real machine.
+    mount(nothing, "/", nothing, MsFlags::MS_REC | MsFlags::MS_SHARED, nothing)
+        .context("share mounts with containers")
 }
 
 /// `balsa up` links `/var/lib/kubelet` and reads `/etc/cni`. The machine must neither see nor change the real ones.
