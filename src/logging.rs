@@ -102,8 +102,9 @@ pub fn init_kubernetes(flags: &LogFlags) {
 fn filter(level: &str) -> EnvFilter {
     // etcd has levels above `error` that end the process; what does that here is logged as an error.
     let level = if matches!(level, "panic" | "fatal") { "error" } else { level };
-    // `raft_inner` logs an error for each call that meets an orderly stop. The store reports any other stop itself.
-    let directives = format!("{level},openraft=error,openraft::raft::raft_inner=off");
+    // These two modules log an error for each call that meets an orderly stop. The store reports any other stop itself.
+    let directives =
+        format!("{level},openraft=error,openraft::raft::raft_inner=off,openraft::raft::stream_append=off");
     EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(directives))
 }
 

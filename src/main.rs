@@ -150,6 +150,9 @@ fn main() -> ExitCode {
     if alias::component().is_some() {
         sandbox::envtest::exit_with_parent();
     }
+    if alias::is_called("etcd") {
+        balsa_store::host::etcd_name::adopt();
+    }
     // Both TLS and tests may have chosen the provider already; the first choice stands.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let cli = match parse() {

@@ -12,6 +12,7 @@
 //! anything that changes what it does. (Keys, salts and certificates are another matter: they must not be predictable.)
 
 mod chance;
+pub mod etcd_name;
 mod pace;
 mod simulated;
 mod threads;

@@ -210,8 +210,10 @@ fn start_maintenance(
     if let Some(interval) = config.corrupt_check_interval {
         tracker.spawn(checker().run_periodic(interval, stop.clone()));
     }
-    if let Some(interval) = config.compact_hash_check_interval {
+    if config.compact_hash_check_interval.is_some() || crate::host::etcd_name::is_adopted() {
         context.mvcc.compaction_hashes().keep();
+    }
+    if let Some(interval) = config.compact_hash_check_interval {
         tracker.spawn(checker().run_compactions(interval, stop.clone()));
     }
 }

@@ -188,14 +188,26 @@ impl Health<'_> {
     fn is_heard(&self, id: u64) -> bool {
         id == self.own_id || (self.peers)(id).is_some_and(|peer| peer.is_heard)
     }
+
+    fn healthy_voters(&self, table: &MemberTable) -> usize {
+        if host::etcd_name::is_settling() {
+            return 1;
+        }
+        table.voters().filter(|member| self.is_heard(member.member_id)).count()
+    }
 }
 
 fn may_add(table: &MemberTable, is_learner: bool, health: &Health<'_>) -> Result<(), Error> {
     if !is_learner {
         enough_started(table, Candidate::New)?;
     }
-    let all_heard = table.voters().all(|member| health.is_heard(member.member_id));
-    if all_heard { Ok(()) } else { Err(Error::Unhealthy) }
+    // As in etcd 3.7: the healthy voters must be a majority even if the new member never starts.
+    let voters = table.voters().count();
+    if voters == 1 || health.healthy_voters(table) > voters.div_ceil(2) {
+        Ok(())
+    } else {
+        Err(Error::Unhealthy)
+    }
 }
 
 /// Witnesses alone could not even be asked to add a member.
@@ -219,7 +231,7 @@ fn may_remove(table: &MemberTable, id: u64, health: &Health<'_>) -> Result<(), E
         return Ok(());
     }
     let voters = table.voters().count();
-    let heard = table.voters().filter(|member| health.is_heard(member.member_id)).count();
+    let heard = health.healthy_voters(table);
     if heard < 2 + voters.saturating_sub(1) / 2 { Err(Error::Unhealthy) } else { Ok(()) }
 }
 

@@ -81,7 +81,8 @@ const NEEDS: &[(&str, &[(&str, Need)])] = &[
             ("Authenticate", Need::Nothing),
             ("AuthEnable", Need::Root),
             ("AuthDisable", Need::Root),
-            ("AuthStatus", Need::Root),
+            // Since etcd 3.7, a client may ask whether it has to log in.
+            ("AuthStatus", Need::Nothing),
             ("UserAdd", Need::Root),
             // One may look at oneself and at one's roles.
             ("UserGet", Need::Keys),

@@ -23,7 +23,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -51,6 +51,8 @@ const ACCEPT_BACKLOG: u32 = 4096;
 pub struct Listener {
     socket: Socket,
     tls: Option<Inbound>,
+    /// The port is listed with both schemes, so the first byte of a connection decides.
+    pub(super) is_tls_optional: bool,
     http: Builder<TokioExecutor>,
 }
 
@@ -62,7 +64,12 @@ impl Listener {
     pub async fn bind(url: &Url, tls: Option<&Inbound>, serving: &Serving) -> Result<Listener, BindError> {
         let socket = Socket::bind(url, serving.reuse_port).await;
         let socket = socket.map_err(|source| BindError { url: url.to_string(), source })?;
-        Ok(Listener { socket, tls: tls.filter(|_| url.tls).cloned(), http: builder(serving) })
+        Ok(Listener {
+            socket,
+            tls: tls.filter(|_| url.tls).cloned(),
+            is_tls_optional: false,
+            http: builder(serving),
+        })
     }
 
     /// Accepts until `shutdown`, then lets open requests finish for a moment.
@@ -81,7 +88,13 @@ impl Listener {
             let (http, service, watcher) = (http.clone(), service.clone(), graceful.watcher());
             let (tls, cut) = (self.tls.clone(), cut.clone());
             tokio::spawn(async move {
-                let Some((stream, known)) = prepare(Box::new(stream), origin, tls).await else { return };
+                let stream: Box<dyn Duplex> = Box::new(stream);
+                let prepared = if self.is_tls_optional {
+                    prepare_either(stream, origin, tls).await
+                } else {
+                    prepare(stream, origin, tls).await
+                };
+                let Some((stream, known)) = prepared else { return };
                 // Passwords and tokens are checked further up, so a client without a certificate is known by its address.
                 if let Some(CommonName(name)) = &known.common_name {
                     peer.identify(name);
@@ -130,6 +143,17 @@ pub(crate) async fn prepare(
         }
         Err(_) => None,
     }
+}
+
+async fn prepare_either(
+    stream: Box<dyn Duplex>,
+    origin: Option<IpAddr>,
+    tls: Option<Inbound>,
+) -> Option<(Box<dyn Duplex>, Connection)> {
+    const HANDSHAKE_RECORD: u8 = 22;
+    let mut stream = BufReader::with_capacity(1, stream);
+    let first = *tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, stream.fill_buf()).await.ok()?.ok()?.first()?;
+    prepare(Box::new(stream), origin, tls.filter(|_| first == HANDSHAKE_RECORD)).await
 }
 
 async fn shake_hands(

@@ -42,7 +42,12 @@ async fn bind_all(
 ) -> Result<Vec<Listener>, BindError> {
     let mut listeners = Vec::new();
     for url in urls {
-        listeners.push(Listener::bind(url, tls, serving).await?);
+        let has_both_schemes = urls.iter().any(|other| other.address == url.address && other.tls != url.tls);
+        if url.tls || !has_both_schemes {
+            let mut listener = Listener::bind(url, tls, serving).await?;
+            listener.is_tls_optional = has_both_schemes;
+            listeners.push(listener);
+        }
     }
     Ok(listeners)
 }

@@ -155,8 +155,9 @@ fn root_or(permit: Permit<'_>, may: impl FnOnce(&str) -> bool) -> Result<(), Err
 
 #[tonic::async_trait]
 impl Auth for AuthService {
-    async fn auth_status(&self, request: Request<AuthStatusRequest>) -> Answer<AuthStatusResponse> {
-        let (header, state) = self.look(&request, |permit| permit.root()).await?;
+    async fn auth_status(&self, _: Request<AuthStatusRequest>) -> Answer<AuthStatusResponse> {
+        self.context.consensus.read_barrier().await?;
+        let (header, state) = (Some(self.context.header()), self.context.mvcc.auth());
         let (enabled, auth_revision) = (state.is_enabled(), state.revision());
         Ok(Response::new(AuthStatusResponse { header, enabled, auth_revision }))
     }

@@ -27,7 +27,7 @@ const CHUNKS_IN_FLIGHT: usize = 1;
 pub fn check(request: &RangeRequest) -> Result<(), Status> {
     let in_key_order =
         request.sort_target == SortTarget::Key as i32 && request.sort_order != SortOrder::Descend as i32;
-    if !in_key_order {
+    if !in_key_order && request.sort_order != SortOrder::None as i32 {
         return Err(Status::unimplemented("RangeStream does not support custom sort orders"));
     }
     let filters = [
@@ -66,6 +66,15 @@ async fn send(
     target_bytes: usize,
     chunks: &Chunks,
 ) -> Result<(), Error> {
+    if request.sort_target != SortTarget::Key as i32 {
+        // Only the whole result can be sorted, so it is one chunk.
+        let mvcc = context.mvcc.clone();
+        let mut response =
+            host::spawn_blocking(move || mvcc.range(&request)).await.unwrap_or(Err(Error::Stopped))?;
+        context.fill(&mut response.header);
+        give(chunks, response).await;
+        return Ok(());
+    }
     let RangeRequest { key, range_end, revision, .. } = request.clone();
     let mut scan = Scan::new(context.mvcc.clone(), key, range_end, revision)?;
     let mut total = Total { left: usize::try_from(request.limit).ok().filter(|limit| *limit > 0), count: 0 };

@@ -188,6 +188,18 @@ fn who_is_revoked_stays_out_from_then_on() {
 }
 
 #[test]
+fn one_port_serves_both_schemes() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = Authority::new(dir.path(), "ours").issue("both");
+    let cluster = Cluster::start(1, |config| {
+        config.listen_client_urls.push(Url { tls: true, ..config.listen_client_urls[0].clone() });
+        config.client_tls = files.clone();
+    });
+    cluster.block_on(async |cluster| cluster.put(0, "a", "1").await.unwrap());
+    assert_eq!(get("etcdctl", &format!("https://{}", cluster.authority(0)), &files, dir.path()), "a\n1\n");
+}
+
+#[test]
 fn a_socket_of_the_file_system_carries_tls() {
     let dir = tempfile::tempdir().unwrap();
     let ours = Authority::new(dir.path(), "ours");
