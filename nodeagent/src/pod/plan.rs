@@ -388,7 +388,7 @@ fn must_be_replaced(
     let verdicts = world.memory.verdicts(&running.id);
     if running.sandbox_id != sandbox_id {
         Some(KillReason::SandboxLost)
-    } else if !running.hash.is_empty() && running.hash != facts::container_hash(spec) {
+    } else if has_changed(spec, running) {
         Some(KillReason::SpecChanged)
     } else if world.memory.resize.needs_restart(spec, &running.id) {
         Some(KillReason::Resized)
@@ -399,6 +399,25 @@ fn must_be_replaced(
     } else {
         None
     }
+}
+
+/// Whether the spec has another image than the container was made from.
+pub(super) fn has_changed(spec: &Spec, container: &Container) -> bool {
+    !container.hash.is_empty() && container.hash != facts::container_hash(spec)
+}
+
+/// Whether the plan starts a container that was just stopped for its new image. Like the kubelet, the agent does not report that gap,
+/// unless the container has a readiness probe.
+pub(crate) fn is_swapping_image(world: &World<'_>, plan: &Plan) -> bool {
+    let swaps = |name: &String| {
+        let (spec, old) = (facts::find_container(world.pod, name)?, world.observed.container(name)?);
+        let is_first_try =
+            world.memory.resize.restarting.contains(&old.id) && !world.memory.holds.contains_key(name);
+        Some(is_first_try && has_changed(&spec, old) && spec.readiness_probe.is_none())
+    };
+    plan.ops
+        .iter()
+        .any(|op| matches!(op, RuntimeOp::StartContainer { name, .. } if swaps(name) == Some(true)))
 }
 
 fn restart(world: &World<'_>, plan: &mut Plan, spec: &Spec, ended: &Container) {

@@ -13,7 +13,7 @@ use k8s_openapi::api::core::v1::{Container as Spec, Pod, ResourceRequirements};
 
 use super::facts;
 use super::observed::Observed;
-use super::plan::World;
+use super::plan::{World, has_changed};
 use super::refusal::Refusal;
 use super::resources::effective;
 
@@ -26,7 +26,7 @@ pub struct Resize {
     pub pending: Option<Refusal>,
     /// By the id of a running container.
     pub in_force: BTreeMap<String, ResourceRequirements>,
-    /// Ids of containers that were stopped for a resize. They start again whatever their exit code.
+    /// Ids of containers that were stopped for a resize or a new image. They start again whatever their exit code.
     pub restarting: BTreeSet<String>,
     /// The pod's cgroup or a container must be updated.
     pub is_due: bool,
@@ -113,7 +113,10 @@ pub fn is_in_progress(world: &World<'_>) -> bool {
     let resize = &world.memory.resize;
     let lags = |spec: &Spec| {
         let newest = world.observed.container(&spec.name);
-        newest.is_some_and(|it| resize.outdated(spec, &it.id).is_some() || resize.restarting.contains(&it.id))
+        newest.is_some_and(|it| {
+            resize.outdated(spec, &it.id).is_some()
+                || resize.restarting.contains(&it.id) && !has_changed(spec, it)
+        })
     };
     resize.is_due || facts::all_containers(world.pod).any(lags)
 }

@@ -250,7 +250,7 @@ impl Worker {
         grace_seconds: i64,
         reason: KillReason,
     ) {
-        if reason == KillReason::Resized {
+        if matches!(reason, KillReason::Resized | KillReason::SpecChanged) {
             self.memory.resize.restarting.insert(id.clone());
         }
         let kill = Kill {

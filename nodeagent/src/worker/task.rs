@@ -440,7 +440,7 @@ impl Worker {
 
     /// Publishes the status if it changed.
     async fn tell(&mut self, observed: &Observed, plan: &Plan) {
-        if self.memory.is_removed {
+        if self.memory.is_removed || plan::is_swapping_image(&self.world(observed), plan) {
             return;
         }
         let status = self.shared.devices.with_health(&self.pod, self.compute_status(observed, plan));

@@ -156,6 +156,18 @@ async fn a_pod_whose_sandbox_has_no_status_goes_when_it_is_deleted() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_new_image_starts_whatever_the_restart_policy() {
+    let pod = start();
+    pod.change(|pod| pod.spec.as_mut().unwrap().restart_policy = Some("Never".to_owned()));
+    pod.until_it_runs().await;
+    let starts = || pod.runtime.calls().iter().filter(|call| call.ends_with(" web")).count();
+    let before = starts();
+    pod.change(|pod| pod.spec.as_mut().unwrap().containers[0].image = Some("new".to_owned()));
+    tokio::time::sleep(MINUTE).await;
+    assert_eq!(starts(), 2 * before, "{:?}", pod.runtime.calls());
+}
+
 /// Tells for each event the fields of the spans that it happens in.
 #[derive(Default)]
 struct Spans {
