@@ -32,7 +32,13 @@ pub fn plan(world: &World, key: &ObjectKey, _: Timestamp) -> Vec<Action> {
         actions = topology::add_hints(world, &service, &mut groups, &present);
     }
     for (group, members) in groups {
-        let (mine, others): (Vec<_>, Vec<_>) = present.into_iter().partition(|slice| is_of(slice, &group));
+        // The empty placeholder takes the first endpoints, so that nobody sees it beside them.
+        let is_placeholder = |slice: &EndpointSlice| {
+            slice.address_type == group.address_type && slice.endpoints.as_ref().is_none_or(Vec::is_empty)
+        };
+        let (mine, others): (Vec<_>, Vec<_>) = present
+            .into_iter()
+            .partition(|slice| is_of(slice, &group) || !members.is_empty() && is_placeholder(slice));
         present = others;
         actions.extend(reconcile(world, &service, &labels, &group, members, mine));
     }

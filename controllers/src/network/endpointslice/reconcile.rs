@@ -54,7 +54,7 @@ pub fn reconcile(
         }
         kept = kept.max(1);
         if draft.is_changed() || draft.present.metadata.labels.as_ref() != Some(labels) {
-            actions.push(Action::update(updated(&draft, labels)));
+            actions.push(Action::update(updated(&draft, group, labels)));
         }
     }
     if kept == 0 {
@@ -79,9 +79,10 @@ fn fill(drafts: &mut [Draft], newcomers: &mut Vec<Endpoint>, limit: usize, takes
     }
 }
 
-fn updated(draft: &Draft, labels: &BTreeMap<String, String>) -> EndpointSlice {
+fn updated(draft: &Draft, group: &Group, labels: &BTreeMap<String, String>) -> EndpointSlice {
     let mut slice = (*draft.present).clone();
     slice.metadata.labels = Some(labels.clone());
+    slice.ports = Some(slice_ports(&group.ports));
     slice.endpoints = Some(draft.endpoints.clone());
     slice
 }
