@@ -49,6 +49,14 @@ fn deletions_finish_and_the_servers_end_with_a_killed_test_run() -> Result<()> {
     user.run(DELETIONS)?;
     assert_eq!(user.run("kubectl get serviceaccounts -A -o name")?, "", "no other controller runs");
     assert_eq!(user.temporary_files()?, 0);
+    user.run("kubectl config set-cluster test --insecure-skip-tls-verify")?;
+    let controllers = user.start(
+        "controllers",
+        "exec $(balsa sandbox assets)/kube-controller-manager --kubeconfig .kube/config --secure-port 0",
+    )?;
+    eventually("they connect without a CA", PATIENCE, || user.run("kubectl get serviceaccount default"))?;
+    drop(controllers);
+
     // Both servers have inherited the lock.
     user.expect_failure("flock -n lock true", 1, "")?;
     user.run(&format!("kill -9 {}", framework.pid()))?;

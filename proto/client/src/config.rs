@@ -28,6 +28,8 @@ pub struct ClientConfig {
     pub user_agent: String,
     /// The name that a server's certificate must have, if not the host of its URL.
     pub tls_server_name: Option<String>,
+    /// The kubeconfig's `insecure-skip-tls-verify`.
+    pub(super) skips_verification: bool,
     origin: Option<Arc<Origin>>,
 }
 
@@ -117,6 +119,8 @@ struct ClusterEntry {
     ca_file: Option<PathBuf>,
     #[serde(rename = "tls-server-name")]
     tls_server_name: Option<String>,
+    #[serde(default, rename = "insecure-skip-tls-verify")]
+    skips_verification: bool,
     extensions: Option<Vec<serde_json::Value>>,
 }
 
@@ -154,7 +158,15 @@ impl ClientConfig {
     /// One server and a fixed credential.
     pub fn new(server: &str, ca_pem: Vec<u8>, credential: Credential, user_agent: &str) -> Self {
         let (server, user_agent) = (server.to_owned(), user_agent.to_owned());
-        Self { server, ca_pem, credential, user_agent, tls_server_name: None, origin: None }
+        Self {
+            server,
+            ca_pem,
+            credential,
+            user_agent,
+            tls_server_name: None,
+            skips_verification: false,
+            origin: None,
+        }
     }
 
     /// The current context of a kubeconfig file. Paths in it are relative to the file.
@@ -200,8 +212,14 @@ impl ClientConfig {
         let context = file.pick(&file.parsed.contexts, &file.parsed.current_context, "context")?;
         let cluster = file.pick(&file.parsed.clusters, &context.cluster, "cluster")?;
         let user = file.pick(&file.parsed.users, &context.user, "user")?;
-        let ca_pem = file.pem(&cluster.ca_data, &cluster.ca_file, "certificate-authority-data")?;
+        let has_ca = cluster.ca_data.is_some() || cluster.ca_file.is_some();
+        let ca_pem = if cluster.skips_verification && !has_ca {
+            Vec::new()
+        } else {
+            file.pem(&cluster.ca_data, &cluster.ca_file, "certificate-authority-data")?
+        };
         let mut config = Self::new(&cluster.server, ca_pem, file.credential(user)?, user_agent);
+        config.skips_verification = cluster.skips_verification && !has_ca;
         config.tls_server_name = cluster.tls_server_name.clone().filter(|name| !name.is_empty());
         let (servers, stamps) = (cluster.servers(), Stamps::clone(&file.stamps.borrow()));
         let origin = Origin { path: path.to_owned(), stamps, config: config.clone(), servers };

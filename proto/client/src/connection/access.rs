@@ -14,6 +14,7 @@ use crate::error::Error;
 use balsa_base::reloading_cert::not_after;
 use balsa_base::server_cert;
 use balsa_base::tls_client;
+use balsa_base::unverified::AnyServer;
 
 /// A configuration that was found usable.
 pub struct Access {
@@ -91,7 +92,12 @@ fn tls(config: &ClientConfig) -> Result<rustls::ClientConfig, Box<dyn std::error
         Credential::ClientCert { cert_pem, key_pem } => Some((&cert_pem[..], &key_pem[..])),
         Credential::Token(_) => None,
     };
-    let mut tls = tls_client::config(server_cert::verifier(server_cert::roots(&config.ca_pem)?), identity)?;
+    let verifier = if config.skips_verification && config.ca_pem.is_empty() {
+        Arc::new(AnyServer::new(&rustls::crypto::aws_lc_rs::default_provider()))
+    } else {
+        server_cert::verifier(server_cert::roots(&config.ca_pem)?)
+    };
+    let mut tls = tls_client::config(verifier, identity)?;
     tls.alpn_protocols = vec![b"h2".to_vec()];
     // A resumed session would go on with the server's previous certificate.
     tls.resumption = Resumption::disabled();
