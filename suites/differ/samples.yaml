@@ -463,3 +463,27 @@
     spec: {type: Limited, limited: {nominalConcurrencyShares: 1, limitResponse: {type: Queue, queuing: {queues: 8, handSize: 2}}}}
   subresources:
     status: {status: {conditions: [{type: A, status: "True"}]}}
+- object:
+    apiVersion: certificates.k8s.io/v1
+    kind: ClusterTrustBundle
+    metadata: {name: sample}
+    spec:
+      trustBundle: |
+        -----BEGIN CERTIFICATE-----
+        MIIBLjCB4aADAgECAhQA2Xs+qNXV74pLnsjx9rZoLBq7CTAFBgMrZXAwDDEKMAgG
+        A1UEAwwBYTAgFw0yNjEyMjgyMTM3NDZaGA8yMTI2MTIwNDIxMzc0NlowDDEKMAgG
+        A1UEAwwBYTAqMAUGAytlcAMhAP+39+YFI/gSW3opbYRUMFC6HRVTbBD+Ra7PlIjj
+        JbWEo1MwUTAdBgNVHQ4EFgQUpNVbtb6ezIpOfPd6cKtBJEFD+mAwHwYDVR0jBBgw
+        FoAUpNVbtb6ezIpOfPd6cKtBJEFD+mAwDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXAD
+        QQACJ5SCjdWhFSFbbKKt7XtpMkpjL2gsi4GCCJxES5mrKloRfx4zLQU4LGtTL1Jn
+        gOlG15d0UjQhedDrL0uQDiQI
+        -----END CERTIFICATE-----
+- object:
+    apiVersion: certificates.k8s.io/v1
+    kind: PodCertificateRequest
+    metadata: {name: sample}
+    spec:
+      {signerName: a.test/b, podName: a, podUID: a, serviceAccountName: a, serviceAccountUID: a, nodeName: a, nodeUID: a,
+       stubPKCS10Request: MH8wMwIBADAAMCowBQYDK2VwAyEAgzOhup9z1ixybxwJZw6qOinjY9ffcn8jKJcbtnnYeTKgADAFBgMrZXADQQCGe6daeSbDd1ZTFkmh91OO5fOinpTGCmpH7WeYegNft1cgTLw/zGKKj4jhpx6wjPnKJ4d3jzOPI0Zt4ugBMQ8I}
+- object: {apiVersion: resource.k8s.io/v1, kind: DeviceTaintRule, metadata: {name: sample}, spec: {deviceSelector: {driver: a.test}, taint: {key: a, effect: NoSchedule}}}
+- object: {apiVersion: storagemigration.k8s.io/v1, kind: StorageVersionMigration, metadata: {name: sample}, spec: {resource: {group: apps, resource: deployments}}}

@@ -50,20 +50,21 @@ pub(crate) fn annotations(map: &Value, path: &str, errors: &mut Errors) {
 
 fn owners(object: &Value, errors: &mut Errors) {
     let (path, owners) = ("metadata.ownerReferences", items(object, "/metadata/ownerReferences"));
-    for owner in owners {
+    for (index, owner) in owners.iter().enumerate() {
+        let path = format!("{path}[{index}]");
         let version = text(owner, "/apiVersion");
-        if version.is_empty() || version.ends_with('/') || version.matches('/').count() > 1 {
+        if version.ends_with('/') || version.matches('/').count() > 1 {
             errors.push(FieldError::invalid(
                 format!("{path}.apiVersion"),
                 version,
-                "version must not be empty",
+                "must be <group>/<version> or <version>",
             ));
         }
-        for field in ["kind", "name", "uid"]
+        for field in ["apiVersion", "kind", "name", "uid"]
             .into_iter()
             .filter(|field| owner[field].as_str().is_none_or(str::is_empty))
         {
-            errors.push(FieldError::invalid(format!("{path}.{field}"), "", "must not be empty"));
+            errors.push(FieldError::required(format!("{path}.{field}"), "must not be empty"));
         }
         if version == "v1" && owner["kind"] == "Event" {
             errors.push(FieldError::invalid(

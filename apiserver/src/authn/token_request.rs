@@ -46,6 +46,11 @@ impl Authenticator {
             given => given.as_i64().unwrap_or_default(),
         };
         check_expiration(expiration_seconds)?;
+        if spec["attestations"].as_object().is_some_and(|claims| !claims.is_empty()) {
+            let why = "attestations may only be specified with a webhook bound object reference";
+            let error = FieldError::invalid("spec.attestations", spec["attestations"].clone(), why);
+            return Err(ApiError::invalid(&GroupKind::new(GROUP, "TokenRequest"), "", vec![error]));
+        }
         let longest =
             self.inner.longest_token_life.map_or(MAX_EXPIRATION_SECONDS, |life| life.as_secs() as i64);
         let expiration_seconds = expiration_seconds.min(longest);

@@ -18,19 +18,11 @@ pub fn invalid_unless_empty(kind: &str, errors: Vec<FieldError>) -> Result<(), A
 
 pub fn attribute_errors(spec: &Value) -> Vec<FieldError> {
     let given = |field: &str| spec.get(field).is_some_and(Value::is_object);
-    let mut errors = match (given("resourceAttributes"), given("nonResourceAttributes")) {
-        (true, true) => vec![FieldError::invalid(
-            "spec.nonResourceAttributes",
-            spec["nonResourceAttributes"].clone(),
-            "cannot be specified in combination with resourceAttributes",
-        )],
-        (false, false) => vec![FieldError::invalid(
-            "spec.resourceAttributes",
-            Value::Null,
-            "exactly one of nonResourceAttributes or resourceAttributes must be specified",
-        )],
-        (true, false) | (false, true) => Vec::new(),
-    };
+    let mut errors = Vec::new();
+    if given("resourceAttributes") == given("nonResourceAttributes") {
+        let detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
+        errors.push(FieldError::invalid("spec", spec["nonResourceAttributes"].clone(), detail));
+    }
     errors.extend(selector_errors(&spec["resourceAttributes"]));
     errors
 }

@@ -217,7 +217,8 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let deleted = delete::delete(api, target, &writer, &options).await?;
     let is_returned = RETURNED_WHEN_DELETED
         .iter()
-        .any(|(group, plurals)| plurals.iter().any(|plural| target.kind.is(group, plural)));
+        .any(|(group, plurals)| plurals.iter().any(|plural| target.kind.is(group, plural)))
+        && !(target.kind.plural == "devicetaintrules" && target.kind.version == "v1");
     if deleted.gone && !is_returned {
         return render::status(wanted.encoding, &success(target, &deleted.object.uid));
     }

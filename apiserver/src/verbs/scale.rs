@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use balsa_kinds::check::not_negative;
 use balsa_kinds::custom::columns::Scale;
-use balsa_kinds::kinds::{selector, validate_metadata};
+use balsa_kinds::kinds::selector;
 use balsa_kinds::meta;
 use balsa_schema::error::{ApiError, GroupKind};
 use balsa_schema::managed_fields::{self, Manager};
@@ -157,8 +157,7 @@ fn replicas(target: &Target, scale: &Value) -> Result<i64, ApiError> {
             Ok(replicas)
         };
     }
-    let mut errors = validate_metadata(&target.kind, scale);
-    errors.retain(|error| error.field != "metadata.name");
+    let mut errors = Vec::new();
     not_negative(&scale["spec"], "spec", "replicas", &mut errors);
     if errors.is_empty() {
         return Ok(replicas);

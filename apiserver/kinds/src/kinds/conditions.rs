@@ -16,8 +16,10 @@ const MESSAGE_BYTES: usize = 32 * 1024;
 pub(super) fn validate(conditions: Cursor) {
     conditions.unique("type");
     for condition in conditions.items() {
-        condition.at("type").name(names::qualified);
-        condition.at("status").one_of(&["False", "True", "Unknown"]);
+        condition.at("type").required_name(names::qualified);
+        if condition.at("status").required() {
+            condition.at("status").one_of(&["False", "True", "Unknown"]);
+        }
         if condition.at("observedGeneration").int() < 0 {
             condition.at("observedGeneration").invalid("must be greater than or equal to zero");
         }

@@ -155,7 +155,8 @@ fn update(spec: Cursor, before: &Value) {
         spec.at("podCIDRs").forbidden("node updates may not change podCIDR except from \"\" to valid");
     }
     if !["", spec.text_of("providerID")].contains(&text(before, "/providerID")) {
-        spec.at("providerID").forbidden("node updates may not change providerID except from \"\" to valid");
+        let change = if spec.text_of("providerID").is_empty() { "cleared" } else { "modified" };
+        spec.at("providerID").invalid_as(Value::Null, format!("field cannot be {change} once set"));
     }
     if spec.text_of("externalID") != text(before, "/externalID") {
         spec.at("externalID").forbidden("may not be updated");

@@ -505,7 +505,7 @@ fn rows() -> Vec<Kind> {
         cluster("resource.k8s.io", "v1", Words("DeviceClass", "deviceclasses", "deviceclass"))
             .hooks(device::class::HOOKS)
             .counts_generations(),
-        optional::taint_rule("v1").converts(convert::TAINT_RULE),
+        optional::taint_rule("v1").needs_resource_version().converts(convert::TAINT_RULE),
         namespaced("resource.k8s.io", "v1", Words("ResourceClaim", "resourceclaims", "resourceclaim"))
             .with_status(const { &[status("ResourceClaim")] })
             .judges_changes_alone()

@@ -12,7 +12,7 @@ use super::default_rules::{Rule, fill};
 use super::pod::{defaults, validate as pod};
 use super::storage::claim;
 use super::{Hooks, daemon_generation, job, selector, workload_status};
-use crate::check::{self, Check, Errors, count_or_percent, immutable, not_negative, percent};
+use crate::check::{self, Check, Errors, all_immutable, count_or_percent, immutable, not_negative, percent};
 use crate::walk::{child, each_mut, int, items, keep, remove, set, set_absent, text};
 
 pub(super) const DEPLOYMENT: Hooks = Hooks {
@@ -419,25 +419,11 @@ fn same_selector(new: &Value, old: &Value) -> Errors {
 }
 
 fn stateful_set_update(new: &Value, old: &Value) -> Errors {
-    let mut masked = new.get("spec").cloned().unwrap_or(Value::Null);
-    let before = old.get("spec").cloned().unwrap_or(Value::Null);
-    const MUTABLE: &[&str] = &[
-        "replicas",
-        "ordinals",
-        "template",
-        "updateStrategy",
-        "revisionHistoryLimit",
-        "persistentVolumeClaimRetentionPolicy",
-        "minReadySeconds",
-    ];
-    MUTABLE.iter().for_each(|field| keep(&mut masked, &before, field));
-    if masked == before {
-        return Vec::new();
-    }
-    let detail = "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', \
-                  'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and \
-                  'minReadySeconds' are forbidden";
-    vec![FieldError::forbidden("spec", detail)]
+    all_immutable(
+        new,
+        old,
+        &["/spec/selector", "/spec/volumeClaimTemplates", "/spec/serviceName", "/spec/podManagementPolicy"],
+    )
 }
 
 fn replicas_field(object: &Value) -> Vec<(&'static str, String)> {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::path::keyed;
 use super::place::Place;
-use crate::check::{named, ratchet};
+use crate::check::{named, one_of, ratchet};
 use crate::limits;
 use crate::metadata_rules::validate_common_metadata;
 use crate::walk::{items, join, text};
@@ -176,13 +176,16 @@ fn metadata(resource: &Value, path: &str, errors: &mut Vec<FieldError>) {
     }
     validate_common_metadata(resource, false, &mut found);
     for (at, entry) in items(resource, "/metadata/managedFields").iter().enumerate() {
+        let path = format!("metadata.managedFields[{at}]");
+        if text(entry, "/operation").is_empty() {
+            found.push(FieldError::required(format!("{path}.operation"), "must not be empty"));
+        } else {
+            one_of(entry, &path, "operation", &["Apply", "Update"], &mut found);
+        }
         let mut refuse = |field: &str, detail: &str| {
             let path = format!("metadata.managedFields[{at}].{field}");
             found.push(FieldError::invalid(path, entry[field].as_str().unwrap_or_default(), detail));
         };
-        if !matches!(text(entry, "/operation"), "Apply" | "Update") {
-            refuse("operation", "must be `Apply` or `Update`");
-        }
         if !matches!(text(entry, "/fieldsType"), "" | "FieldsV1") {
             refuse("fieldsType", "must be `FieldsV1`");
         }

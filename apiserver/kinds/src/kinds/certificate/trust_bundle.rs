@@ -49,7 +49,8 @@ fn name_complaints(name: &str, signer: &str) -> Vec<String> {
 
 fn check_anchors(text: &str) -> Result<(), String> {
     let blocks = pem::parse_many(text).map_err(|why| format!("a PEM block is damaged: {why}"))?;
-    if blocks.is_empty() {
+    // Go finds a block only at the start of a line.
+    if blocks.is_empty() || !text.lines().any(|line| line.starts_with("-----BEGIN ")) {
         return Err("at least one trust anchor must be provided".to_owned());
     }
     let mut seen = BTreeMap::new();

@@ -111,13 +111,16 @@ fn toleration(toleration: Cursor) {
 
 fn constraint(constraint: Cursor, requests: Cursor) {
     constraint.at("requests").set(REQUESTS, "", |name| request_reference(name, requests));
-    let Some(attribute) = constraint.get("matchAttribute").or(constraint.get("distinctAttribute")) else {
+    let attributes = ["matchAttribute", "distinctAttribute"].map(|name| constraint.get(name));
+    if attributes.iter().all(Option::is_none) {
         let detail = r#"exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set"#;
         return constraint.missing(detail);
-    };
-    naming::attribute(attribute, attribute.text());
-    if !attribute.text().contains('/') {
-        attribute.invalid("a fully qualified name must be a domain and a name separated by a slash");
+    }
+    for attribute in attributes.into_iter().flatten() {
+        naming::attribute(attribute, attribute.text());
+        if !attribute.text().contains('/') {
+            attribute.invalid("a fully qualified name must be a domain and a name separated by a slash");
+        }
     }
 }
 

@@ -123,6 +123,13 @@ fn device(device: Cursor) {
     for (name, value) in attributes.entries() {
         naming::attribute(attributes, name);
         attribute(attributes.key(&shortened(name)).holding(value.value));
+        let choice =
+            "must specify one of: `int`, `bool`, `string`, `version`, `ints`, `bools`, `strings`, `versions`";
+        match ["bool", "int", "string", "version"].iter().filter(|kind| value.has(kind)).count() {
+            0 => value.invalid_as("", choice),
+            1 => {}
+            _ => value.invalid(choice.replace("one of", "exactly one of")),
+        }
     }
     for (name, value) in capacities.entries() {
         naming::attribute(capacities, name);
@@ -157,11 +164,6 @@ fn attribute(attribute: Cursor) {
             version.invalid("must be a string compatible with semver.org spec 2.0.0");
         }
         version.at_most_bytes(ATTRIBUTE_BYTES);
-    }
-    match ["bool", "int", "string", "version"].iter().filter(|kind| attribute.has(kind)).count() {
-        0 => attribute.invalid_as("", "exactly one value must be specified"),
-        1 => {}
-        _ => attribute.invalid("exactly one value must be specified"),
     }
 }
 

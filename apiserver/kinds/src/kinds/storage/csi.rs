@@ -37,6 +37,7 @@ pub(in crate::kinds) const DRIVER: Hooks = Hooks {
     ..Hooks::NONE
 };
 pub(in crate::kinds) const NODE: Hooks = Hooks {
+    default: |node| crate::walk::set_absent(node, "status", serde_json::json!({})),
     prepare_create: drop_empty_lists,
     prepare_update: |node, _| drop_empty_lists(node),
     validate: |node| judge(node, |node| node_drivers(node.at("spec.drivers"))),
