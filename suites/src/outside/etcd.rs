@@ -38,5 +38,9 @@ pub fn tests(
         tests.retain(|test| test.name.starts_with("TestCtl"));
     }
     tests.iter_mut().for_each(|test| test.arguments.push(format!("-bin-dir={}", links.display())));
+    if package == "e2e" {
+        // Some of these wait for a line of etcd's log without a deadline.
+        tests.iter_mut().for_each(|test| test.arguments.push("-test.timeout=3m".to_owned()));
+    }
     Ok(tests)
 }
