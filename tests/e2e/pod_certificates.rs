@@ -8,9 +8,7 @@ use k8s_openapi::api::certificates::v1::PodCertificateRequest;
 use kube::api::{Api, Patch, PatchParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, ResourceExt};
-use rcgen::{
-    BasicConstraints, CertificateParams, CertificateSigningRequestParams, CertifiedIssuer, IsCa, KeyPair,
-};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SubjectPublicKeyInfo};
 use serde_json::json;
 
 use super::kube_rs::with_client;
@@ -41,11 +39,8 @@ pub fn are_projected(cluster: &mut Cluster) -> Result<()> {
     for key_type in KEY_TYPES {
         let file = cluster.scratch().join(key_type);
         std::fs::write(&file, sh(cluster, "certified", &format!("cat /tls/{key_type}"))?)?;
-        let openssl = |line: &str| {
-            balsa_lab::process::output(std::process::Command::new("openssl").args(line.split(' ')).arg(&file))
-        };
         ensure!(
-            openssl("pkey -pubout -in")? == openssl("x509 -noout -pubkey -in")?,
+            openssl("pkey -pubout -in", &file)? == openssl("x509 -noout -pubkey -in", &file)?,
             "{key_type}: the certificate is for another key"
         );
     }
@@ -58,6 +53,10 @@ pub fn are_projected(cluster: &mut Cluster) -> Result<()> {
         |text| text == next,
     )?;
     kubectl(cluster, "delete pod/certified clustertrustbundle/e2e --now").map(drop)
+}
+
+fn openssl(line: &str, file: &std::path::Path) -> Result<String> {
+    balsa_lab::process::output(std::process::Command::new("openssl").args(line.split(' ')).arg(file))
 }
 
 fn publish_authority(cluster: &Cluster) -> Result<Authority> {
@@ -83,15 +82,18 @@ async fn sign(client: Client, authority: &Authority) -> Result<()> {
             .await
             .context(key_type)??
             .context("the watch ended")?;
-        let mut asked =
-            CertificateSigningRequestParams::from_der(&request.spec.stub_pkc_s10_request.0[..].into())
-                .context(key_type)?;
+        // rcgen cannot verify a request with a P-521 key.
+        let file = tempfile::NamedTempFile::new()?;
+        std::fs::write(&file, &request.spec.stub_pkc_s10_request.0)?;
+        let key =
+            SubjectPublicKeyInfo::from_pem(&openssl("req -inform der -noout -pubkey -in", file.path())?)?;
+        let mut params = CertificateParams::default();
         let now = Timestamp::from_second(Timestamp::now().as_second())?;
         let [start, refresh, end] = [0, 1, 2].map(|hours| now + jiff::SignedDuration::from_hours(hours));
-        [asked.params.not_before, asked.params.not_after] =
+        [params.not_before, params.not_after] =
             [start, end].map(|time| std::time::SystemTime::from(time).into());
         let status = json!({"status": {
-            "certificateChain": asked.signed_by(authority)?.pem(), "notBefore": start, "beginRefreshAt": refresh, "notAfter": end,
+            "certificateChain": params.signed_by(&key, authority)?.pem(), "notBefore": start, "beginRefreshAt": refresh, "notAfter": end,
             "conditions": [{"type": "Issued", "status": "True", "reason": "Test", "message": "", "lastTransitionTime": now}],
         }});
         api.patch_status(&request.name_any(), &PatchParams::default(), &Patch::Merge(status)).await?;

@@ -220,8 +220,8 @@ mod tests {
     #[test]
     fn an_image_is_known_by_its_last_name_in_the_registry_of_the_suite() {
         let recipe = recipe("agnhost", &[]);
-        assert!(is_of(&recipe, "registry.k8s.io/e2e-test-images/agnhost:2.66.1"));
-        assert!(!is_of(&recipe, "gcr.io/k8s-authenticated-test/agnhost:2.6"));
-        assert!(!is_of(&recipe, "registry.k8s.io/agnhost/other:1"));
+        assert!(is_called("registry.k8s.io/e2e-test-images/agnhost:2.66.1", recipe.name));
+        assert!(!is_called("gcr.io/k8s-authenticated-test/agnhost:2.6", recipe.name));
+        assert!(!is_called("registry.k8s.io/agnhost/other:1", recipe.name));
     }
 }

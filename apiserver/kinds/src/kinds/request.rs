@@ -48,7 +48,9 @@ impl Kind {
             ("networking.k8s.io", "ingresses", None) => errors.extend(judge(new, ingress::class_annotation)),
             // A change of these fields is refused as a whole, so their content is not checked again.
             ("apps", "statefulsets", Some(_)) => errors.retain(|error| {
-                error.field != "spec.serviceName" && !error.field.starts_with("spec.volumeClaimTemplates")
+                error.detail == "field is immutable"
+                    || error.field != "spec.serviceName"
+                        && !error.field.starts_with("spec.volumeClaimTemplates")
             }),
             ("apps", "controllerrevisions", Some(_)) => {
                 errors.retain(|error| error.field != "data" || error.kind != FieldErrorKind::Required);

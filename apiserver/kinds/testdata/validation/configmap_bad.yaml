@@ -8,7 +8,7 @@ metadata:
   finalizers: [mine]
 data: {"a/b": x, same: x, "..": x}
 binaryData: {same: eA==}
-#! metadata.ownerReferences.uid: Invalid value: "": must not be empty
+#! metadata.ownerReferences[1].uid: Required value: must not be empty
 #! metadata.ownerReferences: Invalid value: [{"apiVersion":"v1","controller":true,"kind":"Pod","name":"a","uid":"u"},{"apiVersion":"v1","controller":true,"kind":"Pod","name":"b","uid":""}]: Only one reference can have Controller set to true. Found "true" in references for Pod/a and Pod/b
 #! metadata.finalizers[0]: Invalid value: "mine": name is neither a standard finalizer name nor is it fully qualified
 #! data[..]: Invalid value: "..": must not be '..'

@@ -123,6 +123,10 @@ fn device(device: Cursor) {
     for (name, value) in attributes.entries() {
         naming::attribute(attributes, name);
         attribute(attributes.key(&shortened(name)).holding(value.value));
+        // Upstream reports this twice if the key is too long.
+        if name.len() > KEY_BYTES && value.entries().count() != 1 {
+            attributes.key(&shortened(name)).invalid_as("", "exactly one value must be specified");
+        }
         let choice =
             "must specify one of: `int`, `bool`, `string`, `version`, `ints`, `bools`, `strings`, `versions`";
         match ["bool", "int", "string", "version"].iter().filter(|kind| value.has(kind)).count() {
