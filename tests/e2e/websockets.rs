@@ -18,11 +18,13 @@ pub async fn work(client: Client) -> Result<()> {
 async fn exec(client: Client) -> Result<()> {
     let (pods, streams) = (Api::<Pod>::namespaced(client, "default"), AttachParams::default().stdin(true));
     let mut process = pods.exec("web", ["sh", "-c", "wc -c; echo err >&2; exit 3"], &streams).await?;
-    process.stdin().context("stdin")?.write_all(&[b'x'; 100_000]).await?;
-    let mut output = String::new();
-    let (stdout, stderr) = process.stdout().zip(process.stderr()).context("stdout and stderr")?;
-    stdout.chain(stderr).read_to_string(&mut output).await?;
-    ensure!(output == "100000\nerr\n", "the command printed {output:?}");
+    let mut stdin = process.stdin().context("stdin")?;
+    stdin.write_all(&[b'x'; 100_000]).await?;
+    stdin.shutdown().await?;
+    let mut output = [0; 11];
+    process.stdout().context("stdout")?.read_exact(&mut output[..7]).await?;
+    process.stderr().context("stderr")?.read_exact(&mut output[7..]).await?;
+    ensure!(output == *b"100000\nerr\n", "the command printed {output:?}");
     let status = serde_json::json!(process.take_status().context("the status")?.await);
     ensure!(status["details"]["causes"][0]["message"] == "3", "the status is {status}");
     Ok(())
