@@ -45,7 +45,6 @@ mod tests {
         expect_test::expect![[r#"
             /etcdserverpb.Auth/AuthDisable
             /etcdserverpb.Auth/AuthEnable
-            /etcdserverpb.Auth/AuthStatus
             /etcdserverpb.Auth/RoleAdd
             /etcdserverpb.Auth/RoleDelete
             /etcdserverpb.Auth/RoleGrantPermission
