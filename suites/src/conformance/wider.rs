@@ -1,4 +1,4 @@
-//! What the specs beyond conformance need from their cluster: three zones, a default StorageClass, and the CSI sidecars.
+//! Prepares a cluster for the specs beyond conformance: three zones, a default StorageClass, and the CSI sidecars.
 
 use std::path::{Path, PathBuf};
 
