@@ -139,8 +139,11 @@ fn make(suite: &Suite, names: &[String], work: &Path, archive: &Path) -> Result<
 pub(crate) fn pack_folders(parent: &Path) -> Result<Vec<PathBuf>> {
     let mut archives = Vec::new();
     for entry in std::fs::read_dir(parent).with_context(|| format!("list {}", parent.display()))? {
-        let folder = entry?.path();
-        let (content, archive) = (folder.join("content"), folder.join("image.tar"));
+        let entry = entry?;
+        let folder = entry.path();
+        // Nodes get all archives in one folder, so the names must differ.
+        let (content, archive) =
+            (folder.join("content"), folder.join(entry.file_name()).with_added_extension("tar"));
         let image: Value = serde_json::from_slice(&std::fs::read(folder.join("image.json"))?)?;
         let name = image["name"].as_str().context("an image has no name")?;
         let manifest = json!([{ "Config": "config.json", "RepoTags": [name], "Layers": ["root.tar"] }]);
