@@ -14,16 +14,23 @@ use crate::service::discovery::{apply, binding};
 const CLASS: &str = "balsa";
 const GATEWAY: &str = "gateway.networking.k8s.io";
 const READ: &[&str] = &["list", "watch"];
+const WRITE: &[&str] = &["create", "update", "delete"];
 /// Group, resources and verbs.
-const RULES: [(&str, &[&str], &[&str]); 8] = [
+const RULES: [(&str, &[&str], &[&str]); 10] = [
     ("", &["namespaces", "secrets", "services"], READ),
     ("", &["events"], &["create"]),
+    ("", &["services"], WRITE),
     ("discovery.k8s.io", &["endpointslices"], READ),
+    ("discovery.k8s.io", &["endpointslices"], WRITE),
     ("apiextensions.k8s.io", &["customresourcedefinitions"], READ),
     ("networking.k8s.io", &["ingressclasses", "ingresses"], READ),
     ("networking.k8s.io", &["ingresses/status"], &["patch"]),
-    (GATEWAY, &["gatewayclasses", "gateways", "httproutes", "referencegrants"], READ),
-    (GATEWAY, &["gatewayclasses/status", "gateways/status", "httproutes/status"], &["patch"]),
+    (GATEWAY, &["gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants"], READ),
+    (
+        GATEWAY,
+        &["gatewayclasses/status", "gateways/status", "grpcroutes/status", "httproutes/status"],
+        &["patch"],
+    ),
 ];
 
 pub async fn ensure(api: &Client) -> Result<()> {

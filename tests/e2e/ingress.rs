@@ -101,7 +101,23 @@ fn a_gateway_routes(cluster: &Cluster) -> Result<()> {
         "{.status.listeners[*].conditions[0].reason}",
         "Accepted PortUnavailable",
     )?;
+    a_gateway_gets_its_own_address(cluster)?;
     cluster.kubectl_ok(&["delete", "-f", CRDS]).map(drop)
+}
+
+fn a_gateway_gets_its_own_address(cluster: &Cluster) -> Result<()> {
+    kubectl(cluster, "annotate gatewayclass/balsa ingress.balsa.local/service-type=ClusterIP")?;
+    eventually("the Gateway's Service answers", RUNNING, || {
+        let address = kubectl(cluster, "get gateway/hello -o jsonpath={.status.addresses[0].value}")?;
+        // The machine's own address cannot have this port.
+        let url = format!("http://{address}:2381/hello");
+        stdout_of(cluster.host().command("curl").args(["-sSf", "--noproxy", "*", "--max-time", "2", &url]))
+    })?;
+    kubectl(cluster, "annotate gatewayclass/balsa ingress.balsa.local/service-type-")?;
+    let is_gone = |names: &str| !names.contains("gateway-hello");
+    cluster
+        .kubectl_until("the Service is deleted", RUNNING, &["get", "services,endpointslices"], is_gone)
+        .map(drop)
 }
 
 /// curl's error 7 is a refused connection.

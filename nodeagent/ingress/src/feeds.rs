@@ -5,16 +5,19 @@ use std::sync::Arc;
 
 use balsa_client::{ObjectKey, PartialObject, Reflector, Scope};
 use k8s_openapi::api::core::v1::{Namespace, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 
 use crate::CONTROLLER;
 use crate::feed::{Feed, Source};
-use crate::gateway_api::{GROUP, Gateway, GatewayClass, HttpRoute, ReferenceGrant};
+use crate::gateway_api::{GROUP, Gateway, GatewayClass, GrpcRoute, HttpRoute, ReferenceGrant};
 use crate::plan::needs_users;
 use crate::report::type_of;
 use crate::users::UserSecret;
-use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, oldest_first, own_ingresses};
+use crate::world::{
+    BY_SERVICE, GatewayObjects, OWN_SLICE, Slice, TlsSecret, World, oldest_first, own_ingresses,
+};
 
 pub struct Feeds {
     ingress_classes: Feed<IngressClass>,
@@ -23,6 +26,8 @@ pub struct Feeds {
     gateway_classes: Feed<GatewayClass>,
     gateways: Feed<Gateway>,
     routes: Feed<HttpRoute>,
+    grpc_routes: Feed<GrpcRoute>,
+    own_slices: Feed<EndpointSlice>,
     grants: Feed<ReferenceGrant>,
     namespaces: Feed<Namespace>,
     services: Feed<Service>,
@@ -43,6 +48,11 @@ impl Feeds {
             gateway_classes: source.all(),
             gateways: source.all(),
             routes: source.all(),
+            grpc_routes: source.all(),
+            own_slices: source.feed(|client| {
+                let label_selector = format!("{}={}", OWN_SLICE.0, OWN_SLICE.1);
+                Reflector::new(client, Scope { label_selector, ..Scope::default() })
+            }),
             grants: source.all(),
             namespaces: source.all(),
             services: source.all(),
@@ -100,6 +110,12 @@ impl Feeds {
         objects.gateways = oldest_first(gateways);
         // Routes are read without a Gateway too, to remove a deleted one from their status.
         objects.routes = oldest_first(self.routes.read_if(has_class && has("httproutes")).await?.list());
+        // A role of release 0.1, or a CRD without v1, must not hold up HTTPRoutes.
+        let grpc_routes = self.grpc_routes.read_if(has_class && has("grpcroutes")).await;
+        objects.grpc_routes = oldest_first(grpc_routes.map(|store| store.list()).unwrap_or_default());
+        objects.own_slices = self.own_slices.read_if(has_class).await?.list();
+        // ListenerSet is younger than that field.
+        objects.can_list_features = has("listenersets");
         objects.grants = self.grants.read_if(has_gateway && has("referencegrants")).await?.list();
         let namespaces = self.namespaces.read_if(has_gateway).await?.list();
         objects.namespaces = namespaces.into_iter().map(|it| (ObjectKey::of(&*it).name, it)).collect();

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::Args;
 use crate::plan::Input;
 use crate::roster::Roster;
+use crate::target_port::{self, TargetPorts};
 use crate::users::UserSecret;
 use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, own_ingresses};
 
@@ -44,6 +45,12 @@ pub fn input(objects: &[Value], digest: fn(EndpointSlice) -> Slice) -> Input {
             classes: list(objects),
             gateways: list(objects),
             routes: list(objects),
+            grpc_routes: list(objects),
+            own_slices: list::<EndpointSlice>(objects)
+                .into_iter()
+                .filter(|it| it.metadata.owner_references.is_some())
+                .collect(),
+            can_list_features: true,
             grants: list(objects),
             namespaces,
         },
@@ -55,8 +62,11 @@ pub fn input(objects: &[Value], digest: fn(EndpointSlice) -> Slice) -> Input {
         secrets: Store::fixed(keyed(objects, TlsSecret::of), Vec::new()),
         users: Some(Store::fixed(keyed(objects, UserSecret::of), Vec::new())),
     };
+    let mut target_ports = TargetPorts::new();
+    target_port::assign(&mut target_ports, &world.gateway_api, |_| true);
     Input {
         world,
+        target_ports,
         roster: Roster::default(),
         http_port: 80,
         https_port: 443,

@@ -15,6 +15,7 @@ pub const GROUP: &str = "gateway.networking.k8s.io";
 pub type GatewayClass = Object<ClassSpec>;
 pub type Gateway = Object<GatewaySpec>;
 pub type HttpRoute = Object<RouteSpec>;
+pub type GrpcRoute = Object<GrpcRouteSpec>;
 pub type ReferenceGrant = Object<GrantSpec>;
 
 #[derive(Clone, Deserialize, Serialize)]
@@ -42,6 +43,7 @@ macro_rules! resource {
 resource!(GatewayClass, "v1", "GatewayClass", "gatewayclasses", ClusterResourceScope);
 resource!(Gateway, "v1", "Gateway", "gateways", NamespaceResourceScope);
 resource!(HttpRoute, "v1", "HTTPRoute", "httproutes", NamespaceResourceScope);
+resource!(GrpcRoute, "v1", "GRPCRoute", "grpcroutes", NamespaceResourceScope);
 // Only recent CRDs serve it as v1 too.
 resource!(ReferenceGrant, "v1beta1", "ReferenceGrant", "referencegrants", NamespaceResourceScope);
 
@@ -72,11 +74,19 @@ pub struct ClassSpec {
 pub struct GatewaySpec {
     pub gateway_class_name: String,
     pub listeners: Vec<Listener>,
-    pub addresses: Vec<Value>,
-    pub infrastructure: Value,
+    pub addresses: Vec<Field>,
+    pub infrastructure: Infrastructure,
     pub allowed_listeners: Value,
     pub tls: Value,
     pub default_scope: Value,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Infrastructure {
+    pub labels: BTreeMap<String, String>,
+    pub annotations: BTreeMap<String, String>,
+    pub parameters_ref: Value,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -88,6 +98,12 @@ pub struct Listener {
     pub protocol: String,
     pub tls: ListenerTls,
     pub allowed_routes: AllowedRoutes,
+}
+
+impl Listener {
+    pub fn is_http(&self) -> bool {
+        matches!(self.protocol.as_str(), "HTTP" | "HTTPS")
+    }
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -154,6 +170,40 @@ pub struct RouteSpec {
     pub rules: Vec<RouteRule>,
 }
 
+/// A GRPCRoute has a subset of an HTTPRoute's fields.
+#[derive(Clone, Deserialize)]
+pub struct GrpcRouteSpec(RouteSpec);
+
+pub trait AnyRoute: balsa_client::Resource {
+    const IS_GRPC: bool;
+    fn spec(&self) -> &RouteSpec;
+    fn status(&self) -> &Value;
+}
+
+impl AnyRoute for HttpRoute {
+    const IS_GRPC: bool = false;
+
+    fn spec(&self) -> &RouteSpec {
+        &self.spec
+    }
+
+    fn status(&self) -> &Value {
+        &self.status
+    }
+}
+
+impl AnyRoute for GrpcRoute {
+    const IS_GRPC: bool = true;
+
+    fn spec(&self) -> &RouteSpec {
+        &self.spec.0
+    }
+
+    fn status(&self) -> &Value {
+        &self.status
+    }
+}
+
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RouteRule {
@@ -171,10 +221,26 @@ pub struct RouteMatch {
     pub path: Option<Field>,
     pub headers: Vec<Field>,
     pub query_params: Vec<Field>,
-    pub method: Option<String>,
+    pub method: Option<Method>,
 }
 
-/// A path, a header or a query parameter.
+#[derive(Clone, Deserialize)]
+#[serde(untagged)]
+pub enum Method {
+    Http(String),
+    Grpc(GrpcMethod),
+}
+
+/// An empty name matches any.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct GrpcMethod {
+    pub r#type: String,
+    pub service: String,
+    pub method: String,
+}
+
+/// A path, a header, a query parameter or an address.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Field {

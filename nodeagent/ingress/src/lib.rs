@@ -28,6 +28,7 @@ mod report;
 mod roster;
 mod run;
 mod table;
+mod target_port;
 mod users;
 mod world;
 

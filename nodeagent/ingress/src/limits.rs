@@ -8,6 +8,8 @@ pub const RESERVED_PORTS: [RangeInclusive<u16>; 6] =
     [22..=22, 53..=53, 2379..=2381, 6443..=6443, 10248..=10259, 30000..=32767];
 /// Ports of all Gateways together. Each takes a socket and room in the roster's Lease.
 pub const PORTS: usize = 128;
+/// The Services of Gateways lead to these. They lie below node ports and ephemeral ports.
+pub const TARGET_PORTS: RangeInclusive<u16> = 28000..=28999;
 /// A port of another program must stay free for this long before it is taken, so that the program can restart.
 pub const PORT_GRACE: Duration = Duration::from_secs(60);
 pub const PORT_PROBE_INTERVAL: Duration = Duration::from_secs(5);

@@ -36,6 +36,14 @@ impl Ports {
         Self { address: args.bind_address, reserved, proxy, open: BTreeMap::new(), waiting: BTreeMap::new() }
     }
 
+    pub fn is_free(&self, port: u16) -> bool {
+        !self.is_reserved(port) && self.bind(port).is_ok()
+    }
+
+    fn is_reserved(&self, port: u16) -> bool {
+        self.reserved.iter().any(|range| range.contains(&port))
+    }
+
     pub fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -54,7 +62,7 @@ impl Ports {
     }
 
     fn ensure(&mut self, port: u16, now: Instant) -> Result<(), String> {
-        if self.reserved.iter().any(|range| range.contains(&port)) {
+        if self.is_reserved(port) {
             return Err(RESERVED.to_owned());
         }
         if self.open.contains_key(&port) {

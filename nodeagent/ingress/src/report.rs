@@ -1,4 +1,4 @@
-//! Writes the statuses and events of a plan.
+//! Writes the statuses, events, Services and EndpointSlices of a plan.
 //! It runs beside the planning, so that a slow API does not delay routes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use balsa_client::{Client, Error, ObjectKey, ObjectRef, Patch, Resource, ResourceType};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, ObjectMeta, Preconditions, Time};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
@@ -19,6 +20,33 @@ pub struct Report {
     pub statuses: Vec<Status>,
     /// By a name that follows from the content, so that a restart or another machine does not repeat them.
     pub events: BTreeMap<String, Event>,
+    pub services: Vec<Write<Service>>,
+    pub slices: Vec<Write<EndpointSlice>>,
+}
+
+/// An update or a deletion fails if the object has changed since it was read.
+pub enum Write<K> {
+    Create(K),
+    Update(K),
+    Delete(Arc<K>),
+}
+
+impl<K: Resource> Write<K> {
+    async fn send(&self, client: &Client) -> Option<Error> {
+        match self {
+            Self::Create(object) => failure(client.create(object).await),
+            Self::Update(object) => failure(client.update(object).await),
+            Self::Delete(object) => {
+                let (key, ObjectMeta { uid, resource_version, .. }) =
+                    (ObjectKey::of(&**object), object.metadata().clone());
+                let options = DeleteOptions {
+                    preconditions: Some(Preconditions { uid, resource_version }),
+                    ..DeleteOptions::default()
+                };
+                failure(client.delete::<K>(&key.namespace, &key.name, &options).await)
+            }
+        }
+    }
 }
 
 pub struct Status {
@@ -100,6 +128,12 @@ pub async fn write(client: &Client, mut reports: watch::Receiver<Arc<Report>>) {
         }
         let report = reports.borrow_and_update().clone();
         let mut errors = Vec::new();
+        for service in &report.services {
+            errors.extend(service.send(client).await);
+        }
+        for slice in &report.slices {
+            errors.extend(slice.send(client).await);
+        }
         for Status { of_type, key, patch } in &report.statuses {
             let object = ObjectRef::new(&key.namespace, &key.name).subresource("status");
             errors
@@ -115,7 +149,7 @@ pub async fn write(client: &Client, mut reports: watch::Receiver<Arc<Report>>) {
             }
         }
         if let Some(error) = errors.first() {
-            tracing::warn!(%error, count = errors.len(), "cannot write statuses or events of Ingresses and Gateways");
+            tracing::warn!(%error, count = errors.len(), "cannot write statuses, events or Services of Ingresses and Gateways");
             tokio::time::sleep(WRITE_RETRY).await;
             reports.mark_changed();
         }

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::feed::Source;
 use crate::limits::{HEARTBEAT, LEAVE_TIMEOUT, MEMBER_EXPIRY, PAUSE, STATUS_ADDRESSES, WRITE_RETRY};
+use crate::target_port::TargetPorts;
 use crate::{LEASE, LEASE_NAMESPACE};
 
 const PREFIX: &str = "machine.ingress.balsa.local/";
@@ -29,12 +30,33 @@ pub struct Member {
     pub open: BTreeSet<u16>,
     /// The cause for each port that is wanted and not open.
     pub failed: BTreeMap<u16, String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub target_ports: TargetPorts,
 }
 
 #[derive(Clone, Default, PartialEq)]
 pub struct Roster(pub Vec<Member>);
 
 impl Roster {
+    /// The members as clients of a Service see them: each has only the target port of `key`, under the number `port`.
+    pub fn through_service(&self, key: &str, port: u16) -> Self {
+        let renumber = |member: &Member| {
+            let target = member.target_ports.get(key)?;
+            Some(Member {
+                name: member.name.clone(),
+                open: member.open.get(target).map(|_| port).into_iter().collect(),
+                failed: member
+                    .failed
+                    .get(target)
+                    .map(|cause| (port, format!("has the target port {target}, which {cause}")))
+                    .into_iter()
+                    .collect(),
+                ..Member::default()
+            })
+        };
+        Self(self.0.iter().filter_map(renumber).collect())
+    }
+
     pub fn is_open(&self, port: u16) -> bool {
         self.0.iter().any(|member| member.open.contains(&port))
     }

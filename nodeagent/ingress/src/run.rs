@@ -20,6 +20,7 @@ use crate::ports::Ports;
 use crate::proxy::Proxy;
 use crate::report::{self, Report};
 use crate::roster::{self, Member, Roster};
+use crate::target_port::{self, TargetPorts};
 use crate::world::World;
 
 #[derive(Debug, thiserror::Error)]
@@ -59,8 +60,17 @@ async fn run_controller(
     let (reports, report_receiver) = watch::channel(Arc::default());
     let proxy = Arc::new(Proxy::new(&args));
     let (feeds, ports) = (Feeds::new(&source), Ports::new(&args, proxy.clone()));
-    let mut controller =
-        Controller { args, feeds, ports, proxy, roster, own, reports, served: BTreeMap::new() };
+    let mut controller = Controller {
+        args,
+        feeds,
+        ports,
+        proxy,
+        roster,
+        own,
+        reports,
+        served: BTreeMap::new(),
+        target_ports: TargetPorts::new(),
+    };
     // The receiver is gone only during shutdown.
     let _ = ready.send(());
     tokio::select! {
@@ -81,6 +91,7 @@ struct Controller {
     args: Args,
     feeds: Feeds,
     ports: Ports,
+    target_ports: TargetPorts,
     proxy: Arc<Proxy>,
     roster: watch::Receiver<Roster>,
     own: watch::Sender<Option<Member>>,
@@ -113,7 +124,10 @@ impl Controller {
         let roster = self.roster.borrow_and_update().clone();
         let writer = roster.0.first().cloned();
         let Args { http_port, https_port, .. } = self.args;
-        let input = Input { world, roster, http_port, https_port, now: jiff::Timestamp::now() };
+        let is_free = |port| port != http_port && port != https_port && self.ports.is_free(port);
+        target_port::assign(&mut self.target_ports, &world.gateway_api, is_free);
+        let target_ports = self.target_ports.clone();
+        let input = Input { world, roster, target_ports, http_port, https_port, now: jiff::Timestamp::now() };
         // The hook has logged a panic, and the former table goes on serving.
         let Ok(plan) = tokio::task::spawn_blocking(move || plan(&input)).await else { return };
         let wanted = plan.table.keys().copied().collect();
@@ -124,10 +138,13 @@ impl Controller {
             addresses: self.args.publish_address.clone(),
             open: wanted.into_iter().filter(|port| !failed.contains_key(port)).collect(),
             failed,
+            target_ports: self.target_ports.clone(),
         });
         if own == writer {
             report.statuses.extend(plan.report.statuses);
             report.events = plan.report.events;
+            report.services = plan.report.services;
+            report.slices = plan.report.slices;
         }
         self.own.send_if_modified(|known| std::mem::replace(known, own) != *known);
         self.reports.send_replace(Arc::new(report));

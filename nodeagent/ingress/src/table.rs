@@ -24,6 +24,8 @@ pub type Routes = BTreeMap<String, Vec<Route>>;
 #[derive(Default)]
 pub struct Port {
     pub is_tls: bool,
+    /// The port that clients use, if they come through the Service of a Gateway.
+    pub service_port: Option<u16>,
     /// The listeners of Gateways, by host pattern.
     pub listeners: BTreeMap<String, Listener>,
     pub ingresses: Arc<Ingresses>,
@@ -61,6 +63,8 @@ pub struct Match {
     /// The access rule applies to all that begins with `loose`, also within a segment.
     pub is_open_ended: bool,
     pub method: Option<String>,
+    /// The last segment of the path, for a gRPC method of any service.
+    pub grpc_method: Option<String>,
     pub headers: BTreeMap<String, String>,
     pub query: BTreeMap<String, String>,
 }
@@ -180,6 +184,10 @@ impl Match {
             given.find(|(key, _)| key == name).is_some_and(|(_, given)| given == *value)
         };
         self.method.as_ref().is_none_or(|method| method == request.method.as_str())
+            && self
+                .grpc_method
+                .as_deref()
+                .is_none_or(|method| request.uri.path().rsplit('/').next() == Some(method))
             && self.headers.iter().all(has_header)
             && self.query.iter().all(has_parameter)
     }
@@ -218,7 +226,8 @@ pub fn access_rules(routes: &[&Route], sent: &str, canonical: &str, request: &Pa
 /// Keeps `routes` in the Gateway API's order of precedence. Among equals, the one that was inserted first wins.
 pub fn insert(routes: &mut Vec<Route>, route: Route) {
     let rank = |Route { when, .. }: &Route| {
-        Reverse((when.is_exact, when.path.len(), when.method.is_some(), when.headers.len(), when.query.len()))
+        let has_method = when.method.is_some() || when.grpc_method.is_some();
+        Reverse((when.is_exact, when.path.len(), has_method, when.headers.len(), when.query.len()))
     };
     routes.insert(routes.partition_point(|other| rank(other) <= rank(&route)), route);
 }

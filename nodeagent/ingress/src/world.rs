@@ -13,12 +13,16 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
-use crate::gateway_api::{Gateway, GatewayClass, HttpRoute, ReferenceGrant};
+use crate::gateway_api::{Gateway, GatewayClass, GrpcRoute, HttpRoute, ReferenceGrant};
 use crate::users::UserSecret;
 use crate::{CONTROLLER, IS_DEFAULT_CLASS};
 
 /// The index of slices by `namespace/name` of their Service.
 pub const BY_SERVICE: &str = "service";
+/// Each Gateway of a class with this annotation gets a Service of that type.
+pub const SERVICE_TYPE: &str = "ingress.balsa.local/service-type";
+/// The label of the EndpointSlices of those Services.
+pub const OWN_SLICE: (&str, &str) = ("endpointslice.kubernetes.io/managed-by", "ingress.balsa.local");
 
 /// Lists have the oldest object first, since it wins a conflict.
 pub struct World {
@@ -37,6 +41,10 @@ pub struct GatewayObjects {
     pub classes: Vec<Arc<GatewayClass>>,
     pub gateways: Vec<Arc<Gateway>>,
     pub routes: Vec<Arc<HttpRoute>>,
+    pub grpc_routes: Vec<Arc<GrpcRoute>>,
+    pub own_slices: Vec<Arc<EndpointSlice>>,
+    /// Whether the CRD of GatewayClass has `status.supportedFeatures` in its final form.
+    pub can_list_features: bool,
     pub grants: Vec<Arc<ReferenceGrant>>,
     pub namespaces: BTreeMap<String, Arc<Namespace>>,
 }
@@ -82,6 +90,10 @@ pub fn own_ingresses(classes: &[Arc<IngressClass>], mut ingresses: Vec<Arc<Ingre
 }
 
 impl GatewayObjects {
+    pub fn service_type(&self, gateway: &Gateway) -> Option<&str> {
+        annotation(&**self.class_of(gateway)?, SERVICE_TYPE)
+    }
+
     pub fn class_of(&self, gateway: &Gateway) -> Option<&Arc<GatewayClass>> {
         self.classes
             .iter()
@@ -108,7 +120,7 @@ impl Slice {
 }
 
 /// The author of a slice must not publish ports that only this machine can reach.
-fn is_local(address: IpAddr) -> bool {
+pub fn is_local(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_link_local(),
         IpAddr::V6(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_unicast_link_local(),

@@ -1,6 +1,7 @@
 //! Turns the objects into a routing table and the statuses that differ, without I/O.
 
 mod annotations;
+mod class;
 mod condition;
 mod foreign;
 mod gateway;
@@ -11,6 +12,9 @@ mod plan_test;
 mod reference;
 mod route;
 mod rule;
+mod service;
+#[cfg(test)]
+mod service_test;
 
 use jiff::Timestamp;
 
@@ -18,11 +22,13 @@ pub use self::annotations::needs_users;
 use crate::report::{Fault, Report};
 use crate::roster::Roster;
 use crate::table::Table;
+use crate::target_port::TargetPorts;
 use crate::world::World;
 
 pub struct Input {
     pub world: World,
     pub roster: Roster,
+    pub target_ports: TargetPorts,
     pub http_port: u16,
     pub https_port: u16,
     pub now: Timestamp,

@@ -253,3 +253,32 @@ HTTPRoute a/regex:
         GET a.test:83/ -> closed"#]],
     );
 }
+
+#[test]
+fn grpc_routes_match_by_service_then_by_method() {
+    let yaml = "
+Gateway a/gate: {spec: {listeners: [{name: http, protocol: HTTP, port: 80}]}}
+GRPCRoute a/calls:
+  spec:
+    parentRefs: [{name: gate}]
+    rules:
+      - {}
+      - {matches: [{method: {method: Get}}], backendRefs: [{name: web, port: 1}]}
+      - {matches: [{method: {service: shop.Cart}}], backendRefs: [{name: web, port: 2}]}
+      - {matches: [{method: {service: .shop.Cart, method: Put}}], backendRefs: [{name: web, port: 3}]}
+      - {matches: [{headers: [{name: Lost, value: a}]}], backendRefs: [{name: gone, port: 1}]}
+      - {matches: [{method: {type: RegularExpression, service: .*}}]}
+";
+    check(
+        yaml,
+        expect![[r"
+        calls: [gate Accepted !ResolvedRefs(BackendNotFound) PartiallyInvalid(UnsupportedValue)]
+        gate: 10.0.0.1 10.0.0.2 Accepted Programmed
+          http with 1: Accepted ResolvedRefs Programmed
+        POST h/shop.Cart/Put -> [10.1.0.1:3]
+        POST h/shop.Cart/Get -> [10.1.0.1:2]
+        POST h/shop.Carts/Get -> [10.1.0.1:1]
+        POST h/shop.Carts/Put -> 404
+        POST h/shop.Carts/Put lost=a -> 503"]],
+    );
+}

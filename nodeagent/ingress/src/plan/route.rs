@@ -1,4 +1,4 @@
-//! Attaches an HTTPRoute to the listeners that it names and that allow it. Entries of other controllers stay in its status.
+//! Attaches a route to the listeners that it names and that allow it. Entries of other controllers stay in its status.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -11,25 +11,25 @@ use super::condition::{Conditions, items};
 use super::listener::Listener;
 use super::rule::Rules;
 use super::{Fault, Input, Plan, fault};
-use crate::gateway_api::{Gateway, HttpRoute, Reference};
+use crate::gateway_api::{AnyRoute, Gateway, Reference};
 use crate::table::{self, Table};
 use crate::{CONTROLLER, host};
 
 pub fn plan(
     input: &Input,
-    route: &HttpRoute,
+    route: &impl AnyRoute,
     gateways: &mut BTreeMap<ObjectKey, Vec<Listener>>,
     plan: &mut Plan,
 ) {
     let rules = LazyCell::new(|| Rules::of(&input.world, route));
     let (old, foreign): (Vec<&Value>, Vec<_>) =
-        items(&route.status["parents"]).iter().partition(|entry| entry["controllerName"] == CONTROLLER);
+        items(&route.status()["parents"]).iter().partition(|entry| entry["controllerName"] == CONTROLLER);
     let mut new = Vec::new();
-    for given in &route.spec.parent_refs {
+    for given in &route.spec().parent_refs {
         let Some(parent) = Reference::deserialize(given).ok().filter(Reference::is::<Gateway>) else {
             continue;
         };
-        let Some(listeners) = gateways.get_mut(&parent.key(&route.metadata)) else { continue };
+        let Some(listeners) = gateways.get_mut(&parent.key(route.metadata())) else { continue };
         let refusal = match choose(route, &parent, listeners) {
             Ok(chosen) => {
                 chosen.into_iter().for_each(|listener| attach(route, &rules, listener, &mut plan.table));
@@ -38,7 +38,7 @@ pub fn plan(
             Err(refusal) => Some(refusal),
         };
         let former = old.iter().copied().find(|entry| entry["parentRef"] == *given);
-        let mut conditions = Conditions::after(former, &route.metadata, input.now);
+        let mut conditions = Conditions::after(former, route.metadata(), input.now);
         conditions.unless("Accepted", refusal.as_ref());
         conditions.unless("ResolvedRefs", rules.unresolved.as_ref());
         conditions.only_with("PartiallyInvalid", rules.unsupported.as_ref().filter(|_| refusal.is_none()));
@@ -47,12 +47,12 @@ pub fn plan(
     // The order does not count, because another controller may prefer its own.
     if new.len() != old.len() || !new.iter().all(|entry| old.contains(&entry)) {
         new.extend(foreign.into_iter().cloned());
-        plan.report.status(route, &route.status, json!({ "parents": new }));
+        plan.report.status(route, route.status(), json!({ "parents": new }));
     }
 }
 
 fn choose<'l, 'a>(
-    route: &HttpRoute,
+    route: &impl AnyRoute,
     parent: &Reference,
     listeners: &'l mut [Listener<'a>],
 ) -> Result<Vec<&'l mut Listener<'a>>, Fault> {
@@ -76,12 +76,12 @@ fn choose<'l, 'a>(
 }
 
 /// The route's own patterns, which decide its precedence. The listener's hostname narrows them when a request arrives.
-fn hosts<'r>(route: &'r HttpRoute, listener: &'r Listener) -> Vec<&'r str> {
-    if route.spec.hostnames.is_empty() {
+fn hosts<'r>(route: &'r impl AnyRoute, listener: &'r Listener) -> Vec<&'r str> {
+    if route.spec().hostnames.is_empty() {
         return vec![&listener.spec.hostname];
     }
     route
-        .spec
+        .spec()
         .hostnames
         .iter()
         .map(String::as_str)
@@ -89,9 +89,9 @@ fn hosts<'r>(route: &'r HttpRoute, listener: &'r Listener) -> Vec<&'r str> {
         .collect()
 }
 
-fn attach(route: &HttpRoute, rules: &Rules, listener: &mut Listener, table: &mut Table) {
+fn attach<R: AnyRoute>(route: &R, rules: &Rules, listener: &mut Listener, table: &mut Table) {
     if rules.has_valid {
-        listener.attached.insert(ObjectKey::of(route));
+        listener.attached.insert((R::KIND, ObjectKey::of(route)));
     }
     let Some(by_host) = listener.routes(table) else { return };
     for host in hosts(route, listener) {

@@ -1,4 +1,4 @@
-//! Translates the rules of an HTTPRoute.
+//! Translates the rules of an HTTPRoute or a GRPCRoute.
 //!
 //! A rule with an unsupported filter answers 500: skipping the filter or the rule could skip an authentication.
 
@@ -16,7 +16,8 @@ use k8s_openapi::api::networking::v1::ServiceBackendPort;
 use super::{Fault, fault, reference};
 use crate::access::Access;
 use crate::gateway_api::{
-    Field, Filter, HeaderModifier, HttpRoute, PathModifier, Reference, RouteMatch, RouteRule, Timeouts,
+    AnyRoute, Field, Filter, GrpcMethod, HeaderModifier, Method, PathModifier, Reference, RouteMatch,
+    RouteRule, Timeouts,
 };
 use crate::limits::LONGEST_TIMEOUT;
 use crate::proxy::HOP_BY_HOP;
@@ -36,9 +37,9 @@ pub struct Rules {
 }
 
 impl Rules {
-    pub fn of(world: &World, route: &HttpRoute) -> Self {
+    pub fn of(world: &World, route: &impl AnyRoute) -> Self {
         let mut rules = Self::default();
-        for (index, given) in route.spec.rules.iter().enumerate() {
+        for (index, given) in route.spec().rules.iter().enumerate() {
             match rules.add(world, route, given) {
                 Ok(()) => rules.has_valid = true,
                 Err(part) => {
@@ -51,7 +52,7 @@ impl Rules {
         rules
     }
 
-    fn add(&mut self, world: &World, route: &HttpRoute, given: &RouteRule) -> Supported<()> {
+    fn add(&mut self, world: &World, route: &impl AnyRoute, given: &RouteRule) -> Supported<()> {
         let all = given.matches.is_empty().then(RouteMatch::default);
         let matches = given.matches.iter().chain(&all).map(matcher).collect::<Supported<Vec<_>>>()?;
         let outcome = self.rule(world, route, given).map(Arc::new);
@@ -63,7 +64,7 @@ impl Rules {
         outcome.map(drop)
     }
 
-    fn rule(&mut self, world: &World, route: &HttpRoute, given: &RouteRule) -> Supported<Rule> {
+    fn rule<R: AnyRoute>(&mut self, world: &World, route: &R, given: &RouteRule) -> Supported<Rule> {
         for (name, value) in [("retry", &given.retry), ("sessionPersistence", &given.session_persistence)] {
             value.as_null().ok_or(name)?;
         }
@@ -83,15 +84,24 @@ impl Rules {
             }
             let endpoints = endpoints(world, route, &backend.target).map_err(|fault| {
                 self.unresolved.get_or_insert(fault);
-                StatusCode::INTERNAL_SERVER_ERROR
+                // gRPC clients read 503 as UNAVAILABLE, and 404 as UNIMPLEMENTED.
+                if R::IS_GRPC { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::INTERNAL_SERVER_ERROR }
             });
+            let endpoints = endpoints.map(|it| Endpoints { is_h2c: it.is_h2c || R::IS_GRPC, ..it });
             rule.backends.push(Backend { weight: backend.weight.unwrap_or(1), endpoints, edits });
+        }
+        if R::IS_GRPC && rule.backends.is_empty() {
+            rule.backends.push(Backend {
+                weight: 1,
+                endpoints: Err(StatusCode::NOT_FOUND),
+                edits: Edits::default(),
+            });
         }
         Ok(rule)
     }
 }
 
-fn endpoints(world: &World, route: &HttpRoute, target: &Reference) -> Result<Endpoints, Fault> {
+fn endpoints(world: &World, route: &impl AnyRoute, target: &Reference) -> Result<Endpoints, Fault> {
     if !target.is::<Service>() {
         return Err(fault("InvalidKind", format!("the backend {} must be a Service", target.name)));
     }
@@ -109,12 +119,34 @@ fn matcher(given: &RouteMatch) -> Supported<Match> {
     let by_name = |fields: &[Field], spell: fn(&str) -> String| -> BTreeMap<String, String> {
         fields.iter().rev().map(|field| (spell(&field.name), field.value.clone())).collect()
     };
+    let by_method = match &given.method {
+        Some(Method::Grpc(method)) => grpc_matcher(method)?,
+        Some(Method::Http(method)) => {
+            Match { method: Some(method.clone()), ..path_matcher(path, path_type)? }
+        }
+        None => path_matcher(path, path_type)?,
+    };
     Ok(Match {
-        method: given.method.clone(),
         headers: by_name(&given.headers, str::to_lowercase),
         query: by_name(&given.query_params, str::to_owned),
-        ..Match::of_path(path, path_type).ok_or_else(|| format!("the path {path}"))?
+        ..by_method
     })
+}
+
+fn path_matcher(path: &str, path_type: &str) -> Supported<Match> {
+    Match::of_path(path, path_type).ok_or_else(|| format!("the path {path}"))
+}
+
+fn grpc_matcher(given: &GrpcMethod) -> Supported<Match> {
+    // A fully qualified protobuf name may start with a dot.
+    match (given.r#type.as_str(), given.service.trim_start_matches('.'), given.method.as_str()) {
+        ("" | "Exact", service, "") => path_matcher(&format!("/{service}"), "PathPrefix"),
+        ("" | "Exact", "", method) => {
+            Ok(Match { grpc_method: Some(method.to_owned()), ..path_matcher("/", "PathPrefix")? })
+        }
+        ("" | "Exact", service, method) => path_matcher(&format!("/{service}/{method}"), "Exact"),
+        (other, ..) => Err(format!("the match type {other}")),
+    }
 }
 
 /// A request is sent once, so both timeouts cover the same time. Zero switches one off.

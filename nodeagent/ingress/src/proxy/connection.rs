@@ -28,6 +28,8 @@ pub struct Connection {
     pub proxy: Arc<Proxy>,
     pub client: IpAddr,
     pub local: SocketAddr,
+    /// The port that the client connected to, which a Service may have mapped to `local`.
+    pub public_port: u16,
     /// `None` without TLS, and empty if the client sent no name.
     pub server_name: Option<String>,
     /// Is cancelled when the port closes.
@@ -77,6 +79,8 @@ async fn serve(
     local.set_ip(local.ip().to_canonical());
     let stream = IdleLimit::new(stream, proxy.idle_timeout);
     let is_tls = proxy.table.load().get(&local.port()).is_some_and(|port| port.is_tls);
+    let public_port =
+        proxy.table.load().get(&local.port()).and_then(|port| port.service_port).unwrap_or(local.port());
     let (server_name, stream) = if is_tls {
         let handshake = stop.run_until_cancelled(acceptor.accept(stream));
         let stream = handshake.await.ok_or("the port was closed")??;
@@ -84,8 +88,16 @@ async fn serve(
     } else {
         (None, Either::Right(stream))
     };
-    let connection =
-        Arc::new(Connection { proxy, client, local, server_name, stop, peer, seat: OnceLock::new() });
+    let connection = Arc::new(Connection {
+        proxy,
+        client,
+        local,
+        public_port,
+        server_name,
+        stop,
+        peer,
+        seat: OnceLock::new(),
+    });
     let originals = Originals::default();
     let stream = Masking::new(stream, originals.clone());
     let service = service_fn(|request: Request<Incoming>| {

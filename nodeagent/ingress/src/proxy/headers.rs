@@ -60,7 +60,7 @@ pub fn prepare_request(
     set(headers, "x-forwarded-for", &client)?;
     set(headers, "x-real-ip", &client)?;
     set(headers, "x-forwarded-host", target.authority.as_str())?;
-    set(headers, "x-forwarded-port", connection.local.port().to_string())?;
+    set(headers, "x-forwarded-port", connection.public_port.to_string())?;
     set(headers, "x-forwarded-proto", connection.scheme())
 }
 

@@ -95,7 +95,7 @@ impl Target {
         let redirect = route.rule.redirect.as_ref().or(to_https.as_ref())?;
         let scheme = redirect.scheme.as_deref().unwrap_or(connection.scheme());
         let port =
-            match (scheme, redirect.port.or(redirect.scheme.is_none().then_some(connection.local.port()))) {
+            match (scheme, redirect.port.or(redirect.scheme.is_none().then_some(connection.public_port))) {
                 ("http", Some(80)) | ("https", Some(443)) | (_, None) => String::new(),
                 (_, Some(port)) => format!(":{port}"),
             };
