@@ -42,10 +42,19 @@ pub(super) struct Operation<'k> {
 pub(super) struct Body {
     pub(super) definition: String,
     pub(super) required: bool,
-    pub(super) patch: bool,
+    pub(super) media_types: &'static [&'static str],
 }
 
 pub(super) const DELETE_OPTIONS: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions";
+pub(super) const ANY_MEDIA: &[&str] = &["*/*"];
+/// Generated clients take the first by default.
+const PATCHES: &[&str] = &[
+    "application/json-patch+json",
+    "application/merge-patch+json",
+    "application/strategic-merge-patch+json",
+    "application/apply-patch+yaml",
+];
+const CUSTOM_PATCHES: &[&str] = &[PATCHES[0], PATCHES[1], PATCHES[3]];
 const STATUS: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.Status";
 const PATCH: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.Patch";
 
@@ -135,7 +144,9 @@ impl<'k> Subject<'k> {
             }
             "update" => ("put", "put", parameters::WRITE, body_of(&own, true), own, OK_CREATED),
             "patch" => {
-                let body = Body { definition: PATCH.to_owned(), required: true, patch: true };
+                // kubectl apply chooses its patch type from this list.
+                let media_types = if self.parent.custom.is_some() { CUSTOM_PATCHES } else { PATCHES };
+                let body = Body { definition: PATCH.to_owned(), required: true, media_types };
                 ("patch", "patch", parameters::PATCH, Some(body), own, OK_CREATED)
             }
             "delete" => ("delete", "delete", parameters::DELETE, options(), status(), OK_ACCEPTED),
@@ -231,13 +242,15 @@ impl<'k> Subject<'k> {
 
 fn body_of(content: &Content, required: bool) -> Option<Body> {
     match content {
-        Content::Definition(name) => Some(Body { definition: name.clone(), required, patch: false }),
+        Content::Definition(name) => {
+            Some(Body { definition: name.clone(), required, media_types: ANY_MEDIA })
+        }
         Content::Text => None,
     }
 }
 
 fn options() -> Option<Body> {
-    Some(Body { definition: DELETE_OPTIONS.to_owned(), required: false, patch: false })
+    Some(Body { definition: DELETE_OPTIONS.to_owned(), required: false, media_types: ANY_MEDIA })
 }
 
 fn status() -> Content {

@@ -12,12 +12,6 @@ use super::{API_LEVEL, custom_schemas, render};
 
 const PRODUCED: &[&str] = &["application/json", "application/yaml"];
 const WATCHED: &[&str] = &["application/json", "application/yaml", "application/json;stream=watch"];
-const PATCHES: &[&str] = &[
-    "application/json-patch+json",
-    "application/merge-patch+json",
-    "application/strategic-merge-patch+json",
-    "application/apply-patch+yaml",
-];
 
 pub(super) fn document(kinds: &[Arc<Kind>]) -> Value {
     let paths: Map<String, Value> = kinds
@@ -44,8 +38,8 @@ fn operation(operation: &Operation) -> Value {
         Content::Text => (["*/*"].as_slice(), json!({ "type": "string" })),
     };
     let mut rendered = render::operation(Dialect::V2, operation, &json!({ "schema": schema }));
-    let is_patch = operation.body.as_ref().is_some_and(|body| body.patch);
-    rendered["consumes"] = if is_patch { json!(PATCHES) } else { json!(["*/*"]) };
+    rendered["consumes"] =
+        json!(operation.body.as_ref().map_or(operations::ANY_MEDIA, |body| body.media_types));
     rendered["produces"] = json!(produces);
     rendered["schemes"] = json!(["https"]);
     if let Some(body) = &operation.body {

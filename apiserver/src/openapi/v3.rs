@@ -12,12 +12,6 @@ use super::{API_LEVEL, base_path, custom_schemas, render};
 
 const JSON: &[&str] = &["application/json", "application/yaml"];
 const WATCHABLE: &[&str] = &["application/json", "application/json;stream=watch", "application/yaml"];
-const PATCHES: &[&str] = &[
-    "application/apply-patch+yaml",
-    "application/json-patch+json",
-    "application/merge-patch+json",
-    "application/strategic-merge-patch+json",
-];
 
 /// `kinds` are those of the group version.
 pub(super) fn document(group: &str, version: &str, kinds: &[Arc<Kind>]) -> Value {
@@ -53,8 +47,7 @@ fn definition_of(operation: &Operation) -> Option<String> {
 fn operation(operation: &Operation) -> Value {
     let mut rendered = render::operation(Dialect::V3, operation, &json!({ "content": answer(operation) }));
     if let Some(body) = &operation.body {
-        let media = if body.patch { PATCHES } else { &["*/*"] };
-        let mut request = json!({ "content": content(media, &reference(&body.definition)) });
+        let mut request = json!({ "content": content(body.media_types, &reference(&body.definition)) });
         if body.required {
             request["required"] = true.into();
         }

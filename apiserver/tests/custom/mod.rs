@@ -224,6 +224,11 @@ async fn documents_tell_of_it(admin: &Client) {
     let group = admin.get("/apis/example.com").await.ok();
     assert_eq!(group["preferredVersion"]["version"], "v1");
     let v3 = admin.get("/openapi/v3/apis/example.com/v1").await.ok();
+    let paths = v3["paths"].to_string();
+    assert!(
+        paths.contains("application/merge-patch") && !paths.contains("application/strategic"),
+        "kubectl apply would fail"
+    );
     let schema = &v3["components"]["schemas"]["com.example.v1.Widget"];
     assert_eq!(schema["properties"]["spec"]["properties"]["color"]["default"], "red");
     let v2 = admin.get("/openapi/v2").await.ok();
