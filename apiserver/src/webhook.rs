@@ -40,7 +40,12 @@ pub struct Webhook {
     idle: Mutex<Vec<(Connection, Instant)>>,
 }
 
-type Connection = SendRequest<Full<Bytes>>;
+struct Connection {
+    sender: SendRequest<Full<Bytes>>,
+    address: Address,
+}
+
+type Address = (String, u16);
 
 enum Server {
     /// `authority` is the name with the port as it was written.
@@ -148,25 +153,26 @@ impl Webhook {
         path: &str,
         body: Bytes,
     ) -> Result<(Response<Incoming>, Connection), String> {
+        // Each call draws its own endpoint, or one kept connection would get them all.
+        let drawn = self.routes_to_endpoints.then(|| self.address(services)).transpose()?;
         // The server may have closed a connection that was kept: then the next one is tried, and in the end a new one.
-        while let Some(kept) = self.kept() {
+        while let Some(kept) = self.kept(drawn.as_ref()) {
             if let Ok(answered) = self.send(kept, path, body.clone()).await {
                 return Ok(answered);
             }
         }
-        self.send(self.connect(services).await?, path, body).await
+        let address = drawn.map_or_else(|| self.address(services), Ok)?;
+        self.send(self.connect(address).await?, path, body).await
     }
 
-    fn kept(&self) -> Option<Connection> {
+    fn kept(&self, address: Option<&Address>) -> Option<Connection> {
         let mut idle = self.idle.lock();
-        let newest = idle
-            .pop()
-            .filter(|(connection, since)| since.elapsed() < limits::WEBHOOK_IDLE && !connection.is_closed());
-        if newest.is_none() {
-            // The others have waited longer.
-            idle.clear();
-        }
-        newest.map(|(connection, _)| connection)
+        idle.retain(|(connection, since)| {
+            since.elapsed() < limits::WEBHOOK_IDLE && !connection.sender.is_closed()
+        });
+        let newest =
+            idle.iter().rposition(|(connection, _)| address.is_none_or(|it| *it == connection.address))?;
+        Some(idle.remove(newest).0)
     }
 
     async fn send(
@@ -188,8 +194,8 @@ impl Webhook {
             request.headers_mut().insert(AUTHORIZATION, value);
         }
         serving::hand_on_trace(request.headers_mut());
-        connection.ready().await.map_err(|error| error.to_string())?;
-        let answer = connection.send_request(request).await.map_err(|error| error.to_string())?;
+        connection.sender.ready().await.map_err(|error| error.to_string())?;
+        let answer = connection.sender.send_request(request).await.map_err(|error| error.to_string())?;
         Ok((answer, connection))
     }
 
@@ -208,13 +214,20 @@ impl Webhook {
         serde_json::from_slice(&body).map_err(|error| error.to_string())
     }
 
-    async fn connect(&self, services: &dyn Reader) -> Result<Connection, String> {
-        let (name, (host, port)) = match &self.server {
-            Server::Host { name, port, .. } => (name.clone(), (name.clone(), *port)),
+    fn address(&self, services: &dyn Reader) -> Result<Address, String> {
+        match &self.server {
+            Server::Host { name, port, .. } => Ok((name.clone(), *port)),
             Server::Service { namespace, name, port } => {
                 let service = ServicePort { namespace: namespace.clone(), name: name.clone(), port: *port };
-                (format!("{name}.{namespace}.svc"), service.address(services, self.routes_to_endpoints)?)
+                service.address(services, self.routes_to_endpoints)
             }
+        }
+    }
+
+    async fn connect(&self, (host, port): Address) -> Result<Connection, String> {
+        let name = match &self.server {
+            Server::Host { name, .. } => name.clone(),
+            Server::Service { namespace, name, .. } => format!("{name}.{namespace}.svc"),
         };
         let tls = TlsConnector::from(self.tls.clone()?);
         let server_name = ServerName::try_from(name).map_err(|error| error.to_string())?;
@@ -229,7 +242,8 @@ impl Webhook {
         // Questions are small, and each waits for its answer.
         stream.set_nodelay(true).map_err(|error| error.to_string())?;
         let stream = tls.connect(server_name, stream).await.map_err(|error| error.to_string())?;
-        http_client::handshake(stream).await.map_err(|error| error.to_string())
+        let sender = http_client::handshake(stream).await.map_err(|error| error.to_string())?;
+        Ok(Connection { sender, address: (host, port) })
     }
 }
 

@@ -242,6 +242,10 @@ async fn with_aggregator_routing_a_webhook_is_called_at_an_endpoint() {
     let reply = admin.post(MAPS, &bare("a")).await;
     reply.ok();
     assert_eq!(reply.headers["warning"], r#"299 - "think twice""#);
+    // Each call looks for an endpoint, although a connection is kept. The list waits until the cache has the deletion.
+    cluster.etcdctl(&["del", "/registry/endpointslices/default/kubernetes"], b"");
+    admin.get("/apis/discovery.k8s.io/v1/endpointslices").await.ok();
+    assert!(!admin.post(MAPS, &bare("b")).await.headers.contains_key("warning"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
