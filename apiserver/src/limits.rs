@@ -46,6 +46,9 @@ pub const RULE_COMPARISONS: usize = 20_000_000;
 pub(crate) const PATCH_INLINE_BYTES: usize = 128 * 1024;
 /// Answers above this are compressed when the client accepts gzip; stock threshold.
 pub const GZIP_FROM_BYTES: usize = 128 * 1024;
+
+/// Built-in objects that a starting server writes at the same time.
+pub(crate) const BOOTSTRAP_WRITES: usize = 32;
 /// Piece size of streamed lists and watches: big enough to amortise a frame, small enough to keep memory flat.
 pub const LIST_CHUNK_BYTES: usize = 64 * 1024;
 /// A non-streaming request must be answered within this; stock default.

@@ -26,14 +26,15 @@ const ON_START: &str = "onstart";
 
 pub(super) async fn ensure_all(api: &Api) -> Result<(), ApiError> {
     let served = api.registry.load().builtin.clone();
+    let mut writes = Vec::new();
     for (group, version, priority) in BUILTIN.iter().chain(OPTIONAL) {
         if served.has_version(group, version) {
-            make(api, object(group, version, *priority, ON_START)).await?;
+            writes.push(futures::FutureExt::boxed(make(api, object(group, version, *priority, ON_START))));
         } else if let Err(error) = withdraw(api, format!("{version}.{group}")).await {
             tracing::warn!(%error, "the API service of a version that is switched off remains");
         }
     }
-    Ok(())
+    super::together(writes).await
 }
 
 /// Removes the entry of a version that is switched off. This happens only at the start: another server may still serve it.

@@ -17,6 +17,9 @@ use std::net::{IpAddr, SocketAddr};
 use balsa_kinds::kinds;
 use balsa_schema::FieldValidation;
 use balsa_schema::error::ApiError;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, TryStreamExt};
 use ipnet::IpNet;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -109,12 +112,28 @@ async fn make_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {
         ensure(api, &target("scheduling.k8s.io", "v1", "priorityclasses", "", &name)?, class).await?;
     }
     flow_control::ensure_all(api).await?;
-    for object in rbac::objects_with(api.features) {
-        let place =
-            target("rbac.authorization.k8s.io", "v1", object.plural, &object.namespace, &object.name)?;
-        ensure_rbac(api, &place, object.object).await?;
+    let roles = rbac::objects_with(api.features).into_iter().map(|object| {
+        async move {
+            let place =
+                target("rbac.authorization.k8s.io", "v1", object.plural, &object.namespace, &object.name)?;
+            // The box is made when its turn comes.
+            Box::pin(ensure_rbac(api, &place, object.object)).await
+        }
+        .boxed()
+    });
+    together(roles.collect()).await
+}
+
+/// The store commits writes that arrive together in one batch.
+async fn together(writes: Vec<BoxFuture<'_, Result<(), ApiError>>>) -> Result<(), ApiError> {
+    let mut running = FuturesUnordered::new();
+    for write in writes {
+        running.push(write);
+        if running.len() == limits::BOOTSTRAP_WRITES {
+            running.try_next().await?;
+        }
     }
-    Ok(())
+    running.try_collect().await
 }
 
 fn target(group: &str, version: &str, plural: &str, namespace: &str, name: &str) -> Result<Target, ApiError> {
