@@ -34,7 +34,7 @@ use crate::registry::{self, Registry};
 use crate::scrape::Metrics;
 use crate::server::front::Front;
 use crate::server::serve::serve;
-use crate::server::tls::{TlsError, server_config};
+use crate::server::tls::{TlsError, server_config_with};
 use crate::storage::{Compactor, ConnectError, Store};
 use crate::trace::Tracer;
 
@@ -85,7 +85,7 @@ async fn run_server(
         (store, reloader) = (store.encrypted(encryption), reloads);
     }
     let cache = Cache::new(config.kinds.all());
-    let acceptor = TlsAcceptor::from(server_config(config.serving.clone(), &config.port)?);
+    let (serving, port_flags) = (config.serving.clone(), config.port.clone());
     let listener =
         config.port.listen(config.bind).map_err(|source| Error::Listen { address: config.bind, source })?;
     let port = listener.local_addr().map_or(config.bind.port(), |address| address.port());
@@ -110,6 +110,8 @@ async fn run_server(
     let (etcd, etcd_files) = (config.etcd.clone(), std::mem::take(&mut config.etcd_files));
     let etcd_servers = config.etcd_servers.take();
     let (api, files) = api(config, auditor, store.clone(), cache.clone())?;
+    let acceptor =
+        TlsAcceptor::from(server_config_with(serving, &port_flags, api.authenticator.tls_verifier())?);
 
     let mut tasks = JoinSet::new();
     let shutdown = CancellationToken::new();

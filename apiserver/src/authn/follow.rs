@@ -70,6 +70,7 @@ impl Authenticator {
         let pem = files.client_ca.paths().iter().map(|path| read(path)).collect::<Result<String, _>>()?;
         let verifier = CertificateVerifier::new(&pem).map_err(|why| with_causes(&why))?;
         self.inner.certificates.store(Arc::new(verifier));
+        self.update_ca_names();
         self.inner.client_ca_pem.store(Arc::new(pem));
         Ok(())
     }

@@ -75,6 +75,7 @@ struct Inner {
     client_ca_pem: ArcSwap<String>,
     proxies: Option<RequestHeaderAuthenticator>,
     certificates: ArcSwap<CertificateVerifier>,
+    ca_names: Arc<x509::CaNames>,
     static_tokens: ArcSwapOption<StaticTokens>,
     tokens: TokenVerifier,
     used_secrets: UsedSecrets,
@@ -98,6 +99,7 @@ impl Authenticator {
         let AuthnConfig { client_ca_pem, token_keys, issuers, api_audiences, anonymous, .. } = config;
         let api_audiences = if api_audiences.is_empty() { issuers.clone() } else { api_audiences };
         let inner = Inner {
+            ca_names: Arc::default(),
             proxies: config.request_headers.map(RequestHeaderAuthenticator::new).transpose()?,
             certificates: ArcSwap::from_pointee(CertificateVerifier::new(&client_ca_pem)?),
             client_ca_pem: ArcSwap::from_pointee(client_ca_pem),
@@ -111,7 +113,20 @@ impl Authenticator {
             webhook: config.webhook,
             anonymous,
         };
-        Ok(Self { inner: Arc::new(inner) })
+        let authenticator = Self { inner: Arc::new(inner) };
+        authenticator.update_ca_names();
+        Ok(authenticator)
+    }
+
+    fn update_ca_names(&self) {
+        self.inner
+            .ca_names
+            .set(&self.inner.certificates.load(), self.inner.proxies.as_ref().map(|it| &it.proxies));
+    }
+
+    /// Like [`request_client_certificate`], and names the current CAs.
+    pub(crate) fn tls_verifier(&self) -> Arc<dyn rustls::server::danger::ClientCertVerifier> {
+        x509::request_with_names(self.inner.ca_names.clone())
     }
 
     /// The certificates that client certificates must end in now.

@@ -28,7 +28,7 @@ pub struct RequestHeaders {
 }
 
 pub(super) struct RequestHeaderAuthenticator {
-    proxies: CertificateVerifier,
+    pub(super) proxies: CertificateVerifier,
     headers: RequestHeaders,
 }
 

@@ -25,6 +25,8 @@ use crate::request::User;
 
 /// Verified certificates kept, so that a request costs one hash and not two signature checks.
 const CACHE_ENTRIES: usize = 1024;
+/// A longer list is left out of the handshake, which means any CA. Java refuses handshake messages above 32 KiB.
+const CA_NAMES_BYTES: usize = 16 << 10;
 /// How long a verified chain is trusted without a second look at its dates.
 const CACHE_LIFETIME: Duration = Duration::from_secs(60);
 
@@ -110,12 +112,40 @@ fn subject_user(leaf: &CertificateDer<'_>, digest: &[u8; 32]) -> Option<User> {
 /// A TLS verifier that asks for a client certificate and takes any whose key the peer holds.
 /// Whoever uses it must give the peer's chain to the authenticator.
 pub fn request_client_certificate() -> Arc<dyn ClientCertVerifier> {
-    Arc::new(RequestClientCertificate { provider: Arc::new(aws_lc_rs::default_provider()) })
+    request_with_names(Arc::default())
+}
+
+pub(crate) fn request_with_names(names: Arc<CaNames>) -> Arc<dyn ClientCertVerifier> {
+    Arc::new(RequestClientCertificate { provider: Arc::new(aws_lc_rs::default_provider()), names })
+}
+
+/// The CAs that a handshake names, so that a client with several certificates can choose, and a browser need not ask.
+#[derive(Debug, Default)]
+pub(crate) struct CaNames(Mutex<&'static [DistinguishedName]>);
+
+impl CaNames {
+    pub(super) fn set(&self, clients: &CertificateVerifier, proxies: Option<&CertificateVerifier>) {
+        let mut names: Vec<_> = [clients]
+            .into_iter()
+            .chain(proxies)
+            .flat_map(|it| it.chain.root_hint_subjects())
+            .cloned()
+            .collect();
+        if names.iter().map(|name| name.as_ref().len()).sum::<usize>() > CA_NAMES_BYTES {
+            names.clear();
+        }
+        let mut known = self.0.lock();
+        if known.iter().map(AsRef::as_ref).ne(names.iter().map(AsRef::as_ref)) {
+            // rustls borrows the list. It changes only when the operator adds or removes a CA.
+            *known = names.leak();
+        }
+    }
 }
 
 #[derive(Debug)]
 struct RequestClientCertificate {
     provider: Arc<CryptoProvider>,
+    names: Arc<CaNames>,
 }
 
 impl ClientCertVerifier for RequestClientCertificate {
@@ -128,7 +158,7 @@ impl ClientCertVerifier for RequestClientCertificate {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
+        *self.names.0.lock()
     }
 
     fn verify_client_cert(

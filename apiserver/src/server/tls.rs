@@ -10,6 +10,7 @@ use balsa_base::flags::kubernetes::ServingFlags;
 use balsa_base::reloading_cert::{CertError, ReloadingCert};
 use balsa_base::tls_choice::Unsupported;
 use rustls::ServerConfig;
+use rustls::server::danger::ClientCertVerifier;
 
 use crate::pki::ServingFiles;
 
@@ -26,6 +27,14 @@ pub enum TlsError {
 }
 
 pub fn server_config(files: ServingFiles, flags: &ServingFlags) -> Result<Arc<ServerConfig>, TlsError> {
+    server_config_with(files, flags, crate::authn::request_client_certificate())
+}
+
+pub(crate) fn server_config_with(
+    files: ServingFiles,
+    flags: &ServingFlags,
+    clients: Arc<dyn ClientCertVerifier>,
+) -> Result<Arc<ServerConfig>, TlsError> {
     let mut choice = flags.choice();
     choice.suites = offered_suites(choice.suites);
     let provider = choice.provider()?;
@@ -33,7 +42,7 @@ pub fn server_config(files: ServingFiles, flags: &ServingFlags) -> Result<Arc<Se
     let shown = flags.certificates(usual, &provider).map_err(TlsError::NamedCertificate)?;
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(choice.versions())?
-        .with_client_cert_verifier(crate::authn::request_client_certificate())
+        .with_client_cert_verifier(clients)
         .with_cert_resolver(shown);
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Arc::new(config))
