@@ -303,6 +303,26 @@ fn summary(body: &[u8]) -> String {
     text
 }
 
+/// Rewords an error of [`patched`]: after a strategic merge, upstream has other words for a value that should be a map or a list.
+pub fn as_strategic(error: ApiError) -> ApiError {
+    let text = error.to_string();
+    let reworded = || {
+        let (found, place) =
+            text.rsplit_once("json: cannot unmarshal ")?.1.split_once(" into Go struct field ")?;
+        let (field, go_type) = place.split_once(" of type ")?;
+        let (_, wanted) =
+            [("map[", "map"), ("[]", "slice")].into_iter().find(|(start, _)| go_type.starts_with(start))?;
+        let found = match found {
+            "array" => "slice",
+            "object" => "map",
+            "number" => "int64",
+            other => other,
+        };
+        Some(invalid_patch(field, &format!("cannot restore {wanted} from {found}")))
+    };
+    reworded().unwrap_or(error)
+}
+
 pub(crate) fn invalid_patch(quoted: &str, error: &str) -> ApiError {
     ApiError::invalid(&GroupKind::new("", ""), "", vec![FieldError::invalid("patch", quoted, error)])
 }

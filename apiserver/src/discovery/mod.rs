@@ -6,6 +6,7 @@
 mod aggregated;
 mod groups;
 pub(crate) mod metrics;
+mod ordered;
 mod plain;
 
 use std::collections::BTreeMap;
@@ -31,7 +32,7 @@ pub struct Document {
 
 impl Document {
     fn new(value: &Value, content_type: &'static str) -> Document {
-        let body = value.to_string();
+        let body = serde_json::to_string(&ordered::Ordered(value)).expect("its keys are strings");
         let digest: String =
             Sha512::digest(body.as_bytes()).iter().map(|byte| format!("{byte:02X}")).collect();
         Document { body: Bytes::from(body), content_type, etag: format!("\"{digest}\"") }

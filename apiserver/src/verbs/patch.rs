@@ -70,7 +70,11 @@ fn patched(
     kind.from_hub(&mut served);
     let raw = apply_to(kind, patch, &served)?;
     refuse_another_type(patch, &raw, &served, kind.custom.is_some())?;
-    let (mut new, warnings) = body::recheck(kind, raw, patch.validation)?;
+    let (mut new, warnings) =
+        body::recheck(kind, raw, patch.validation).map_err(|error| match patch.patch_type {
+            PatchType::Strategic => balsa_schema::decode::as_strategic(error),
+            PatchType::Json | PatchType::Merge => error,
+        })?;
     finish(target, &mut new, base)?;
     Ok((new, warnings))
 }
