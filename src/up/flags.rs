@@ -110,8 +110,12 @@ pub fn check_fully(settings: &Settings, part: Part) -> Result<()> {
 }
 
 pub fn parse<A: Args + FromArgMatches>(part: Part, words: Vec<String>) -> Result<A> {
-    let command = A::augment_args(clap::Command::new("balsa").no_binary_name(true).args_override_self(true));
-    let parsed = command.try_get_matches_from(words).and_then(|matches| A::from_arg_matches(&matches));
+    let mut command =
+        A::augment_args(clap::Command::new("balsa").no_binary_name(true).args_override_self(true));
+    let parsed = command.try_get_matches_from_mut(words).and_then(|matches| {
+        balsa_base::zpages::record(&part.to_string(), &command, &matches);
+        A::from_arg_matches(&matches)
+    });
     parsed.map_err(|error| {
         let text = error.to_string();
         let cause = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ").trim();

@@ -142,5 +142,14 @@ pub async fn page(api: &Api, path: &str, headers: &HeaderMap) -> Answer {
     {
         api.metrics.set_storage_bytes(bytes);
     }
+    // Scrapers list the form that they prefer first.
+    if accepted.starts_with("application/vnd.google.protobuf")
+        && accepted.contains("encoding=delimited")
+        && let Some(page) = api.metrics.protobuf_page()
+    {
+        let media =
+            "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
+        return body::respond(StatusCode::OK, media, page);
+    }
     body::respond(StatusCode::OK, form.content_type(), api.metrics.page(form))
 }

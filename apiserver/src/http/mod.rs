@@ -15,6 +15,7 @@ pub mod reading;
 pub mod render;
 pub mod resource;
 mod unsent;
+mod watch_gzip;
 pub mod watching;
 pub(crate) mod weight;
 pub mod writing;

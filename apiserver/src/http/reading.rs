@@ -46,7 +46,9 @@ pub async fn watch(api: &Api, target: &Target, request: &Request) -> Result<Answ
         place: request.place.clone(),
         shutdown: request.shutdown.clone(),
     };
-    watching::answer(api, target, asked).await
+    let answer = watching::answer(api, target, asked).await?;
+    let compresses = request.query.flag("sendInitialEvents") && accepts_gzip(&request.headers);
+    Ok(if compresses { super::watch_gzip::compress(answer) } else { answer })
 }
 
 pub fn selection(target: &Target, query: &Query) -> Result<Selection, ApiError> {

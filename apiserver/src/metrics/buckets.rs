@@ -1,7 +1,7 @@
 //! Histograms with the bounds that dashboards expect.
 
 use prometheus_client::metrics::family::MetricConstructor;
-use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::metrics::histogram::{Histogram, NativeHistogramConfig};
 
 /// Makes the histograms of a family.
 #[derive(Clone, Copy)]
@@ -9,7 +9,11 @@ pub struct Buckets(pub &'static [f64]);
 
 impl Buckets {
     pub fn histogram(self) -> Histogram {
-        Histogram::new(self.0.iter().copied())
+        // Upstream's resolution and limit.
+        Histogram::new_classic_and_native(
+            self.0.iter().copied(),
+            NativeHistogramConfig::new(1.1).max_buckets(160),
+        )
     }
 }
 

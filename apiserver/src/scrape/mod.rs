@@ -89,6 +89,12 @@ impl Metrics {
         written(&self.registry, form)
     }
 
+    /// Only this form has the native buckets of histograms.
+    pub(crate) fn protobuf_page(&self) -> Option<Vec<u8>> {
+        let encoded = prometheus_client::encoding::prometheus_protobuf::encode_to_vec(&self.registry);
+        encoded.inspect_err(|error| tracing::warn!(?error, "cannot encode the metrics as protobuf")).ok()
+    }
+
     /// Those that tell whether the server keeps what it promises.
     pub fn slis_page(&self, form: Form) -> String {
         written(&self.slis, form)

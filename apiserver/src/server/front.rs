@@ -303,6 +303,15 @@ impl Front {
                     .page(&path[FLOW_PAGES.len()..], !query.text("includeRequestDetails").is_empty());
                 Ok(page.map_or_else(not_found, |page| body::text(StatusCode::OK, page)))
             }
+            "/statusz" | "/flagz" => {
+                let page = balsa_base::zpages::page(
+                    "apiserver",
+                    path,
+                    &["/healthz", "/livez", "/metrics", "/readyz", "/version"],
+                    headers,
+                );
+                Ok(page.map_or_else(not_found, |(media, page)| body::respond(StatusCode::OK, media, page)))
+            }
             "/version" => Ok(body::json(StatusCode::OK, version::document())),
             "/metrics" | "/metrics/slis" => Ok(measure::page(&self.api, path, headers).await),
             "" => Ok(body::json(StatusCode::OK, discovery_root(registry))),
@@ -442,6 +451,7 @@ fn discovery_root(registry: &Registry) -> String {
     paths.extend(registry.discovery.paths().map(str::to_owned));
     paths.extend(registry.aggregated.all().map(|followed| followed.backend.path()));
     let rest = [
+        "/flagz",
         "/healthz",
         "/livez",
         "/metrics",
@@ -449,6 +459,7 @@ fn discovery_root(registry: &Registry) -> String {
         "/openapi/v3",
         "/openid/v1/jwks",
         "/readyz",
+        "/statusz",
         "/version",
     ];
     paths.extend(rest.map(str::to_owned));

@@ -21,3 +21,5 @@ pub mod server_cert;
 pub mod tls_choice;
 pub mod tls_client;
 pub mod unverified;
+
+pub mod zpages;

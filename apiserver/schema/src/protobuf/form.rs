@@ -46,6 +46,14 @@ impl Form {
         Ok(())
     }
 
+    /// Returns an object without an envelope.
+    pub fn bare(&self, json: &[u8]) -> Result<Vec<u8>, ProtobufError> {
+        let mut item = BytesMut::new();
+        self.write_item(json, &mut item)?;
+        // An item starts with two varints: its tag and its length.
+        Ok(item.splitn(3, u8::is_ascii).last().unwrap_or_default().to_vec())
+    }
+
     /// What precedes the items of a list, which take so many bytes.
     pub fn list_head(
         &self,

@@ -18,7 +18,14 @@ pub fn parse<T: FromArgMatches>(mut command: Command, mut words: Vec<OsString>) 
     let last = loop {
         let error = match command.try_get_matches_from_mut(&words) {
             Ok(matches) => match T::from_arg_matches(&matches) {
-                Ok(value) if complaints.is_empty() => return Ok(value),
+                Ok(value) if complaints.is_empty() => {
+                    if let Some((name, flags)) = matches.subcommand()
+                        && let Some(subcommand) = command.find_subcommand(name)
+                    {
+                        crate::zpages::record(name, subcommand, flags);
+                    }
+                    return Ok(value);
+                }
                 Ok(_) => break None,
                 Err(error) => break Some(error),
             },

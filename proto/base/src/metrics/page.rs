@@ -18,6 +18,26 @@ impl Page {
         self.text
     }
 
+    /// A gauge that counts equal rows of label values.
+    pub fn tally<const N: usize>(
+        &mut self,
+        name: &str,
+        help: &str,
+        labels: [&str; N],
+        rows: impl Iterator<Item = [String; N]>,
+    ) {
+        let mut counts = std::collections::BTreeMap::new();
+        rows.for_each(|row| *counts.entry(row).or_insert(0.) += 1.);
+        self.family(name, "gauge", help);
+        for (row, count) in counts {
+            self.sample(
+                name,
+                &labels.into_iter().zip(row.iter().map(String::as_str)).collect::<Vec<_>>(),
+                count,
+            );
+        }
+    }
+
     pub fn counter(&mut self, name: &str, help: &str, counter: &Counter) {
         self.count(name, help, counter.get());
     }
