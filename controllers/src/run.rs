@@ -49,7 +49,10 @@ async fn connect_and_run(
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
-    let (client, ready) = health::open(&config.client, config.health, ready, &shutdown).await?;
+    let is_cloud =
+        |it: &Controller| catalog::CLOUD_ENTRIES.iter().any(|entry| entry.controller.name == it.name);
+    let component = if config.controllers.iter().all(is_cloud) { "cloud-controllers" } else { "controllers" };
+    let (client, ready) = health::open_as(component, &config.client, config.health, ready, &shutdown).await?;
     info!(cluster = config.cluster_name, controllers = config.controllers.len(), "starting the controllers");
     metrics::name_cluster(&config.cluster_name);
     run_with(client, config, ready, shutdown).await;
@@ -66,6 +69,7 @@ pub(crate) async fn run_with(
     let world = Arc::new(World::new(config.settings));
     let sources: Vec<Source> =
         config.controllers.iter().flat_map(|controller| catalog::sources(controller.name)).copied().collect();
+    crate::storage::metrics::export(&world);
     crate::storage::selinux_warning::export_metric(&world, &config.controllers);
     let driver = Arc::new(Driver::new(world.clone(), config.controllers));
     let (changes, inbox) = mpsc::channel(CHANGES_QUEUED);

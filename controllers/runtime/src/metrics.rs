@@ -18,6 +18,7 @@ static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::new);
 
 pub type Labels = Vec<(&'static str, String)>;
 type SeriesReader = Box<dyn Fn() -> Vec<Labels> + Send>;
+type PageReader = Box<dyn Fn() -> String + Send>;
 type Named<M> = Family<[(&'static str, String); 1], M>;
 
 struct Metrics {
@@ -30,6 +31,7 @@ struct Metrics {
     cluster: Named<Gauge>,
     selinux_conflicts: Family<Labels, Gauge>,
     selinux_reader: Mutex<Option<SeriesReader>>,
+    storage_reader: Mutex<Option<PageReader>>,
     registry: Mutex<Registry>,
 }
 
@@ -59,6 +61,7 @@ impl Metrics {
                 Family::default(),
             ),
             selinux_reader: Mutex::default(),
+            storage_reader: Mutex::default(),
             registry: Mutex::new(registry),
         }
     }
@@ -101,6 +104,11 @@ pub fn read_selinux_conflicts_from(read: impl Fn() -> Vec<Labels> + Send + 'stat
     *METRICS.selinux_reader.lock() = Some(Box::new(read));
 }
 
+/// `read` returns the text of whole families, and is called at each scrape.
+pub fn read_storage_from(read: impl Fn() -> String + Send + 'static) {
+    *METRICS.storage_reader.lock() = Some(Box::new(read));
+}
+
 pub fn text() -> String {
     // The lock is held to the end, so that another scrape cannot clear the series meanwhile.
     let reader = METRICS.selinux_reader.lock();
@@ -109,7 +117,7 @@ pub fn text() -> String {
         let labels = labels.iter().map(|(name, value)| (*name, label_value(value))).collect();
         METRICS.selinux_conflicts.get_or_create(&labels).set(1);
     }
-    let mut text = String::new();
+    let mut text = METRICS.storage_reader.lock().as_ref().map(|read| read()).unwrap_or_default();
     prometheus_client::encoding::text::encode(&mut text, &METRICS.registry.lock())
         .expect("a string takes all");
     text

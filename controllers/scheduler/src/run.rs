@@ -5,7 +5,7 @@ use std::sync::Arc;
 use balsa_client::Client;
 use balsa_controller_runtime::election::lead;
 use balsa_controller_runtime::error::Error;
-use balsa_controller_runtime::health::open;
+use balsa_controller_runtime::health::open_as;
 use balsa_controller_runtime::recorder::Recorder;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
@@ -38,7 +38,7 @@ async fn connect_and_run(
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
-    let (client, ready) = open(&config.client, config.health, ready, &shutdown).await?;
+    let (client, ready) = open_as("scheduler", &config.client, config.health, ready, &shutdown).await?;
     run_with(client, config, ready, shutdown).await;
     Ok(())
 }

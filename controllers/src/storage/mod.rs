@@ -3,6 +3,7 @@
 pub mod attach_detach;
 pub mod ephemeral_volume;
 pub mod local_volume;
+pub(crate) mod metrics;
 pub mod selinux_warning;
 pub mod volume_binder;
 pub mod volume_expander;

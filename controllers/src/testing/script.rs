@@ -89,6 +89,10 @@ impl Session {
             "delete" => self.delete(rest),
             "run-pods" => self.run_pods(),
             "pass" => pass(&mut self.cluster, &mut self.queues, rest.parse().expect("a duration")),
+            "metric" => {
+                let page = crate::storage::metrics::render(&self.cluster.world);
+                return page.lines().filter(|line| line.starts_with(rest)).map(str::to_owned).collect();
+            }
             "show" => return self.show(rest),
             "list" => return self.cluster.keys(rest).iter().map(ToString::to_string).collect(),
             "answer" => {

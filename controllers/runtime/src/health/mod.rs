@@ -53,6 +53,8 @@ pub enum HealthConfig {
 #[derive(Clone, Default)]
 pub struct Health {
     is_ready: Arc<AtomicBool>,
+    /// The subcommand, for `/statusz` and `/flagz`.
+    component: &'static str,
 }
 
 impl Health {
@@ -147,7 +149,15 @@ impl Port {
             }
             "/healthz" | "/livez" | "/readyz" => response(StatusCode::OK, PLAIN, "ok"),
             "/metrics" => response(StatusCode::OK, metrics::CONTENT_TYPE, metrics::text()),
-            _ => response(StatusCode::NOT_FOUND, PLAIN, "404 page not found"),
+            path => match balsa_base::zpages::page(
+                self.health.component,
+                path,
+                &["/healthz", "/livez", "/metrics", "/readyz"],
+                &request.headers,
+            ) {
+                Some((media, page)) => response(StatusCode::OK, media, page),
+                None => response(StatusCode::NOT_FOUND, PLAIN, "404 page not found"),
+            },
         }
     }
 }
@@ -169,9 +179,21 @@ pub fn open<'a>(
     ready: oneshot::Sender<()>,
     shutdown: &'a CancellationToken,
 ) -> BoxFuture<'a, Result<(Client, oneshot::Sender<()>), Error>> {
+    open_as("", client, health, ready, shutdown)
+}
+
+/// Like [`open`], with the `/statusz` and `/flagz` of a subcommand.
+#[inline(never)]
+pub fn open_as<'a>(
+    component: &'static str,
+    client: &'a ClientConfig,
+    health: HealthConfig,
+    ready: oneshot::Sender<()>,
+    shutdown: &'a CancellationToken,
+) -> BoxFuture<'a, Result<(Client, oneshot::Sender<()>), Error>> {
     Box::pin(async move {
         let client = Client::new(client.clone()).map_err(|source| Error::Client { source })?;
-        let answers = Health::default();
+        let answers = Health { component, ..Health::default() };
         answers.serve(health, shutdown.clone()).await?;
         Ok((client, answers.when(ready)))
     })

@@ -31,6 +31,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::PersistentVolumeClaim(delta) => nodes_of_claim(world, &delta.key()),
         Change::PersistentVolume(delta) => nodes_of_volume(world, name_of(&delta.latest().metadata)),
         Change::VolumeAttachment(delta) => {
+            super::metrics::observe_attachment(delta);
             let spec = &delta.latest().spec;
             let waiting =
                 spec.source.persistent_volume_name.iter().flat_map(|name| nodes_of_volume(world, name));

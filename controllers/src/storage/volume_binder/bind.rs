@@ -1,9 +1,10 @@
 //! The four writes of a binding: the volume's spec and status, then the claim's spec and status.
 
-use balsa_controller_runtime::object::{annotate, reference_to};
+use balsa_controller_runtime::object::{annotate, annotation, reference_to};
 use balsa_controller_runtime::volume::{reservation, volume_name};
 use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::volume::set_phase;
 use super::{BIND_COMPLETED, BOUND_BY_CONTROLLER};
@@ -46,6 +47,11 @@ fn report(claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Option<Ac
     if status.phase.as_deref() != Some("Bound") {
         status.phase = Some("Bound".to_owned());
         status.capacity = spec.capacity.clone();
+        // The file system still has this size, and the node grows it when it sees the difference.
+        let unexpanded = annotation(&volume.metadata, "volume.alpha.kubernetes.io/pre-resize-capacity");
+        if let Some(size) = unexpanded.filter(|size| size.parse::<balsa_machinery::Quantity>().is_ok()) {
+            status.capacity.get_or_insert_default().insert("storage".to_owned(), Quantity(size.to_owned()));
+        }
         status.current_volume_attributes_class_name = spec.volume_attributes_class_name.clone();
     }
     (bound != *claim).then(|| Action::update_status(bound))

@@ -30,6 +30,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     };
     match change {
         Change::PersistentVolumeClaim(delta) => {
+            super::metrics::observe_claim(world, delta);
             let key = delta.key();
             let volumes = world.volumes.by_index(CLAIM, &key.to_string());
             volumes.iter().map(|volume| key_of(&volume.metadata)).chain([key]).collect()

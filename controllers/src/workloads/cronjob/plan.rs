@@ -74,6 +74,10 @@ impl Step<'_> {
         if let Some(next) = due.next.and_then(|next| time_until(next, self.now)) {
             self.actions.push(Action::LookAgain { after: next + CLOCK_SLACK });
         }
+        if due.next.is_none() && due.latest.is_none() {
+            let message = format!("invalid schedule: {} : no date matches it", self.spec.schedule);
+            self.tell(Severity::Warning, "InvalidSchedule", message);
+        }
         let Some(moment) = due.latest else { return };
         if due.are_many {
             let message = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew";
