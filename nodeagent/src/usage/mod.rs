@@ -57,6 +57,7 @@ impl Usage {
 
     pub(crate) async fn volume_metrics(&self) -> String {
         volume_metrics::render(&self.shared.volumes.usage(|volume| volume.claim.is_some()).await)
+            + &volume_metrics::render_counts(self.shared.volumes.plugins())
     }
 
     async fn snapshot(&self, pods: Pods) -> Result<Snapshot, String> {

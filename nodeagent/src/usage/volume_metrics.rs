@@ -1,4 +1,4 @@
-//! The series `kubelet_volume_stats_*` of `/metrics`.
+//! Renders the series of `/metrics` that describe volumes.
 
 use std::collections::BTreeMap;
 
@@ -25,5 +25,12 @@ pub fn render(volumes: &[VolumeUsage]) -> String {
     family("kubelet_volume_stats_inodes", "Inodes of the volume", |it| it.inodes);
     family("kubelet_volume_stats_inodes_free", "Free inodes", |it| it.inodes_free);
     family("kubelet_volume_stats_inodes_used", "Used inodes", |it| it.inodes_used);
+    page.into_text()
+}
+
+pub fn render_counts(plugins: Vec<String>) -> String {
+    let mut page = Page::default();
+    let rows = plugins.into_iter().map(|plugin| [plugin, "actual_state_of_world".to_owned()]);
+    page.tally("volume_manager_total_volumes", "Mounted volumes", ["plugin_name", "state"], rows);
     page.into_text()
 }

@@ -62,7 +62,12 @@ pub async fn set_up(site: &Site<'_>, bound: &Bound, mounted: &mut Mounted) -> Re
         .groups
         .extend(bound.annotation("pv.beta.kubernetes.io/gid").and_then(|id| id.parse::<i64>().ok()));
     if let Some(source) = &bound.spec.local {
-        local::set_up(site, bound, source).await
+        let path = local::set_up(site, bound, source).await?;
+        // The operator may enlarge a volume that is not ours.
+        if !super::provisioned::is_ours(bound) {
+            mounted.csi.insert(site.name.to_owned());
+        }
+        Ok(path)
     } else if let Some(source) = &bound.spec.csi {
         csi::set_up(site, &csi::Source::persistent(bound, source), mounted).await
     } else if bound.is_block() {

@@ -220,3 +220,17 @@ fn files_where_a_volume_should_be_mounted_are_never_deleted() {
         assert_eq!((volumes.remove(kind).is_err(), content.exists()), (stays, stays), "{kind}");
     }
 }
+
+#[tokio::test]
+async fn the_claim_of_a_local_folder_follows_its_enlarged_volume() {
+    let (folder, pod) = (tempfile::tempdir().unwrap(), claiming("p"));
+    let api =
+        Api::with_volume(json!({ "capacity": { "storage": "2Gi" }, "local": { "path": folder.path() } }));
+    api.patch(
+        "claim",
+        json!({ "status": { "allocatedResourceStatuses": { "storage": "NodeResizePending" } } }),
+    );
+    let volume = &crate::pod::facts::spec(&pod).volumes.as_ref().unwrap()[0];
+    assert!(api.volumes(folder.path()).refresh_csi(&pod, volume).await.unwrap());
+    assert_eq!(api.at("/claim/status/capacity/storage"), "2Gi");
+}

@@ -9,7 +9,7 @@ use tokio::process::Command;
 
 use super::claim::Bound;
 use super::site::mount;
-use super::{Reason, Site, io, make_dir, ownership, provisioned};
+use super::{Reason, Site, Volumes, io, make_dir, ownership, provisioned};
 use crate::command;
 use crate::host::mounts;
 
@@ -68,6 +68,32 @@ pub async fn set_up(site: &Site<'_>, bound: &Bound, source: &LocalVolumeSource) 
         ownership::apply(site, &target).await?;
     }
     Ok(target)
+}
+
+/// Grows the file system on a device that the operator has enlarged; a folder needs nothing.
+/// False: the claim does not wait for that.
+pub async fn expand(volumes: &Volumes, bound: &Bound, device: &str) -> Result<bool, Reason> {
+    let grow = |_| async {
+        let found =
+            tokio::fs::metadata(device).await.map_err(io("find the local volume", Path::new(device)))?;
+        if bound.is_block() || !found.file_type().is_block_device() {
+            return Ok(());
+        }
+        let held = volumes.locks.hold(device).await;
+        let probed =
+            command::output(Command::new("blkid").args(["-p", "-s", "TYPE", "-o", "value", "--", device]))
+                .await;
+        let mut grow = match probed.map_err(io("probe", Path::new(device)))?.stdout.trim_ascii() {
+            b"ext3" | b"ext4" => Command::new("resize2fs"),
+            b"xfs" => Command::new("xfs_growfs"),
+            _ => return Err(Reason::refused("only ext3, ext4 and xfs can be expanded")),
+        };
+        grow.args(["--", device]);
+        held.to_the_end(async move { command::run(&mut grow).await })
+            .await
+            .map_err(io("expand", Path::new(device)))
+    };
+    super::expand::finish(volumes, bound, grow).await
 }
 
 async fn is_device(site: &Site<'_>, path: &str) -> Result<bool, Reason> {

@@ -21,6 +21,7 @@ mod certificate;
 mod claim;
 mod csi;
 pub(crate) mod empty_dir;
+mod expand;
 mod files;
 pub mod host_path;
 pub(crate) mod image;

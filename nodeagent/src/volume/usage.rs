@@ -82,6 +82,15 @@ impl Meters {
 }
 
 impl Volumes {
+    /// The kubelet's name of the plugin, for each mounted volume that has a folder in its pod's.
+    pub(crate) fn plugins(&self) -> Vec<String> {
+        let plugin = |meter: &Arc<Meter>| match &meter.method {
+            Method::Driver(record) => Some(format!("kubernetes.io/csi:{}", record.driver_name)),
+            Method::Kernel(_) => Some(meter.path.parent()?.file_name()?.to_str()?.replace('~', "/")),
+        };
+        self.meters.0.lock().values().filter_map(plugin).collect()
+    }
+
     pub(crate) async fn usage(&self, is_wanted: fn(&Meter) -> bool) -> Vec<VolumeUsage> {
         let meters: Vec<_> = self.meters.0.lock().values().filter(|it| is_wanted(it)).cloned().collect();
         timeout(limits::VOLUME_USAGE_WAIT, join_all(meters.iter().map(|meter| self.update(meter.clone()))))

@@ -116,7 +116,7 @@ impl Worker {
             self.back_off(VOLUMES, "FailedMount", message);
             return false;
         }
-        match self.shared.volumes.mount(&self.pod, &[]).await {
+        match self.shared.volumes.mount(&storage::with_used_volumes(&self.pod), &[]).await {
             Ok(mounted) => {
                 self.upkeep = (!mounted.csi.is_empty()).then(|| {
                     let upkeep =
@@ -126,6 +126,12 @@ impl Worker {
                 self.mounted = mounted;
                 self.memory.volumes_mounted = true;
                 self.went_well(VOLUMES)
+            }
+            Err(error) if error.reason.exceeds_attach_limit() => {
+                "VolumeAttachmentLimitExceeded".clone_into(&mut self.memory.refusal_reason);
+                self.memory.refusal =
+                    Some(format!("the node has reached its limit of attached volumes: {error}"));
+                true
             }
             Err(error) => self.failed(VOLUMES, "FailedMount", error.to_string()),
         }

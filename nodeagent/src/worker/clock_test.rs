@@ -49,7 +49,9 @@ impl Drop for Running {
 
 async fn start(runtime: &Fake, volumes: Value) -> Running {
     let folder = tempfile::tempdir().unwrap();
-    let container = json!({ "name": "web", "image": "i", "imagePullPolicy": "Always" });
+    let mounts = volumes.get(0).map(|volume| json!([{ "name": volume["name"], "mountPath": "/v" }]));
+    let container =
+        json!({ "name": "web", "image": "i", "imagePullPolicy": "Always", "volumeMounts": mounts });
     let pod = json!({
         "metadata": { "name": "p", "namespace": "default", "uid": "u1" },
         "spec": { "containers": [container], "volumes": volumes },

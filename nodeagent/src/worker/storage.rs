@@ -31,6 +31,35 @@ pub async fn keep_current(shared: Arc<Shared>, pod: Arc<Pod>, names: BTreeSet<St
     }
 }
 
+/// Drops the volumes that no container uses. As with the kubelet, they are not mounted, and cannot hold the pod up.
+pub fn with_used_volumes(pod: &Arc<Pod>) -> Arc<Pod> {
+    let (used, mut pod) = (used_volumes(pod), pod.clone());
+    if facts::spec(&pod).volumes.iter().flatten().any(|volume| !used.contains(&volume.name)) {
+        let volumes = Arc::make_mut(&mut pod).spec.iter_mut().flat_map(|spec| &mut spec.volumes);
+        volumes.for_each(|volumes| volumes.retain(|volume| used.contains(&volume.name)));
+    }
+    pod
+}
+
+pub fn used_volumes(pod: &Pod) -> BTreeSet<String> {
+    let (ephemeral, mut names) = (facts::ephemeral_containers(pod).collect::<Vec<_>>(), BTreeSet::new());
+    for container in facts::all_containers(pod).chain(&ephemeral) {
+        names.extend(container.volume_mounts.iter().flatten().map(|it| &it.name));
+        names.extend(container.volume_devices.iter().flatten().map(|it| &it.name));
+        let files =
+            container.env.iter().flatten().filter_map(|it| it.value_from.as_ref()?.file_key_ref.as_ref());
+        names.extend(files.map(|it| &it.volume_name));
+    }
+    facts::spec(pod)
+        .volumes
+        .iter()
+        .flatten()
+        .map(|it| &it.name)
+        .filter(|name| names.contains(name))
+        .cloned()
+        .collect()
+}
+
 /// Frees the devices, the cgroup and the volumes of a pod of which nothing runs.
 pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
     shared.devices.release(uid).await?;
@@ -53,4 +82,20 @@ pub async fn remove(shared: &Arc<Shared>, uid: &str) -> Result<(), String> {
     })
     .await
     .map_err(|error| format!("remove volumes: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn only_volumes_that_a_container_names_are_mounted() {
+        let pod = json!({ "spec": {
+            "volumes": [{ "name": "unused" }, { "name": "disk" }, { "name": "late" }],
+            "containers": [{ "volumeDevices": [{ "name": "disk" }] }],
+            "ephemeralContainers": [{ "volumeMounts": [{ "name": "late" }] }],
+        } });
+        let used = super::with_used_volumes(&std::sync::Arc::new(from_value(pod).unwrap()));
+        assert_eq!(json!(*used)["spec"]["volumes"], json!([{ "name": "disk" }, { "name": "late" }]));
+    }
 }

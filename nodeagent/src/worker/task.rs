@@ -423,13 +423,19 @@ impl Worker {
 
     /// Tokens near their end, changed ConfigMaps, Secrets and labels.
     async fn renew_volumes(&mut self, observed: &Observed) {
+        // A new ephemeral container may be the first to use a volume.
+        if facts::spec(&self.pod).ephemeral_containers.is_some() {
+            self.memory.volumes_mounted &= super::storage::used_volumes(&self.pod)
+                .iter()
+                .all(|name| self.mounted.paths.contains_key(name));
+        }
         let is_due = self.mounted.renew_at.is_some_and(|at| at <= clock::now());
         if !self.memory.volumes_mounted || !is_due || plan::is_ending(&self.world(observed)) {
             self.mounted.renew_at = self.mounted.renew_at.filter(|_| !is_due);
             return;
         }
         let ips = observed.ready_sandbox().map(|sandbox| sandbox.ips.clone()).unwrap_or_default();
-        match self.shared.volumes.refresh(&self.pod, &ips).await {
+        match self.shared.volumes.refresh(&super::storage::with_used_volumes(&self.pod), &ips).await {
             Ok(renew_at) => self.mounted.renew_at = renew_at,
             Err(error) => {
                 self.event(Level::Warning, "FailedMount", error.to_string());

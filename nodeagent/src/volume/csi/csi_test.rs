@@ -212,3 +212,32 @@ async fn statistics_are_cached_and_a_stalled_driver_holds_up_nothing() {
     rig.assert_released(&volumes, "a").await;
     assert!(used().await.is_empty());
 }
+
+#[tokio::test]
+async fn a_full_node_corrects_its_limit_and_gives_the_pod_up() {
+    let rig = Rig::new();
+    let volumes = rig.agent().await;
+    volumes.drivers.get("test").unwrap().limit.lock().0 = 9;
+    report::drivers(&volumes, Absent::Keep).await.unwrap();
+    let limit = || rig.api.at("/csinode/spec/drivers/0/allocatable/count");
+    assert_eq!(limit(), 9);
+    rig.api.patch("driver", json!({ "spec": { "nodeAllocatableUpdatePeriodSeconds": 10 } }));
+    rig.api
+        .patch("attachment", json!({ "status": { "attached": false, "attachError": { "errorCode": 8 } } }));
+    assert!(volumes.mount(&claiming("p"), &[]).await.unwrap_err().reason.exceeds_attach_limit());
+    assert_eq!(limit(), 7);
+}
+
+#[tokio::test]
+async fn a_volume_for_one_pod_waits_until_that_is_gone() {
+    let rig = Rig::new();
+    rig.api.patch("volume", json!({ "spec": { "accessModes": ["ReadWriteOncePod"] } }));
+    rig.agent().await.mount(&claiming("p"), &[]).await.unwrap();
+    let volumes = rig.agent().await;
+    assert!(
+        volumes.mount(&claiming("q"), &[]).await.unwrap_err().to_string().contains("in use by another pod")
+    );
+    volumes.mount(&claiming("p"), &[]).await.unwrap();
+    volumes.release("p").await.unwrap();
+    volumes.mount(&claiming("q"), &[]).await.unwrap();
+}

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
@@ -20,6 +21,8 @@ use crate::volume::{Held, Reason};
 pub struct Driver {
     pub name: String,
     pub info: NodeInfo,
+    /// The newest answer about the most volumes on this node, and when it came.
+    pub(super) limit: Mutex<(i64, Instant)>,
     features: Vec<Feature>,
     client: NodeClient<Channel>,
 }
@@ -43,7 +46,15 @@ impl Driver {
         }
         let all = answer("NodeGetCapabilities", client.node_get_capabilities(Empty {})).await?.capabilities;
         let features = all.iter().filter_map(|capability| Some(capability.rpc?.feature())).collect();
-        Ok(Self { name, info, features, client })
+        let limit = Mutex::new((info.max_volumes_per_node, Instant::now()));
+        Ok(Self { name, info, limit, features, client })
+    }
+
+    pub(super) async fn refresh_limit(&self) -> Result<(), Reason> {
+        let new =
+            answer("NodeGetInfo", self.client.clone().node_get_info(Empty {})).await?.max_volumes_per_node;
+        *self.limit.lock() = (new, Instant::now());
+        Ok(())
     }
 
     pub fn has(&self, feature: Feature) -> bool {

@@ -11,6 +11,7 @@
 mod attachment;
 mod driver;
 mod expand;
+mod limit;
 mod publish;
 mod record;
 mod registration;

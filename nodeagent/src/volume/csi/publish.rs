@@ -16,6 +16,7 @@ pub async fn set_up(site: &Site<'_>, source: &Source<'_>, mounted: &mut Mounted)
     let attached = attachment::wait(site.volumes, &record).await?;
     let held = site.volumes.locks.hold(&record.unique_name()).await;
     if !std::mem::replace(&mut record.is_called, true) {
+        refuse_second_pod(site, source, &record).await?;
         record.save(site.held).await?;
     }
     if let Some(staging) = &record.staging_path {
@@ -45,9 +46,15 @@ pub async fn set_up(site: &Site<'_>, source: &Source<'_>, mounted: &mut Mounted)
 }
 
 impl Volumes {
-    /// Publishes a CSI volume again if its driver wants that, and finishes its expansion. True: it was expanded.
+    /// Publishes a CSI volume again if its driver wants that, and finishes its expansion or that of a local volume.
+    /// True: it was expanded.
     pub async fn refresh_csi(&self, pod: &Pod, volume: &Volume) -> Result<bool, Reason> {
         let bound = claim::resolve(self, pod, volume).await?;
+        if let Some(bound) = &bound
+            && let Some(source) = &bound.spec.local
+        {
+            return crate::volume::local::expand(self, bound, &source.path).await;
+        }
         let persistent =
             bound.as_ref().and_then(|bound| Some(Source::persistent(bound, bound.spec.csi.as_ref()?)));
         let inline = volume.csi.as_ref().map(|source| Source::inline(pod, &volume.name, source));
@@ -62,6 +69,20 @@ impl Volumes {
         }
         expand::finish(&usage, &record, &held).await
     }
+}
+
+/// The scheduler checks this too, but a pod may name its node. The caller holds the volume's lock.
+async fn refuse_second_pod(site: &Site<'_>, source: &Source<'_>, record: &Record) -> Result<(), Reason> {
+    let is_exclusive = source
+        .bound
+        .is_some_and(|bound| bound.spec.access_modes.iter().flatten().any(|mode| mode == "ReadWriteOncePod"));
+    let has_it = |other: &Record| other.is_called && other.unique_name() == record.unique_name();
+    if is_exclusive && Record::all(site.volumes, site.held).await?.iter().any(has_it) {
+        return Err(Reason::refused(
+            "volume uses the ReadWriteOncePod access mode and is already in use by another pod",
+        ));
+    }
+    Ok(())
 }
 
 /// The volume is reported as in use before its attachment is trusted, or the controller could detach it during the mount.

@@ -27,7 +27,7 @@ impl Handler for Volumes {
         info!(driver = driver.name, "CSI driver registered");
         Ok(Box::pin(async move {
             let _registered = registered;
-            std::future::pending().await
+            super::limit::follow(self, &driver).await;
         }))
     }
 }

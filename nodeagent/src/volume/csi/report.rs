@@ -30,8 +30,8 @@ pub async fn run(volumes: &Volumes) {
     loop {
         tokio::time::sleep(limits::NODE_STATUS).await;
         let Some(node) = volumes.link.followed_node(&volumes.node.node_name).await else { continue };
-        let names: Vec<String> = volumes.drivers.by_name().into_keys().collect();
-        let state = Some((node.metadata.uid.clone(), names, node_ids(&node)));
+        let entries: Vec<_> = volumes.drivers.by_name().values().map(|driver| entry(driver)).collect();
+        let state = Some((node.metadata.uid.clone(), entries, node_ids(&node)));
         if state != reported {
             match drivers(volumes, Absent::Remove).await {
                 Ok(()) => reported = state,
@@ -85,8 +85,15 @@ pub async fn drivers(volumes: &Volumes, absent: Absent) -> Result<(), Reason> {
         link.patch_node(name, json!({ "metadata": { "labels": labels, "annotations": { NODE_IDS: ids } } }))
             .await?;
     }
-    // An entry is immutable, so one that changes is removed first.
-    let unchanged = object.spec.drivers.iter().filter(|old| wanted.contains(old)).cloned().collect();
+    // Only the limit of an entry is mutable, so one that changes otherwise is removed first.
+    let identity = |entry: &CSINodeDriver| CSINodeDriver { allocatable: None, ..entry.clone() };
+    let unchanged = object
+        .spec
+        .drivers
+        .iter()
+        .filter(|old| wanted.iter().any(|new| identity(new) == identity(old)))
+        .cloned()
+        .collect();
     for entries in [unchanged, wanted] {
         let next = with_entries(object.clone(), &node, entries);
         if next != object {
@@ -122,7 +129,7 @@ fn new_labels(node: &Node, drivers: &BTreeMap<String, Arc<Driver>>) -> Result<St
 
 fn entry(driver: &Driver) -> CSINodeDriver {
     let keys: Vec<String> = topology(driver).map(|(key, _)| key.clone()).collect();
-    let most = driver.info.max_volumes_per_node;
+    let most = driver.limit.lock().0;
     CSINodeDriver {
         name: driver.name.clone(),
         node_id: driver.info.node_id.clone(),

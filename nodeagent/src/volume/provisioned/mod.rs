@@ -28,7 +28,7 @@ const POOL_LOCK: &str = "/local-volumes";
 /// Makes the volume's folder, if it is one of the provisioner's and new.
 pub async fn set_up(volumes: &Volumes, bound: &Bound, path: &Path, was_mounted: bool) -> Result<(), Reason> {
     let (pool, name) = (Pool::new(&volumes.paths), bound.name.clone());
-    if bound.annotation("pv.kubernetes.io/provisioned-by") != Some(PROVISIONER) || path != pool.data(&name) {
+    if !is_ours(bound) || path != pool.data(&name) {
         return Ok(());
     }
     let held = volumes.locks.hold(&format!("{RECLAIM}{name}")).await;
@@ -38,6 +38,10 @@ pub async fn set_up(volumes: &Volumes, bound: &Bound, path: &Path, was_mounted: 
         pool.provide(&name, was_mounted)
     };
     held.blocking(provide).await.map_err(io("set up", path))
+}
+
+pub(super) fn is_ours(bound: &Bound) -> bool {
+    bound.annotation("pv.kubernetes.io/provisioned-by") == Some(PROVISIONER)
 }
 
 /// Reads only the watched copy of the Node while there is nothing to do.
