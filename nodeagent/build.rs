@@ -10,13 +10,15 @@ use std::process::Command;
 const LINK_ARGUMENTS: [&str; 5] =
     ["-nostartfiles", "-nostdlib", "-static", "-Wl,--build-id=none", "-Wl,-z,noexecstack"];
 
-const WIRES: [&str; 6] = [
+const WIRES: [&str; 8] = [
     "csi.proto",
     "registration.proto",
     "device_plugin.proto",
     "dra.proto",
     "dra_beta.proto",
+    "dra_health.proto",
     "pod_resources.proto",
+    "pods.proto",
 ];
 const SERVED_BY_PLUGINS: [&str; 4] = ["csi.v1", "pluginregistration", "dra.v1", "dra.v1beta1"];
 /// These messages are part of a pod's `devices.json`, so their field names must not change.

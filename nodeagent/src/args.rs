@@ -117,6 +117,7 @@ impl Args {
         config.pod_logs_dir = PathBuf::from(crate::config::POD_LOGS_DIR);
         // This flag comes first, because the clientCAFile that it overrules need not exist.
         config.client_ca_pem = self.client_ca_file.as_deref().map(read).transpose()?;
+        config.resources.exposure.client_ca_file.clone_from(&self.client_ca_file);
         if let Some(path) = &self.config {
             kubelet_config::apply(path, &mut config)?;
         }

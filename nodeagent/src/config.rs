@@ -105,6 +105,7 @@ pub(crate) struct Exposure {
     pub requests_certificate: bool,
     pub makes_util_chains: bool,
     pub has_no_server: bool,
+    pub client_ca_file: Option<PathBuf>,
     pub restrictions: crate::serve::Restrictions,
     pub proxy_ports: crate::serve::proxy_ports::Ports,
 }

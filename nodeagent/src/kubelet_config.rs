@@ -162,6 +162,7 @@ fn apply_authentication(value: &Value, config: &mut Config) -> Result<(), String
             config.notes.push(format!("--client-ca-file overrules clientCAFile {path}"));
             return Ok(());
         }
+        config.resources.exposure.client_ca_file = Some(path.into());
         config.client_ca_pem = Some(
             read(Path::new(path))
                 .map_err(|error| format!("field authentication.x509.clientCAFile: {error}"))?,

@@ -58,3 +58,5 @@ pub use compat::{announce, dns, dual_stack, network, policy, proxy, services};
 pub use config::Config;
 pub use error::Error;
 pub use run::run;
+
+pub use serve::pods_api::enable_pods_api;

@@ -78,6 +78,17 @@ pub(crate) const PLUGIN_RETURN: Duration = Duration::from_secs(30);
 pub(crate) const DEVICE_GRACE: Duration = Duration::from_secs(300);
 /// A device whose health flaps causes at most one status of its pod in this time.
 pub(crate) const DEVICE_HEALTH_PAUSE: Duration = Duration::from_secs(1);
+/// A DRA driver's report about a device counts for this long, unless it names another time.
+pub(crate) const DEVICE_HEALTH_AGE: Duration = Duration::from_secs(30);
+/// The devices of DRA drivers whose health is kept.
+pub(crate) const DEVICE_HEALTH_REPORTS: usize = 10_000;
+/// The pauses between looks for forgotten shims.
+pub(crate) const SHIM_SWEEP: Backoff =
+    Backoff { first: Duration::from_secs(4), longest: Duration::from_secs(600) };
+/// The default timeout of a container's checkpoint.
+pub(crate) const CHECKPOINT: Duration = Duration::from_secs(120);
+/// A new connection has the client CA file read again, at most this often.
+pub(crate) const CLIENT_CA_LOOK: Duration = Duration::from_secs(1);
 /// One call to a DRA driver (stock).
 pub(crate) const DRA_CALL: Duration = Duration::from_secs(45);
 /// The default of `cpuManagerReconcilePeriod` (stock).

@@ -260,6 +260,8 @@ async fn start_server(
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
+    let pods_api = serve::pods_api::serve(config.root_dir.clone(), context.pods.clone());
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(pods_api));
     let exposure = &config.resources.exposure;
     if exposure.has_no_server {
         return Ok(());
@@ -270,7 +272,7 @@ async fn start_server(
     if let Some(serving) = config.serving_rotation() {
         tasks.spawn(shutdown.clone().run_until_cancelled_owned(serving.run()));
     }
-    tasks.spawn(server.run(shutdown.clone()));
+    tasks.spawn(server.following_client_ca(exposure.client_ca_file.clone()).run(shutdown.clone()));
     Ok(())
 }
 

@@ -7,6 +7,7 @@ mod batch;
 mod clients;
 mod config;
 mod crash;
+mod debug_pages;
 mod devices;
 mod down;
 mod faults;
@@ -111,6 +112,7 @@ fn main() -> ExitCode {
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),
         shared.trial("node_restarts_all_containers_by_rule", pods::rules_restart_all_containers),
         shared.trial("node_shows_pods_to_monitoring", usage::monitoring_sees_pods),
+        shared.trial("components_describe_themselves", debug_pages::components_describe_themselves),
         shared.trial("probes_and_hooks_decide", probes::probes_and_hooks_decide),
         shared.trial("policies_are_enforced", policy::policies_are_enforced),
         shared.trial("streams_reach_containers", streams::streams_reach_containers),

@@ -15,6 +15,7 @@ pub fn monitoring_sees_pods(cluster: &mut Cluster) -> Result<()> {
     kubectl(cluster, "wait --for=condition=Ready pod/measured --timeout=90s")?;
     eventually("the summary has the pod", RUNNING, || summary(cluster))?;
     pages(cluster)?;
+    ensure!(kubectl(cluster, "get --raw /api/v1/nodes/node-1/proxy/runningpods/")?.contains("measured"));
     let id = kubectl(cluster, "get pod/measured -o jsonpath={..containerID}")?.replace("containerd://", "");
     let link = PathBuf::from(format!("/var/log/containers/measured_default_main-{id}.log"));
     ensure!(std::fs::read_to_string(&link)?.ends_with(" hello\n"), "{link:?} is not the log");

@@ -220,7 +220,7 @@ async fn a_late_plugin_holds_up_no_plain_pod_and_a_leaving_pod_hands_over() {
 async fn wrong_registrations_and_a_second_agent_are_refused() {
     let (rig, _devices, _server) = node(Placement::default()).await;
     assert!(
-        socket::take_over(&rig.path("device-plugins"))
+        socket::take_over(&rig.path("device-plugins"), socket::NAME)
             .await
             .unwrap_err()
             .to_string()

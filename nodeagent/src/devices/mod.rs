@@ -37,6 +37,9 @@ mod wire {
         tonic::include_proto!("v1");
     }
     pub mod dra {
+        pub mod health {
+            tonic::include_proto!("dra_health");
+        }
         pub mod v1 {
             tonic::include_proto!("k8s.io.kubelet.pkg.apis.dra.v1");
         }

@@ -1,6 +1,6 @@
 //! Tunes the kernel's connection tracking as the proxy's `conntrack` and `ipvs` fields say.
 //!
-//! A field that is not set leaves the host's value alone, and the table only ever grows.
+//! The table only ever grows. A field that is not set leaves the host's value alone, except for the kernel's short CLOSE_WAIT timeout.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,15 +28,30 @@ pub const IPVS_TIMEOUTS: [&str; 3] = ["tcpTimeout", "tcpFinTimeout", "udpTimeout
 pub struct Settings {
     per_core: Option<u32>,
     min: Option<u32>,
+    /// Also true for `0s`, which keeps the host's value.
+    has_close_wait: bool,
     /// By the name after `nf_conntrack_`.
     sysctls: BTreeMap<&'static str, u64>,
     /// Zero leaves a timeout unchanged.
     ipvs_seconds: [u64; 3],
 }
 
+/// Sets kube-proxy's hour, unless somebody has changed the kernel's minute.
+async fn lengthen_close_wait() -> std::io::Result<()> {
+    let path = format!("{SYSCTLS}/nf_conntrack_tcp_timeout_close_wait");
+    if !fs::try_exists(&path).await? {
+        command::run(Command::new("modprobe").arg("nf_conntrack")).await?;
+    }
+    if fs::read_to_string(&path).await?.trim() == "60" {
+        fs::write(path, "3600").await?;
+    }
+    Ok(())
+}
+
 impl Settings {
     pub fn apply_field(&mut self, field: &str, value: &Value) -> Result<(), String> {
         let name = &format!("conntrack.{field}");
+        self.has_close_wait |= field == "tcpCloseWaitTimeout" && !value.is_null();
         let sysctl = match field {
             "maxPerCore" => return typed(name, value).map(|count| self.per_core = count),
             "min" => return typed(name, value).map(|count| self.min = count),
@@ -60,6 +75,11 @@ impl Settings {
     }
 
     pub async fn tune(&self) -> Result<(), String> {
+        if !self.has_close_wait
+            && let Err(error) = lengthen_close_wait().await
+        {
+            warn!(%error, "half-closed connections through Services break after a minute");
+        }
         if self.sysctls.is_empty() && self.entries(1).is_none() {
             return Ok(());
         }

@@ -73,7 +73,12 @@ pub fn system(container_runtime_version: &str) -> NodeSystemInfo {
         text.lines().next().unwrap_or_default().trim().to_owned()
     };
     NodeSystemInfo {
-        running_in_user_namespace: None,
+        running_in_user_namespace: Some(
+            line("/proc/self/uid_map")
+                .split_whitespace()
+                .nth(2)
+                .is_some_and(|ids| ids.parse() != Ok(u32::MAX)),
+        ),
         architecture: architecture().to_owned(),
         boot_id: line("/proc/sys/kernel/random/boot_id"),
         container_runtime_version: container_runtime_version.to_owned(),

@@ -80,7 +80,8 @@ impl CpuPool {
         }
         let mut chosen = BTreeSet::new();
         for tier in tiers.into_values() {
-            chosen.extend(self.pack(tier, count - chosen.len()));
+            let left = count - chosen.len();
+            chosen.extend(self.spread(&tier, left).unwrap_or_else(|| self.pack(tier, left)));
         }
         Ok(CpuSet(chosen))
     }
@@ -112,6 +113,21 @@ impl CpuPool {
             free.retain(|cpu| left[&cpu.core] == whole[&cpu.core]);
         }
         free
+    }
+
+    /// Takes even shares from as few NUMA nodes as that needs, if the option asks for it and they have room.
+    fn spread(&self, free: &[Cpu], count: usize) -> Option<BTreeSet<u16>> {
+        let unit = if self.options.full_cores { self.all.len() / sizes(&self.all, CORE).len() } else { 1 };
+        if !self.options.spreads_over_nodes || !count.is_multiple_of(unit) {
+            return None;
+        }
+        let mut nodes: Vec<_> = sizes(free, NODE).into_iter().collect();
+        nodes.sort_by_key(|(_, room)| std::cmp::Reverse(*room));
+        let shares =
+            |used: usize| (0..used).rev().map(move |extra| (count / unit + extra) / used * unit).zip(&nodes);
+        let used = (1..=nodes.len()).find(|used| shares(*used).all(|(share, (_, room))| share <= *room))?;
+        let of_node = |node| free.iter().filter(|cpu| cpu.node == node).copied().collect();
+        Some(shares(used).flat_map(|(share, (node, _))| self.pack(of_node(*node), share)).collect())
     }
 
     /// Takes up to `count`: whole groups from the largest level down to single threads.

@@ -98,6 +98,7 @@ pub(super) struct CpuOptions {
     pub full_cores: bool,
     pub strict_reservation: bool,
     pub aligns_by_cache: bool,
+    pub spreads_over_nodes: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -229,11 +230,11 @@ impl CpuOptions {
         for (name, value) in &pairs {
             match name.as_str() {
                 "full-pcpus-only" => options.full_cores = switch(name, value)?,
+                "distribute-cpus-across-numa" => options.spreads_over_nodes = switch(name, value)?,
                 "strict-cpu-reservation" => options.strict_reservation = switch(name, value)?,
                 "prefer-align-cpus-by-uncorecache" => options.aligns_by_cache = switch(name, value)?,
                 _ => {
-                    let known =
-                        "full-pcpus-only, strict-cpu-reservation and prefer-align-cpus-by-uncorecache";
+                    let known = "full-pcpus-only, distribute-cpus-across-numa, strict-cpu-reservation and prefer-align-cpus-by-uncorecache";
                     return Err(format!("{name} is not supported; the options are {known}"));
                 }
             }

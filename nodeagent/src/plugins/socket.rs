@@ -21,17 +21,21 @@ const EMPTY_SETTINGS: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
 
 /// Serves `kubelet.sock` in the folder until it is dropped, or says why it cannot.
 pub async fn serve_in(folder: &Path, routes: Routes) {
-    match take_over(folder).await {
+    serve_as(folder, NAME, routes).await;
+}
+
+pub async fn serve_as(folder: &Path, name: &str, routes: Routes) {
+    match take_over(folder, name).await {
         Ok(listener) => serve(listener, routes).await,
         Err(error) => {
-            warn!(folder = %folder.display(), %error, "{NAME} is not served until the node agent restarts")
+            warn!(folder = %folder.display(), %error, "{name} is not served until the node agent restarts")
         }
     }
 }
 
 /// Removes all sockets of the folder, which is the signal for device plugins to register again.
-pub async fn take_over(folder: &Path) -> io::Result<UnixListener> {
-    match UnixStream::connect(folder.join(NAME)).await {
+pub async fn take_over(folder: &Path, name: &str) -> io::Result<UnixListener> {
+    match UnixStream::connect(folder.join(name)).await {
         Ok(_) => return Err(io::Error::other("another kubelet serves it: give each its own --root-dir")),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => {}
         Err(error) => return Err(error),
@@ -44,7 +48,7 @@ pub async fn take_over(folder: &Path) -> io::Result<UnixListener> {
             tokio::fs::remove_file(entry.path()).await.ok();
         }
     }
-    UnixListener::bind(folder.join(NAME))
+    UnixListener::bind(folder.join(name))
 }
 
 /// Dropping the future closes all connections.

@@ -14,11 +14,12 @@ const STOCK_ROOT: &str = "/var/lib/kubelet";
 const STOCK_SOCKET: &str = "/run/containerd/containerd.sock";
 pub const DEVICE_PLUGINS: &str = "device-plugins";
 pub const POD_RESOURCES: &str = "pod-resources";
+pub const PODS_API: &str = "pods-api";
 
 /// Where a path that a plugin has named is on this machine.
 pub fn resolve(root_dir: &Path, path: &Path) -> PathBuf {
     let is_ours = |rest: &&Path| {
-        [DEVICE_PLUGINS, POD_RESOURCES, registry::FOLDER].iter().any(|name| rest.starts_with(name))
+        [DEVICE_PLUGINS, POD_RESOURCES, PODS_API, registry::FOLDER].iter().any(|name| rest.starts_with(name))
     };
     path.strip_prefix(STOCK_ROOT)
         .ok()

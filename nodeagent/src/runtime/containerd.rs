@@ -141,6 +141,7 @@ impl Containerd {
             tokio::select! {
                 () = self.process.ended() => {}
                 never = keep_log_small(&self.config) => match never {},
+                never = super::shims::sweep(self.config.socket()) => match never {},
                 () = shutdown.cancelled() => return self.stop().await,
             }
             if since.elapsed() > limits::CONTAINERD_READY {

@@ -285,6 +285,12 @@ impl Runtime for Cri {
         Ok(super::cdi::is_enabled(&version, &answer.map_err(failed("Status"))?.into_inner().info))
     }
 
+    async fn checkpoint(&self, id: &str, archive: &str, timeout: Duration) -> Result<()> {
+        super::checkpoint::call(self.channel.clone(), id, archive, timeout)
+            .await
+            .map_err(failed("CheckpointContainer"))
+    }
+
     async fn reopen_log(&self, id: &str) -> Result<()> {
         let message = api::ReopenContainerLogRequest { container_id: id.to_owned() };
         let answer = self.runtime.clone().reopen_container_log(request(message, CALL)).await;

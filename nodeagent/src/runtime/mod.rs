@@ -18,6 +18,7 @@
 pub mod archive;
 pub mod carried;
 mod cdi;
+mod checkpoint;
 mod configuration;
 pub mod containerd;
 pub mod cri;
@@ -95,6 +96,13 @@ pub trait Runtime: Send + Sync + 'static {
         Ok(false)
     }
     async fn reopen_log(&self, id: &str) -> Result<()>;
+    async fn checkpoint(&self, _id: &str, _archive: &str, _timeout: Duration) -> Result<()> {
+        Err(Error::new(
+            "CheckpointContainer",
+            tonic::Code::Unimplemented,
+            "this runtime makes no checkpoints",
+        ))
+    }
     async fn container_stats(&self) -> Result<Vec<api::ContainerStats>>;
 
     /// `timeout` zero: no limit. A command that overran it answers `DeadlineExceeded`.

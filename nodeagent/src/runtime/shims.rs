@@ -1,16 +1,39 @@
-//! Ends shims that containerd has left behind: it forgets the shim of a task if it stops while it starts or deletes that task.
+//! Ends shims that containerd has left behind: it forgets the shim of a task if it or its caller stops while it starts or deletes that task.
 
 use std::collections::HashSet;
+use std::convert::Infallible;
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use procfs::process::{Process, all_processes};
 use tracing::warn;
 
+use crate::limits;
+
 /// Ends the shims of the containerd with this socket that run nothing. Meant for when it has stopped and its pods are gone.
 pub fn end_idle(socket: &Path) {
+    end_idle_if(socket, |_| true);
+}
+
+/// Keeps ending the idle shims whose bundle a running containerd has deleted. It looks often at first, after a crash.
+pub(super) async fn sweep(socket: PathBuf) -> Infallible {
+    let mut pause = limits::SHIM_SWEEP.first;
+    loop {
+        tokio::time::sleep(pause).await;
+        pause = limits::SHIM_SWEEP.after(pause);
+        let socket = socket.clone();
+        crate::blocking::run(move || end_idle_if(&socket, has_lost_bundle)).await;
+    }
+}
+
+/// A shim runs in its bundle.
+fn has_lost_bundle(shim: &Process) -> bool {
+    shim.cwd().is_ok_and(|bundle| bundle.as_os_str().as_encoded_bytes().ends_with(b" (deleted)"))
+}
+
+fn end_idle_if(socket: &Path, is_forgotten: fn(&Process) -> bool) {
     let processes: Vec<Process> = match all_processes() {
         Ok(all) => all.flatten().collect(),
         Err(error) => return warn!(%error, "cannot look for shims that are left"),
@@ -20,6 +43,7 @@ pub fn end_idle(socket: &Path) {
     let is_left = |process: &&Process| {
         !parents.contains(&process.pid)
             && process.cmdline().is_ok_and(|words| is_shim_of(&words, socket.as_os_str()))
+            && is_forgotten(process)
     };
     for shim in processes.iter().filter(is_left) {
         if let Err(error) = kill(Pid::from_raw(shim.pid), Signal::SIGKILL) {

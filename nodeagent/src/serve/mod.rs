@@ -13,9 +13,11 @@
 //! | [`rotate`] | log rotation |
 
 pub mod auth;
+mod client_ca;
 pub(crate) mod healthz;
 pub mod log_file;
 pub mod logs;
+pub(crate) mod pods_api;
 pub(crate) mod proxy_ports;
 pub mod rotate;
 pub mod route;
@@ -75,7 +77,7 @@ pub(crate) struct Restrictions {
 pub struct Server {
     restrictions: Restrictions,
     listener: TcpListener,
-    acceptor: tokio_rustls::TlsAcceptor,
+    acceptor: client_ca::Acceptor,
     context: Arc<Context>,
 }
 
@@ -93,22 +95,23 @@ impl Server {
         context: Context,
     ) -> Result<Self, Error> {
         let listener = TcpListener::bind(address).await.map_err(|source| Error::Bind { address, source })?;
-        let config = tls::restricted_config(&identity, policy)?;
+        let acceptor = client_ca::Acceptor::new(identity, policy.clone())?;
         info!(%address, "node agent API listens");
-        Ok(Self {
-            restrictions,
-            listener,
-            acceptor: tokio_rustls::TlsAcceptor::from(Arc::new(config)),
-            context: Arc::new(context),
-        })
+        Ok(Self { restrictions, listener, acceptor, context: Arc::new(context) })
     }
 
-    pub async fn run(self, shutdown: CancellationToken) {
+    pub(crate) fn following_client_ca(mut self, file: Option<std::path::PathBuf>) -> Self {
+        self.acceptor.file = file;
+        self
+    }
+
+    pub async fn run(mut self, shutdown: CancellationToken) {
         let connections =
             Connections::new(Limits { identified: limits::SERVER_CONNECTIONS, ..Limits::FEW_CLIENTS });
         let tracker = TaskTracker::new();
         while let Some(accepted) = shutdown.run_until_cancelled(connections.accept(&self.listener)).await {
-            let served = serve(accepted, self.acceptor.clone(), self.context.clone(), self.restrictions);
+            let served =
+                serve(accepted, self.acceptor.current().await, self.context.clone(), self.restrictions);
             tracker.spawn(shutdown.clone().run_until_cancelled_owned(served));
         }
         tracker.close();

@@ -123,7 +123,7 @@ pub(super) async fn answer_within(
     let Some(user) = user.or(by_token.as_ref()) else {
         return sentence(StatusCode::UNAUTHORIZED, "Unauthorized");
     };
-    if let Err(refused) = auth::authorize(&context, user, request.method(), &path).await {
+    if let Err(refused) = auth::authorize(&context, user, request.method(), &decode(&path)).await {
         return sentence(StatusCode::FORBIDDEN, &refused);
     }
     let asked = Asked::new(request.uri());
@@ -131,6 +131,12 @@ pub(super) async fn answer_within(
     let is_get = request.method() == Method::GET;
     let result = match words.as_slice() {
         ["healthz"] | ["healthz", "ping"] => Ok(Response::new(full("ok"))),
+        ["statusz" | "flagz"] => {
+            let page =
+                balsa_base::zpages::page("nodeagent", &path, &["/healthz", "/metrics"], request.headers());
+            page.map(|(media, page)| typed(media, full(page)))
+                .ok_or_else(|| not_found("404 page not found".to_owned()))
+        }
         ["pods"] => Ok(pods(&context)),
         ["stats", "summary"] => summary(&context, &asked).await,
         ["metrics"] => Ok(metrics(&context).await),
@@ -143,6 +149,7 @@ pub(super) async fn answer_within(
         _ if restrictions.refuses_debugging => {
             Err((StatusCode::METHOD_NOT_ALLOWED, "Debug endpoints are disabled.".to_owned()))
         }
+        ["runningpods"] => running_pods(&context).await,
         ["logs", ..] if restrictions.refuses_system_logs => {
             Err((StatusCode::METHOD_NOT_ALLOWED, "logs endpoint is disabled.".to_owned()))
         }
@@ -156,6 +163,9 @@ pub(super) async fn answer_within(
         }
         ["attach", namespace, pod, container] | ["attach", namespace, pod, _, container] => {
             attach(&context, (namespace, pod, container), &asked, request).await
+        }
+        ["checkpoint", namespace, pod, container] if request.method() == Method::POST => {
+            checkpoint(&context, (namespace, pod, container), &asked).await
         }
         ["portForward", namespace, pod] | ["portForward", namespace, pod, _] => {
             port_forward(&context, namespace, pod, &asked, request).await
@@ -204,6 +214,24 @@ fn pods(context: &Context) -> Response<Body> {
     let pods = known_pods(context);
     let items: Vec<&Pod> = pods.values().map(AsRef::as_ref).collect();
     json(&json!({ "kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items }))
+}
+
+/// The pods as the runtime knows them, whatever the API server says.
+async fn running_pods(context: &Context) -> Answer {
+    let mut sandboxes = context.runtime.list_sandboxes(None).await.map_err(broken)?;
+    sandboxes.retain(|sandbox| sandbox.state() == api::PodSandboxState::SandboxReady);
+    let mut containers = context.runtime.list_containers(None).await.map_err(broken)?;
+    containers.retain(|container| container.state() == api::ContainerState::ContainerRunning);
+    let brief =
+        |it: &api::Container| json!({ "name": it.labels.get(label::CONTAINER_NAME), "image": it.image_ref });
+    let items = sandboxes.into_iter().map(|sandbox| {
+let own: Vec<_> = containers.iter().filter(|it| it.pod_sandbox_id == sandbox.id).map(brief).collect();
+let api::PodSandboxMetadata { name, namespace, uid, .. } = sandbox.metadata.unwrap_or_default();
+json!({ "metadata": { "name": name, "namespace": namespace, "uid": uid }, "spec": { "containers": own } })
+});
+    Ok(json(
+        &json!({ "kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items.collect::<Vec<_>>() }),
+    ))
 }
 
 fn known_pods(context: &Context) -> Pods {
@@ -361,6 +389,29 @@ async fn port_forward(
     let ports = asked.all("port").iter().chain(&asked.all("ports")).filter_map(|p| p.parse().ok()).collect();
     let url = context.runtime.port_forward_url(&sandbox.id, ports).await.map_err(broken)?;
     Ok(stream::tunnel(request, &url).await)
+}
+
+async fn checkpoint(
+    context: &Context,
+    name @ (namespace, pod, container): Name<'_>,
+    asked: &Asked,
+) -> Answer {
+    let id = running(context, name).await?;
+    let timeout = match asked.all("timeout").last().map(|text| text.parse::<u16>()) {
+        None | Some(Ok(0)) => crate::limits::CHECKPOINT,
+        Some(Ok(seconds)) => Duration::from_secs(seconds.into()),
+        Some(Err(_)) => {
+            return Err((StatusCode::BAD_REQUEST, "timeout must be 0 to 65535 seconds".to_owned()));
+        }
+    };
+    // A checkpoint holds the container's memory.
+    let folder = context.paths.root_dir.join("checkpoints");
+    tokio::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder).await.map_err(broken)?;
+    let archive =
+        format!("{}/checkpoint-{pod}_{namespace}-{container}-{:.0}.tar", folder.display(), Timestamp::now());
+    let made = context.runtime.checkpoint(&id, &archive, timeout).await;
+    made.map_err(|error| broken(format!("checkpointing of {namespace}/{pod}/{container} failed ({error})")))?;
+    Ok(json(&json!({ "items": [archive] })))
 }
 
 async fn run(context: &Context, name: Name<'_>, asked: &Asked) -> Answer {

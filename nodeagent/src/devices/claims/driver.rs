@@ -24,7 +24,7 @@ const BETA: &str = "v1beta1.DRAPlugin";
 
 /// Oldest first. A driver is registered twice while it is upgraded, and the newer one is used.
 #[derive(Default)]
-pub struct Drivers(pub(super) watch::Sender<Vec<Arc<Driver>>>);
+pub struct Drivers(pub(super) watch::Sender<Vec<Arc<Driver>>>, watch::Sender<super::health::Known>);
 
 pub struct Driver {
     pub name: String,
@@ -36,6 +36,10 @@ pub struct Driver {
 struct Registered<'a>(&'a Drivers, Arc<Driver>);
 
 impl Drivers {
+    pub fn health(&self) -> watch::Receiver<super::health::Known> {
+        self.1.subscribe()
+    }
+
     pub fn get(&self, name: &str) -> Result<Arc<Driver>, String> {
         let newest = self.0.borrow().iter().rfind(|driver| driver.name == name).cloned();
         newest.ok_or_else(|| {
@@ -69,7 +73,11 @@ impl Handler for Drivers {
         self.0.send_modify(|all| all.push(driver.clone()));
         let registered = Registered(self, driver);
         Ok(Box::pin(async move {
-            socket::until_dead(&endpoint).await;
+            let Driver { name, channel, .. } = &*registered.1;
+            tokio::select! {
+                () = socket::until_dead(&endpoint) => {}
+                () = super::health::follow(&self.1, name, &plugin.supported_versions, channel) => {}
+            }
             warn!(driver = registered.1.name, "DRA driver lost");
             drop(registered);
         }))

@@ -7,6 +7,7 @@
 //! Invariants: a call of unknown outcome is undone too, also after a crash. One call for a claim is under way at a time.
 
 mod driver;
+pub mod health;
 mod prepare;
 mod usage;
 mod wipe;

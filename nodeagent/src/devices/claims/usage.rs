@@ -90,18 +90,19 @@ impl ClaimUse {
         self.prepared.iter().filter(move |device| requests.iter().any(|request| serves(device, request)))
     }
 
+    /// Whether an entry of the pod's `resourceClaims` means this claim.
+    pub(super) fn is_entry(&self, pod: &Pod, entry_name: &str) -> bool {
+        let entry = facts::spec(pod).resource_claims.iter().flatten().find(|entry| entry.name == entry_name);
+        entry.and_then(|entry| resolve(pod, entry).ok()?).is_some_and(|it| it.name == self.claim.name)
+    }
+
     /// An empty name stands for all requests of the claim.
     fn requests_of(&self, pod: &Pod, container: &Container) -> Vec<String> {
-        let is_this = |entry_name: &str| {
-            let entry =
-                facts::spec(pod).resource_claims.iter().flatten().find(|entry| entry.name == entry_name);
-            entry.and_then(|entry| resolve(pod, entry).ok()?).is_some_and(|it| it.name == self.claim.name)
-        };
         let named = container
             .resources
             .iter()
             .flat_map(|it| it.claims.iter().flatten())
-            .filter(|it| is_this(&it.name));
+            .filter(|it| self.is_entry(pod, &it.name));
         let generated = extended(pod).filter(|it| it.resource_claim_name == self.claim.name);
         let mapped = generated
             .into_iter()
@@ -115,7 +116,7 @@ impl ClaimUse {
 }
 
 /// A driver may name a request as `request/subrequest`.
-fn serves(device: &Device, request: &str) -> bool {
+pub(super) fn serves(device: &Device, request: &str) -> bool {
     let names = &device.request_names;
     request.is_empty() || names.is_empty() || names.iter().any(|name| name.split('/').next() == Some(request))
 }

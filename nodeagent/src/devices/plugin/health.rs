@@ -3,32 +3,46 @@
 use k8s_openapi::api::core::v1::{Pod, PodStatus, ResourceHealth, ResourceStatus};
 
 use super::Resources;
-use crate::devices::Devices;
 use crate::devices::records::Record;
+use crate::devices::{Devices, claims};
 use crate::limits;
 use crate::pod::facts;
 
 impl Devices {
     pub(crate) fn with_health(&self, pod: &Pod, mut status: PodStatus) -> PodStatus {
-        let (record, resources) = (self.records.get(facts::uid(pod)), self.inventory.resources.borrow());
         for container in
             status.init_container_statuses.iter_mut().chain(&mut status.container_statuses).flatten()
         {
-            container.allocated_resources_status = health(&record, &container.name, &resources);
+            container.allocated_resources_status = self.health(pod, &container.name);
         }
         status
     }
 
     /// Completes when `told` is out of date.
     pub(crate) async fn health_changed(&self, pod: &Pod, told: &PodStatus) {
-        let record = self.records.get(facts::uid(pod));
-        let differs = |resources: &Resources| {
-            let mut containers =
-                told.init_container_statuses.iter().chain(&told.container_statuses).flatten();
-            containers.any(|it| it.allocated_resources_status != health(&record, &it.name, resources))
-        };
-        self.inventory.resources.subscribe().wait_for(differs).await.ok();
+        let (mut of_plugins, mut of_drivers) = (self.inventory.resources.subscribe(), self.drivers.health());
+        let containers = || told.init_container_statuses.iter().chain(&told.container_statuses).flatten();
+        while containers().all(|it| it.allocated_resources_status == self.health(pod, &it.name)) {
+            tokio::select! {
+                _ = of_plugins.changed() => {}
+                _ = of_drivers.changed() => {}
+            }
+        }
         tokio::time::sleep(limits::DEVICE_HEALTH_PAUSE).await;
+    }
+
+    fn health(&self, pod: &Pod, name: &str) -> Option<Vec<ResourceStatus>> {
+        let record = self.records.get(facts::uid(pod));
+        let mut all = health(&record, name, &self.inventory.resources.borrow()).unwrap_or_default();
+        if let Some(container) = facts::containers(pod).iter().find(|container| container.name == name) {
+            all.extend(claims::health::statuses(
+                &self.drivers.health().borrow(),
+                &record.claims,
+                pod,
+                container,
+            ));
+        }
+        (!all.is_empty()).then_some(all)
     }
 }
 
