@@ -33,6 +33,7 @@ mod sandbox;
 mod service;
 mod settings;
 mod shutdown;
+mod standalone_store;
 mod status;
 mod step;
 mod support_bundle;
@@ -106,7 +107,7 @@ enum Verb {
     /// Run a private control plane for tests, without root and without a node.
     Sandbox(sandbox::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
-    Store(Box<balsa_store::Args>),
+    Store(Box<standalone_store::Args>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
     Apiserver(Box<balsa_apiserver::Args>),
     /// Run the controllers, with kube-controller-manager's flags.
@@ -160,6 +161,9 @@ fn main() -> ExitCode {
         Err(error) => return fail(&error),
     };
     up::preflight::raise_open_files();
+    balsa_nodeagent::enable_pods_api(|pod| {
+        balsa_schema::protobuf::Form::of("v1", "Pod")?.bare(&serde_json::to_vec(pod).ok()?).ok()
+    });
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&anyhow::Error::new(error).context("start the async runtime")),
@@ -265,25 +269,7 @@ async fn run(verb: Verb) -> Result<ExitCode> {
             logging::init_machine(&level, args.up.log_format);
             restore::recover::run(*args).await
         }
-        Verb::Store(args) => {
-            if args.version {
-                println!("etcd Version: {}", balsa_store::context::SERVER_VERSION);
-                println!("Balsa Version: {}", env!("CARGO_PKG_VERSION"));
-                return Ok(ExitCode::SUCCESS);
-            }
-            let file = args.config_file.clone();
-            let args = args.resolve()?;
-            logging::init(&args.log_level, &args.log.settings()?)?;
-            match file {
-                Some(path) => tracing::info!(
-                    path = %path.display(),
-                    "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided"
-                ),
-                None => balsa_store::args::warn_about_unrecognized(),
-            }
-            shutdown::on_signal(&shutdown)?;
-            balsa_store::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
-        }
+        Verb::Store(args) => standalone_store::run(*args, when_ready(), shutdown).await,
         Verb::Apiserver(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;

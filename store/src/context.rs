@@ -6,8 +6,10 @@ use crate::consensus::ConsensusHandle;
 use crate::mvcc::Mvcc;
 
 /// The etcd version whose surface this is: clients switch features on and off by it.
-pub const SERVER_VERSION: &str = "3.6.14";
-pub const CLUSTER_VERSION: &str = "3.6.0";
+pub const SERVER_VERSION: &str = "3.7.4";
+pub const CLUSTER_VERSION: &str = "3.7.0";
+/// Snapshot files keep the format of etcd 3.6, which 3.7 restores too.
+pub const STORAGE_VERSION: &str = "3.6.0";
 
 /// The ids of this member, its consensus handle and its state. Cheap to clone.
 #[derive(Clone)]
@@ -70,7 +72,7 @@ impl MemberContext {
             errors,
             db_size_in_use: to_i64(size.in_use_bytes),
             is_learner: self.is_learner(),
-            storage_version: CLUSTER_VERSION.to_owned(),
+            storage_version: STORAGE_VERSION.to_owned(),
             db_size_quota: self.quota_bytes,
             downgrade_info: Some(Default::default()),
         }

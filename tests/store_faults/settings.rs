@@ -92,3 +92,36 @@ fn the_log_goes_where_it_is_sent() -> Result<()> {
     ensure!(status.code() == Some(1) && said.contains("requires a single file path"), "{said}");
     Ok(())
 }
+
+#[test]
+fn members_find_each_other_through_another_store() -> Result<()> {
+    let [service, one, two, late] = [Place::new()?, Place::new()?, Place::new()?, Place::new()?];
+    let mut serving = service.start_serving(&mut service.member(&["--compaction-batch-limit=1"]))?;
+    let member = |place: &Place, name| {
+        place.member(&[
+            "--name",
+            name,
+            "--discovery-token=shop",
+            "--discovery-endpoints",
+            &service.endpoint(),
+        ])
+    };
+    let balsactl = |place: &Place, line: &str| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_balsactl"));
+        balsa_lab::process::output(
+            command.env_clear().args(["--endpoints", &place.endpoint()]).args(line.split(' ')),
+        )
+    };
+    ensure!(ending(&mut member(&one, "one"))?.1.contains("put the number of members into"));
+    balsactl(&service, "put /_etcd/registry/shop/_config/size 2")?;
+    let _first = balsa_lab::Process::start(&mut member(&one, "one"), &one.path("output"))?;
+    two.start_serving(&mut member(&two, "two"))?.stop()?;
+    ensure!(ending(&mut member(&late, "late"))?.1.contains("the cluster is full"));
+    serving.stop()?;
+    let _second = two.start_serving(&mut member(&two, "two"))?;
+    ensure!(
+        eventually("the members are listed", PATIENCE, || balsactl(&two, "member list"))?.lines().count()
+            == 2
+    );
+    Ok(())
+}

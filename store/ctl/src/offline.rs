@@ -7,7 +7,7 @@ use super::say;
 use super::snapshot::file_failure;
 use balsa_store::backend::rocks::POINTER_FILE;
 use balsa_store::backend::{Backend, RocksBackend};
-use balsa_store::context::CLUSTER_VERSION;
+use balsa_store::context::STORAGE_VERSION;
 
 /// `defrag --data-dir` of a member that does not run.
 pub fn defragment(data_dir: &std::path::Path) -> Result<(), Failure> {
@@ -46,7 +46,7 @@ pub fn migrate(args: &MigrateArgs) -> Result<(), Failure> {
         let text = "--force is not supported: a storage version that does not fit the data is never written";
         return Err(Failure::new(BAD_ARGS, text));
     }
-    let own = CLUSTER_VERSION.trim_end_matches(".0");
+    let own = STORAGE_VERSION.trim_end_matches(".0");
     if args.target_version == own {
         return say(format!("storage version up-to-date: {own}\n"));
     }

@@ -24,7 +24,7 @@ use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
 use crate::authorizer::Authorizer;
-use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
+use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION, STORAGE_VERSION};
 use crate::gateway;
 use crate::metrics::{self, Metrics};
 use crate::middleware::rpc_stats::RpcStats;
@@ -233,7 +233,7 @@ impl Pages {
 
 fn version() -> Response<Body> {
     let version = format!(
-        r#"{{"etcdserver":"{SERVER_VERSION}","etcdcluster":"{CLUSTER_VERSION}","storage":"{CLUSTER_VERSION}"}}"#
+        r#"{{"etcdserver":"{SERVER_VERSION}","etcdcluster":"{CLUSTER_VERSION}","storage":"{STORAGE_VERSION}"}}"#
     );
     page(StatusCode::OK, JSON, version)
 }

@@ -4,7 +4,7 @@ use http::{HeaderName, HeaderValue, Response, StatusCode};
 use tonic::body::Body;
 
 use super::{JSON, page};
-use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
+use crate::context::{MemberContext, SERVER_VERSION, STORAGE_VERSION};
 use crate::membership::join::{CLUSTER_ID_HEADER, PageMember};
 
 /// `/members`.
@@ -19,7 +19,7 @@ pub fn members(context: &MemberContext) -> Response<Body> {
 /// messages that are never sent: since the cluster has no version, it logs what stands in its place, and ends.
 pub fn version() -> Response<Body> {
     let version = format!(
-        r#"{{"etcdserver":"{SERVER_VERSION}","etcdcluster":"{NOT_OF_ETCD}","storage":"{CLUSTER_VERSION}"}}"#
+        r#"{{"etcdserver":"{SERVER_VERSION}","etcdcluster":"{NOT_OF_ETCD}","storage":"{STORAGE_VERSION}"}}"#
     );
     page(StatusCode::OK, JSON, version)
 }

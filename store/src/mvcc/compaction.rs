@@ -13,8 +13,8 @@
 //! tried again after a pause. Apply never depends on how far the removal is.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{self, error::TryRecvError};
@@ -33,6 +33,21 @@ use crate::limits::{
     COMPACTION_PAUSE, COMPACTION_RETRY, COMPACTION_RETRY_LOOK, COMPACTION_STEP_BYTES, COMPACTION_STEP_RECORDS,
 };
 use crate::revision::Revision;
+
+static PACE: OnceLock<(usize, Duration)> = OnceLock::new();
+
+/// Sets the records of a step and the shortest pause for this process. Zero keeps a default.
+pub fn set_pace(records: usize, pause: Duration) {
+    PACE.get_or_init(|| (records, pause));
+}
+
+fn step_records() -> usize {
+    PACE.get().map(|pace| pace.0).filter(|records| *records > 0).unwrap_or(COMPACTION_STEP_RECORDS)
+}
+
+fn shortest_pause() -> Duration {
+    PACE.get().map(|pace| pace.1).filter(|pause| !pause.is_zero()).unwrap_or(COMPACTION_PAUSE)
+}
 
 /// One removal under way.
 #[derive(Debug, Clone)]
@@ -84,7 +99,7 @@ impl Compaction {
     /// Like [`Self::resume`], but ignores the progress of an earlier process.
     pub fn new(finished: i64, target: i64) -> Self {
         let place = Place::Log(Revision::new(finished.clamp(0, target.max(0)), 0));
-        Self { finished, target, place, step_records: COMPACTION_STEP_RECORDS, removed: 0 }
+        Self { finished, target, place, step_records: step_records(), removed: 0 }
     }
 
     /// From the last finished compaction (the delete kept at exactly that revision goes now) to `target`, or from where an
@@ -94,7 +109,7 @@ impl Compaction {
         // All before it is done, whatever the target was. At it, deletes may have been kept.
         let first = finished.max(reached.unwrap_or(0)).clamp(0, target.max(0));
         let place = Place::Log(Revision::new(first, 0));
-        Ok(Self { finished, target, place, step_records: COMPACTION_STEP_RECORDS, removed: 0 })
+        Ok(Self { finished, target, place, step_records: step_records(), removed: 0 })
     }
 
     /// Does one bounded piece of work; true when there is no more.
@@ -328,7 +343,7 @@ fn timed_step(
 
 /// The first steps run without a pause: a small compaction is done at once. A large one works a third of the time.
 fn pause(running: Duration, worked: Duration) -> Duration {
-    if running < COMPACTION_PAUSE { Duration::ZERO } else { COMPACTION_PAUSE.max(2 * worked) }
+    if running < COMPACTION_PAUSE { Duration::ZERO } else { shortest_pause().max(2 * worked) }
 }
 
 #[cfg(test)]

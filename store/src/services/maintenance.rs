@@ -103,7 +103,8 @@ impl Maintenance for MaintenanceService {
 
     async fn defragment(&self, _: Request<DefragmentRequest>) -> Answer<DefragmentResponse> {
         self.defragmenter.run(&self.context).await?;
-        Ok(Response::new(DefragmentResponse { header: Some(self.context.header()) }))
+        // etcd sends no header here.
+        Ok(Response::new(DefragmentResponse { header: None }))
     }
 
     async fn hash(&self, _: Request<HashRequest>) -> Answer<HashResponse> {

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use crate::consensus::snapshot::SnapshotRoot;
-use crate::context::{CLUSTER_VERSION, MemberContext};
+use crate::context::{MemberContext, STORAGE_VERSION};
 use crate::error::Error;
 use crate::host::{self, Pace};
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
@@ -108,6 +108,6 @@ async fn send(
 
 async fn give(chunks: &Chunks, remaining_bytes: u64, blob: Bytes) -> Result<(), FileError> {
     let message =
-        SnapshotResponse { header: None, remaining_bytes, blob, version: CLUSTER_VERSION.to_owned() };
+        SnapshotResponse { header: None, remaining_bytes, blob, version: STORAGE_VERSION.to_owned() };
     chunks.send(Ok(message)).await.map_err(|_| FileError::Unwanted)
 }

@@ -12,7 +12,7 @@ use super::{BoltWriter, FileError, copied};
 use crate::backend::{Column, View};
 use crate::cluster::MemberTable;
 use crate::consensus::stored;
-use crate::context::CLUSTER_VERSION;
+use crate::context::STORAGE_VERSION;
 use crate::lease::Terms;
 use crate::membership::join::PageMember;
 use crate::mvcc::read::corrupt;
@@ -29,7 +29,7 @@ pub fn export<W: Write + Seek>(view: &dyn View, out: W, wanted: impl Fn() -> boo
     // Buckets come in the order of their names.
     copied::export(view, &mut file)?;
     start(&mut file, records::CLUSTER)?;
-    put(&mut file, records::CLUSTER_VERSION_KEY.as_bytes(), CLUSTER_VERSION.as_bytes())?;
+    put(&mut file, records::CLUSTER_VERSION_KEY.as_bytes(), STORAGE_VERSION.as_bytes())?;
     start(&mut file, records::KEY)?;
     changes(view, &mut file, wanted)?;
     start(&mut file, records::LEASE)?;
@@ -125,7 +125,7 @@ fn meta<W: Write + Seek>(
             put(file, name.as_bytes(), &records::revision(Revision::new(main, 0)))?;
         }
     }
-    put(file, records::STORAGE_VERSION_KEY.as_bytes(), CLUSTER_VERSION.as_bytes())?;
+    put(file, records::STORAGE_VERSION_KEY.as_bytes(), STORAGE_VERSION.as_bytes())?;
     put(file, records::TERM_KEY.as_bytes(), &term(view)?.to_be_bytes())
 }
 

@@ -97,7 +97,7 @@ const METRICS: &[&str] = &[
     "etcd_server_proposals_failed_total 0",
     "etcd_server_health_success 1",
     "etcd_server_slow_apply_total 0",
-    "etcd_cluster_version{cluster_version=\"3.6\"} 1",
+    "etcd_cluster_version{cluster_version=\"3.7\"} 1",
     "etcd_mvcc_put_total 2",
     "etcd_mvcc_delete_total 0",
     "etcd_mvcc_range_total 1",
