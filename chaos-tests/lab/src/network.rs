@@ -23,6 +23,7 @@ pub struct Network {
     prefix: String,
     bridge: String,
     keep: bool,
+    has_ipv6: bool,
 }
 
 impl Network {
@@ -34,7 +35,8 @@ impl Network {
 
     /// A network whose namespaces begin with `prefix`. Needs root.
     pub fn create_named(prefix: &str) -> Result<Self> {
-        let network = Self { prefix: prefix.to_owned(), bridge: format!("{prefix}-net"), keep: false };
+        let network =
+            Self { prefix: prefix.to_owned(), bridge: format!("{prefix}-net"), keep: false, has_ipv6: false };
         let bridge = &network.bridge;
         for line in [
             format!("netns add {bridge}"),
@@ -49,12 +51,22 @@ impl Network {
 
     /// Takes over a network that an earlier process made and left behind.
     pub fn adopt(prefix: &str) -> Self {
-        Self { prefix: prefix.to_owned(), bridge: format!("{prefix}-net"), keep: true }
+        Self { prefix: prefix.to_owned(), bridge: format!("{prefix}-net"), keep: true, has_ipv6: false }
     }
 
     /// Adds a host; `number` is the last byte of its address.
     pub fn host(&self, name: &str, number: u8) -> Result<Host> {
-        Host::on_bridge(format!("{}-{name}", self.prefix), &self.bridge, Self::address(number))
+        let host = Host::on_bridge(format!("{}-{name}", self.prefix), &self.bridge, Self::address(number))?;
+        if self.has_ipv6 {
+            ip(&format!("-n {} address add fd00:214::{number}/64 dev eth0 nodad", host.namespace()))?;
+            ip(&format!("-n {} -6 route add default dev eth0", host.namespace()))?;
+        }
+        Ok(host)
+    }
+
+    /// Hosts that are added from now on get an IPv6 address too.
+    pub fn enable_ipv6(&mut self) {
+        self.has_ipv6 = true;
     }
 
     /// Adds the host that clients run on.

@@ -47,9 +47,11 @@ pub async fn run(args: Args) -> Result<()> {
     let tls = connector(&args.ca_file)?;
     let listener =
         TcpListener::bind(args.listen).await.with_context(|| format!("listen on {}", args.listen))?;
-    let new = |address| Arc::new(Server { address, ready: watch::Sender::new(false) });
+    // Cutting the connections to a sole server that is slow would help no client.
+    let is_sole = args.server.len() == 1;
+    let new = |address| Arc::new(Server { address, ready: watch::Sender::new(is_sole) });
     let servers: Vec<Arc<Server>> = args.server.into_iter().map(new).collect();
-    for server in &servers {
+    for server in servers.iter().filter(|_| !is_sole) {
         tokio::spawn(watch_over(server.clone(), tls.clone()));
     }
     let turn = AtomicUsize::new(0);
