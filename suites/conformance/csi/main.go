@@ -1,5 +1,5 @@
-// Command csi stands in for two images of upstream's storage and DRA specs: hostpathplugin, as far as the specs use it
-// as a mock or as a proxy, and the node driver registrar. It stores no data, so it cannot test a real driver.
+// Command csi stands in for three images of upstream's storage and DRA specs: hostpathplugin, which the specs use as a
+// driver, a mock and a proxy, the node driver registrar, and the liveness probe.
 package main
 
 import (
@@ -36,14 +36,25 @@ func main() {
 	address := flag.String("csi-address", "", "register the driver at this socket")
 	hostPath := flag.String("kubelet-registration-path", "", "the same socket as the node sees it")
 	health := flag.String("http-endpoint", "", "address of the registrar's liveness probe")
-	for _, name := range []string{"nodeid", "statedir", "timeout"} {
-		flag.String(name, "", "passed by upstream's manifests; a mock does not need it")
+	probePort := flag.String("health-port", "", "only answer liveness probes, on this port")
+	storing := &hostpath{volumes: map[string]*volume{}}
+	flag.StringVar(&storing.node, "nodeid", "", "name of the node")
+	flag.Int64Var(&storing.limit, "maxvolumespernode", 0, "volumes per node")
+	stores := flag.Bool("check-volume-lifecycle", false, "be the hostpath driver instead of the mock")
+	for _, name := range []string{"statedir", "timeout", "enable-controller-modify-volume", "accepted-mutable-parameter-names"} {
+		flag.String(name, "", "passed by upstream's manifests; the stand-in does not need it")
 	}
 	flag.Parse()
 
 	stopped, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	var socket net.Listener
 	switch {
+	case *probePort != "":
+		socket = listen("tcp://:" + *probePort)
+		go http.Serve(socket, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	case *stores:
+		storing.name, socket = config.DriverName, listen(*endpoint)
+		go storing.server().Serve(socket)
 	case *address != "":
 		socket = register(stopped, *address, *hostPath, *health)
 	case *proxied != "":

@@ -37,7 +37,7 @@ const AGNHOST_FILES: &[(&str, &str)] = &[
     ),
 ];
 
-const RECIPES: [Recipe; 16] = [
+const RECIPES: [Recipe; 18] = [
     Recipe { entrypoint: &["/agnhost"], files: AGNHOST_FILES, ..recipe("agnhost", &["pause"]) },
     // Specs expect the error texts of busybox from `/bin/sh`. `sh` stays bash, for the reason that `root::LINKS` gives.
     Recipe {
@@ -45,6 +45,8 @@ const RECIPES: [Recipe; 16] = [
         ..recipe("busybox", &["sh"])
     },
     Recipe { entrypoint: &["/hostpathplugin"], ..recipe("csi-node-driver-registrar", &[]) },
+    // No chosen spec takes a snapshot.
+    Recipe { entrypoint: &["/pause"], ..recipe("csi-snapshotter", &[]) },
     recipe("distroless-iptables", &["sh"]),
     recipe("etcd", &["/usr/local/bin/etcd"]),
     recipe("glibc-dns-testing", &["bash"]),
@@ -60,6 +62,7 @@ const RECIPES: [Recipe; 16] = [
         files: &[("data.json", "{\"image\": \"nautilus.jpg\"}\n")],
         ..recipe("nautilus", &["/agnhost", "test-webserver"])
     },
+    Recipe { entrypoint: &["/hostpathplugin"], ..recipe("livenessprobe", &[]) },
     recipe("nginx", &["nginx", "-g", "daemon off;"]),
     recipe("nonewprivs", &["nnp"]),
     Recipe { user: "1234", ..recipe("nonroot", &["sh"]) },
@@ -82,6 +85,7 @@ pub fn ensure(suite: &Suite) -> Result<PathBuf> {
         include_str!("images.rs"),
         include_str!("root.rs"),
         include_str!("../../conformance/csi/main.go"),
+        include_str!("../../conformance/csi/hostpath.go"),
     ];
     let made_by = made_by.join("\n");
     if archive.exists() && std::fs::read_to_string(&stamp).is_ok_and(|text| text == made_by) {

@@ -14,7 +14,7 @@ use balsa_lab::upstream::module;
 use super::suite::Suite;
 
 /// What specs run in containers beyond busybox, and files that they read.
-const PACKAGES: [&str; 16] = [
+const PACKAGES: [&str; 17] = [
     "base-files",
     "bash",
     "bind9-dnsutils",
@@ -26,6 +26,7 @@ const PACKAGES: [&str; 16] = [
     "iperf",
     "iproute2",
     "libc-bin",
+    "libsmartcols1",
     "netcat-openbsd",
     "nginx",
     "socat",
@@ -61,18 +62,20 @@ const LINKS: [(&str, &str); 6] = [
 ];
 
 /// What the packages' scripts would have written.
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 4] = [
     (
         "etc/passwd",
         "root:x:0:0:root:/root:/bin/sh\nwww-data:x:33:33:www-data:/var/www:/bin/false\n\
          nobody:x:65534:65534:nobody:/:/bin/false\n",
     ),
     ("etc/group", "root:x:0:\nwww-data:x:33:\nnogroup:x:65534:\n"),
+    // As the wget of busybox. Specs wait for it to fail.
+    ("etc/wgetrc", "tries = 1\n"),
     ("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n"),
 ];
 
 /// Specs use CoreDNS only to serve the `hosts` entries of a Corefile.
-const COREDNS: &str = "#!/bin/sh\ngrep -E '^\\s*[0-9a-f.:]{3,} ' \"$2\" >/tmp/hosts\nexec dnsmasq -d --no-resolv --no-hosts --addn-hosts=/tmp/hosts\n";
+const COREDNS: &str = "#!/bin/sh\ngrep -E '^\\s*[0-9a-f.:]{3,} ' \"$2\" >/tmp/hosts\nexec dnsmasq -d --user=root --group=root --no-resolv --no-hosts --addn-hosts=/tmp/hosts\n";
 const PATH: [&str; 4] = ["bin", "sbin", "usr/bin", "usr/sbin"];
 
 /// Fills the empty folder `root`; `downloads` is for the packages.
@@ -87,6 +90,11 @@ pub fn make(suite: &Suite, root: &Path, downloads: &Path) -> Result<()> {
         write(&root.join(place), &content, mode)?;
     }
     compile_pause(&root.join("pause"))?;
+    // Busybox's nsenter starts its own shell instead of the node's. Whole packages would replace programs whose output specs compare.
+    for program in ["usr/bin/nsenter", "usr/sbin/chroot", "usr/sbin/losetup"] {
+        std::fs::copy(Path::new("/").join(program), root.join(program))
+            .with_context(|| format!("copy /{program}"))?;
+    }
     for (place, text) in FILES {
         write(&root.join(place), text.as_bytes(), 0o644)?;
     }

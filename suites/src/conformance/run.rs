@@ -23,9 +23,11 @@ use super::{images, registry, wider};
 
 /// Until the nodes are ready, which import images first.
 const START_MAX: Duration = Duration::from_secs(300);
-pub(super) const WORKERS: u8 = 2;
+const WORKERS: u8 = 2;
 /// Specs side by side: most of their time is spent waiting.
 const PROCESSES: usize = 6;
+
+pub(crate) const DUAL_STACK: &str = "Feature: consistsOf IPv6DualStack";
 
 /// Which specs to run.
 pub struct Choice<'a> {
@@ -33,6 +35,12 @@ pub struct Choice<'a> {
     pub focus: Option<&'a str>,
     /// Only those that did not pass when they last ran.
     pub open: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Shape {
+    Usual,
+    Wider { is_dual_stack: bool },
 }
 
 /// Specs that run together.
@@ -71,9 +79,9 @@ pub(crate) fn run_chosen(
     if is_wider {
         archives.extend(wider::sidecar_images(&suite, sidecars.path())?);
     }
-    let workers = if is_wider { wider::WORKERS } else { WORKERS };
+    let shape = if is_wider { Shape::Wider { is_dual_stack: labels == DUAL_STACK } } else { Shape::Usual };
     eprintln!("starting a cluster for {} specs of {}", specs.len(), suite.version());
-    let (_data, mut cluster) = start_cluster(&folder.join("cluster"), workers, archives, StockParts::new())?;
+    let (_data, mut cluster) = start_cluster(&folder.join("cluster"), shape, archives, StockParts::new())?;
     if is_wider {
         wider::prepare(&suite, &cluster)?;
     }
@@ -98,15 +106,16 @@ pub(crate) fn run_chosen(
 }
 
 /// Returns a ready cluster with one control plane, and the folder of its data, which must outlive it.
-pub(super) fn start_cluster(
+pub(crate) fn start_cluster(
     logs: &Path,
-    workers: u8,
+    shape: Shape,
     images: Vec<PathBuf>,
     stock: StockParts,
 ) -> Result<(TempDir, KubeCluster)> {
     sweep::sweep()?;
     let data = sweep::temp_dir().context("make a data directory")?;
     std::fs::create_dir_all(logs).with_context(|| format!("create {}", logs.display()))?;
+    let workers = if matches!(shape, Shape::Usual) { WORKERS } else { wider::WORKERS };
     let setup = Setup {
         topology: Topology { kind: Kind::Stacked, members: 1, workers },
         data: data.path().to_owned(),
@@ -115,10 +124,14 @@ pub(super) fn start_cluster(
         store: Target::Balsa,
         images,
     };
-    if workers == wider::WORKERS {
-        wider::configure_workers(&setup.topology, data.path())?;
+    let mut network = Network::create()?;
+    if let Shape::Wider { is_dual_stack } = shape {
+        wider::configure(&setup.topology, data.path(), is_dual_stack)?;
+        if is_dual_stack {
+            network.enable_ipv6();
+        }
     }
-    let mut cluster = KubeCluster::start_mixed(setup, Network::create()?, stock)?;
+    let mut cluster = KubeCluster::start_mixed(setup, network, stock)?;
     cluster.wait_ready(START_MAX)?;
     Ok((data, cluster))
 }
@@ -135,6 +148,9 @@ impl Phase {
         ginkgo.arg(format!("--output-dir={}", folder.display())).arg(format!("--json-report={report}"));
         ginkgo.args(self.specs.iter().map(|spec| format!("--focus={}$", quoted(&spec.name))));
         ginkgo.arg(suite.program("e2e.test")).args(["--", "--provider=skeleton"]);
+        // The AppArmor specs ask for a distribution by name.
+        let has_app_armor = Path::new("/sys/kernel/security/apparmor").exists();
+        ginkgo.args(has_app_armor.then_some("--node-os-distro=ubuntu"));
         ginkgo.arg(format!("--num-nodes={}", cluster.setup().topology.workers));
         ginkgo.arg(format!("--kubeconfig={}", cluster.kubeconfig().display()));
         ginkgo.arg(format!("--kubectl-path={}", suite.program("kubectl").display()));

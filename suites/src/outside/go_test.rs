@@ -17,7 +17,7 @@ use super::results::Results;
 use crate::conformance::spec::{self, Spec};
 
 /// Most of a test's time is spent waiting.
-const SIDE_BY_SIDE: usize = 3;
+pub const SIDE_BY_SIDE: usize = 3;
 
 /// An outside module, as one of the modules in `suites/` requires it.
 pub struct Module {
@@ -25,7 +25,7 @@ pub struct Module {
     path: &'static str,
     binaries: PathBuf,
     /// A writable copy, because tests create files beside their source.
-    source: PathBuf,
+    pub source: PathBuf,
 }
 
 #[derive(Clone)]
@@ -38,6 +38,8 @@ pub struct Test {
     pub variables: Vec<(&'static str, PathBuf)>,
     /// Whether the binary takes ginkgo's flags.
     has_ginkgo: bool,
+    /// Tells repetitions of a test apart.
+    round: Option<u8>,
 }
 
 impl Module {
@@ -59,25 +61,25 @@ impl Module {
         self.compile(&["build"], name, package)
     }
 
+    /// A package that starts with `./` is one of ours, and runs in the outside module's folder of that name.
     pub fn tests(&self, package: &'static str, tags: &str) -> Result<Vec<Test>> {
+        let (path, package, source) = match package.strip_prefix("./") {
+            Some(own) => (package.to_owned(), own, self.source.join(own)),
+            None => (format!("{}/{package}", self.path), package, self.source.join(package)),
+        };
         let name = format!("{}.test", package.replace('/', "-"));
-        let binary = self.compile(
-            &["test", "-c", "-vet=off", "-tags", tags],
-            &name,
-            &format!("{}/{package}", self.path),
-        )?;
-        let source = self.source.join(package);
+        let binary = self.compile(&["test", "-c", "-vet=off", "-tags", tags], &name, &path)?;
         let help = Command::new(&binary).arg("-h").current_dir(&source).output().context("run the tests")?;
         let has_ginkgo =
             String::from_utf8_lossy(&[help.stdout, help.stderr].concat()).contains("ginkgo.json-report");
         let names = output(Command::new(&binary).arg("-test.list=^Test").current_dir(&source))?;
         let (arguments, variables) = (Vec::new(), Vec::new());
-        let test = Test { package, name, binary, source, arguments, variables, has_ginkgo };
+        let test = Test { package, name, binary, source, arguments, variables, has_ginkgo, round: None };
         let names = names.lines().filter(|line| line.starts_with("Test"));
         Ok(names.map(|name| Test { name: name.to_owned(), ..test.clone() }).collect())
     }
 
-    fn compile(&self, subcommand: &[&str], name: &str, package: &str) -> Result<PathBuf> {
+    pub fn compile(&self, subcommand: &[&str], name: &str, package: &str) -> Result<PathBuf> {
         let binary = self.binaries.join(name);
         run(go(&self.ours)
             .args(subcommand)
@@ -95,10 +97,10 @@ fn go(module: &Path) -> Command {
 }
 
 /// Stops early at Ctrl-C. The tests that it interrupts get no result.
-pub fn run_all(tests: &[Test], logs: &Path, results: &mut Results) -> Result<()> {
-    let (next, (sender, finished)) = (AtomicUsize::new(0), mpsc::sync_channel(SIDE_BY_SIDE));
+pub fn run_all(tests: &[Test], side_by_side: usize, logs: &Path, results: &mut Results) -> Result<()> {
+    let (next, (sender, finished)) = (AtomicUsize::new(0), mpsc::sync_channel(side_by_side));
     std::thread::scope(|scope| {
-        for sender in vec![sender; SIDE_BY_SIDE] {
+        for sender in vec![sender; side_by_side] {
             let next = &next;
             scope.spawn(move || {
                 while let Some(test) = tests.get(next.fetch_add(1, Ordering::Relaxed)) {
@@ -119,8 +121,17 @@ pub fn run_all(tests: &[Test], logs: &Path, results: &mut Results) -> Result<()>
 }
 
 impl Test {
+    pub fn in_round(self, round: u8) -> Self {
+        Self { round: Some(round), ..self }
+    }
+
     pub fn title(&self) -> String {
-        format!("{}.{}", self.package, self.name)
+        self.title_of(&self.name)
+    }
+
+    fn title_of(&self, name: &str) -> String {
+        let round = self.round.map(|round| format!("-round{round}")).unwrap_or_default();
+        format!("{}{round}.{name}", self.package)
     }
 
     fn run(&self, logs: &Path) -> Result<Vec<Spec>> {
@@ -144,7 +155,7 @@ impl Test {
             |spec: &Spec| spec.problem.as_ref().is_some_and(|problem| !problem.starts_with("skipped"));
         if specs.is_empty() || !status.success() && !specs.iter().any(explains) {
             specs.extend(verdicts.into_iter().map(|(name, problem)| Spec {
-                name: format!("{}.{name}", self.package),
+                name: self.title_of(&name),
                 is_serial: false,
                 problem: problem.map(str::to_owned),
             }));

@@ -3,6 +3,7 @@
 mod controller_runtime;
 mod etcd;
 mod expected;
+mod gateway_api;
 mod go_test;
 mod isolated;
 mod kubectl_cmd;
@@ -17,7 +18,7 @@ use balsa_lab::scenario::run::INTERRUPTED;
 use clap::ValueEnum;
 use regex::Regex;
 
-use crate::conformance::run::run_chosen;
+use crate::conformance::run::{DUAL_STACK, run_chosen};
 use crate::conformance::suite::LABEL;
 use etcd::Client;
 use expected::Expected;
@@ -25,17 +26,24 @@ use results::Results;
 
 const BEYOND_CONFORMANCE: &str = "!Conformance && !Slow && !Serial && !Disruptive && !Flaky && !Alpha && !BetaOffByDefault \
     && Feature: isEmpty && Provider: isEmpty";
-/// Most of these specs need a cloud.
-const IN_TREE_DRIVERS: &str = "In-tree Volumes";
+const ROBUSTNESS_ROUNDS: u8 = 10;
+/// These tags appear only in names, so no label filter finds them.
+const NEED_A_CLOUD: [&str; 2] = ["In-tree Volumes", "[Provider:"];
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Name {
     /// Kubernetes' conformance suite, on a cluster with two workers
     Conformance,
-    /// Kubernetes' other e2e specs that need no cloud or optional feature, on three workers in three zones
+    /// Kubernetes' other e2e specs that need no cloud or optional feature, on six workers in three zones
     E2e,
     /// The e2e specs of NetworkPolicy
     NetworkPolicy,
+    /// The e2e specs of LoadBalancer Services
+    LoadBalancer,
+    /// The e2e specs of HorizontalPodAutoscalers
+    Hpa,
+    /// The e2e specs of dual stack
+    DualStack,
     /// kubectl's test/cmd
     KubectlCmd,
     /// The packages of controller-runtime that start a control plane, on `balsa sandbox assets`
@@ -48,6 +56,10 @@ enum Name {
     BalsactlCommon,
     /// The tests of etcdctl in etcd's tests/e2e, with balsactl as etcdctl
     BalsactlE2e,
+    /// Ten rounds of etcd's exploratory robustness scenarios
+    EtcdRobustness,
+    /// The HTTP and gRPC profiles of the Gateway API's conformance suite
+    GatewayApi,
 }
 
 /// Run an outside test suite. Exits with 1 if a result differs from suites/expected/NAME.yaml
@@ -115,6 +127,15 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
         Name::Conformance => return run_e2e(options, LABEL, builds, results),
         Name::E2e => return run_e2e(options, BEYOND_CONFORMANCE, builds, results),
         Name::NetworkPolicy => return run_e2e(options, "Feature: consistsOf NetworkPolicy", builds, results),
+        Name::LoadBalancer => return run_e2e(options, "Feature: consistsOf LoadBalancer", builds, results),
+        Name::Hpa => return run_e2e(options, "Feature: consistsOf HPA", builds, results),
+        Name::DualStack => return run_e2e(options, DUAL_STACK, builds, results),
+        Name::GatewayApi => return gateway_api::run(options, builds, folder, results),
+        Name::EtcdRobustness => {
+            let tests = etcd("./robustness", Client::Etcdctl)?;
+            let round = |round| tests.iter().cloned().map(move |test| test.in_round(round));
+            (1..=ROBUSTNESS_ROUNDS).flat_map(round).collect()
+        }
         Name::KubectlCmd => return kubectl_cmd::run(options, builds, folder, results),
         Name::ControllerRuntime => controller_runtime::tests(builds, folder, options.upstream)?,
         Name::EtcdCommon => etcd("common", Client::Etcdctl)?,
@@ -124,7 +145,9 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
     };
     tests.retain(|test| options.chooses(&test.title(), results));
     let started = Instant::now();
-    go_test::run_all(&tests, folder, results)?;
+    // The robustness scenarios demand a rate of requests.
+    let side_by_side = if matches!(options.name, Name::EtcdRobustness) { 1 } else { go_test::SIDE_BY_SIDE };
+    go_test::run_all(&tests, side_by_side, folder, results)?;
     println!("the tests took {:.0} s; logs are in {}", started.elapsed().as_secs_f64(), folder.display());
     Ok(())
 }
@@ -134,7 +157,7 @@ fn run_e2e(options: &Options, labels: &str, builds: &Path, results: &mut Results
     ensure!(!options.upstream, "the lab cannot run upstream's kubelet: see ./dev conformance --mixes");
     std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     for spec in run_chosen(folder, labels, None, |spec| {
-        !spec.name.contains(IN_TREE_DRIVERS) && options.chooses(&spec.name, results)
+        !NEED_A_CLOUD.iter().any(|tag| spec.name.contains(tag)) && options.chooses(&spec.name, results)
     })? {
         if !spec.problem.as_ref().is_some_and(|problem| problem.starts_with("interrupted")) {
             results.record(spec.name.clone(), vec![spec])?;

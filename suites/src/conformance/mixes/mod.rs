@@ -13,7 +13,7 @@ use balsa_lab::cluster::kube_cluster::StockParts;
 use balsa_lab::scenario::run::INTERRUPTED;
 use balsa_lab::topology::Role;
 
-use super::run::{WORKERS, start_cluster};
+use super::run::{Shape, start_cluster};
 use super::suite::Suite;
 
 /// A role, and the stock program that plays it.
@@ -62,7 +62,7 @@ pub fn run(folder: &Path, chosen: &[String]) -> Result<bool> {
 }
 
 fn try_mix(logs: &Path, stock: StockParts) -> Result<()> {
-    let (_data, mut cluster) = start_cluster(logs, WORKERS, Vec::new(), stock)?;
+    let (_data, mut cluster) = start_cluster(logs, Shape::Usual, Vec::new(), stock)?;
     for (name, step) in workloads::STEPS {
         ensure!(!INTERRUPTED.load(Ordering::Relaxed), "interrupted");
         let outcome = step(&cluster);
