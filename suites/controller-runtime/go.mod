@@ -92,13 +92,13 @@ require (
 	gopkg.in/inf.v0 v0.9.1 // indirect
 	k8s.io/api v0.37.3 // indirect
 	k8s.io/apiextensions-apiserver v0.37.3 // indirect
-	k8s.io/apimachinery v0.37.0 // indirect
+	k8s.io/apimachinery v0.37.3 // indirect
 	k8s.io/apiserver v0.37.3 // indirect
 	k8s.io/client-go v0.37.3 // indirect
-	k8s.io/component-base v0.37.0 // indirect
+	k8s.io/component-base v0.37.3 // indirect
 	k8s.io/klog/v2 v2.140.0 // indirect
 	k8s.io/kube-openapi v0.0.0-20260721132016-d427ff9ee9ad // indirect
-	k8s.io/streaming v0.37.0 // indirect
+	k8s.io/streaming v0.37.3 // indirect
 	k8s.io/utils v0.0.0-20260626114624-be93311217bd // indirect
 	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.36.0 // indirect
 	sigs.k8s.io/json v0.0.0-20250730193827-2d320260d730 // indirect
@@ -108,11 +108,11 @@ require (
 )
 
 replace (
-	k8s.io/api => k8s.io/api v0.36.8
-	k8s.io/apiextensions-apiserver => k8s.io/apiextensions-apiserver v0.36.8
-	k8s.io/apimachinery => k8s.io/apimachinery v0.36.8
-	k8s.io/apiserver => k8s.io/apiserver v0.36.8
-	k8s.io/client-go => k8s.io/client-go v0.36.8
-	k8s.io/component-base => k8s.io/component-base v0.36.8
-	k8s.io/streaming => k8s.io/streaming v0.36.8
+	k8s.io/api => k8s.io/api v0.37.3
+	k8s.io/apiextensions-apiserver => k8s.io/apiextensions-apiserver v0.37.3
+	k8s.io/apimachinery => k8s.io/apimachinery v0.37.3
+	k8s.io/apiserver => k8s.io/apiserver v0.37.3
+	k8s.io/client-go => k8s.io/client-go v0.37.3
+	k8s.io/component-base => k8s.io/component-base v0.37.3
+	k8s.io/streaming => k8s.io/streaming v0.37.3
 )

@@ -64,10 +64,27 @@ func main() {
 		config.DisableAttach = !*attaches
 		mock := service.New(config)
 		socket = listen(*endpoint)
-		check(driver.NewCSIDriver(&driver.CSIDriverServers{Controller: mock, Identity: mock, Node: mock}).Start(socket, nil))
+		check(driver.NewCSIDriver(&driver.CSIDriverServers{Controller: mock, Identity: mock, Node: inline{mock}}).Start(socket, nil))
 	}
 	<-stopped.Done()
 	check(socket.Close())
+}
+
+// inline answers for inline volumes, at which upstream's mock panics. Their IDs start with "csi-".
+type inline struct{ csi.NodeServer }
+
+func (i inline) NodePublishVolume(ctx context.Context, request *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
+	if strings.HasPrefix(request.VolumeId, "csi-") {
+		return &csi.NodePublishVolumeResponse{}, os.MkdirAll(request.TargetPath, 0o750)
+	}
+	return i.NodeServer.NodePublishVolume(ctx, request)
+}
+
+func (i inline) NodeUnpublishVolume(ctx context.Context, request *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
+	if strings.HasPrefix(request.VolumeId, "csi-") {
+		return &csi.NodeUnpublishVolumeResponse{}, os.RemoveAll(request.TargetPath)
+	}
+	return i.NodeServer.NodeUnpublishVolume(ctx, request)
 }
 
 func listen(endpoint string) net.Listener {
