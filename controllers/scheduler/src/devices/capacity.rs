@@ -55,27 +55,11 @@ fn within(range: &CapacityRequestPolicyRange, wanted: Quantity) -> Option<Quanti
     let least = parse(&range.min);
     let amount = match range.step.as_ref().filter(|_| wanted > least) {
         Some(step) => {
-            let has_fraction =
-                [least, parse(step)].into_iter().any(|it| Quantity::from_units(it.value()) > it);
-            let count = if has_fraction { Quantity::milli_value } else { Quantity::value };
-            let above = count(&wanted)
-                .abs_diff(count(&least))
-                .checked_next_multiple_of(count(&parse(step)).unsigned_abs())?;
-            let rounded = count(&least).checked_add_unsigned(above)?;
-            if has_fraction { Quantity::from_millis(rounded) } else { Quantity::from_bytes(rounded) }
+            let step = parse(step).value().unsigned_abs();
+            let above = wanted.value().abs_diff(least.value()).checked_next_multiple_of(step)?;
+            Quantity::from_bytes(least.value().checked_add_unsigned(above)?)
         }
         None => wanted.max(least),
     };
     range.max.as_ref().is_none_or(|most| amount <= parse(most)).then_some(amount)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_range_may_have_fractions() {
-        let range = serde_json::from_value(serde_json::json!({ "min": "100m", "step": "250m" })).unwrap();
-        assert_eq!(within(&range, Quantity::from_millis(400)), Some(Quantity::from_millis(600)));
-    }
 }

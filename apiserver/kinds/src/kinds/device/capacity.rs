@@ -35,10 +35,9 @@ fn valid_values(values: Cursor, default: Quantity, total: Quantity) {
         if amount > total {
             value.invalid(format!("option is larger than capacity value: {total}"));
         }
-        if !seen.insert(amount) {
-            value.duplicate(
-                amount.whole().map_or_else(|| amount.as_f64().to_string(), |whole| whole.to_string()),
-            );
+        // Options are compared in whole units.
+        if !seen.insert(amount.value()) {
+            value.duplicate(amount.value().to_string());
         }
         has_default |= amount == default;
     });
@@ -67,23 +66,12 @@ fn valid_range(range: Cursor, default: Quantity, total: Quantity) {
         at_most("max", max, total, "max is larger than capacity value");
         at_most("max", default, max, "default is more than max");
     }
-    let step = range.at("step").quantity();
-    let given = [("default", Some(default)), ("min", Some(min)), ("max", max), ("step", step)]
-        .into_iter()
-        .filter_map(|(field, amount)| Some((field, amount?)));
-    let has_fraction = given.clone().any(|(_, amount)| Quantity::from_units(amount.value()) > amount);
-    let inexact =
-        given.filter(|(_, amount)| has_fraction && Quantity::from_millis(amount.milli_value()) != *amount);
-    inexact.clone().for_each(|(field, amount)| {
-        refuse(field, amount, "value cannot be represented as a milli value".to_owned())
-    });
-    let Some(step) = step.filter(|_| inexact.count() == 0) else { return };
-    let count = if has_fraction { Quantity::milli_value } else { Quantity::value };
+    let Some(step) = range.at("step").quantity() else { return };
     if min + step > total {
         refuse("step", step, format!("one step {} is larger than capacity value: {total}", min + step));
     }
     for amount in [default].into_iter().chain(max) {
-        if count(&amount).saturating_sub(count(&min)).checked_rem(count(&step)) != Some(0) {
+        if amount.value().saturating_sub(min.value()).checked_rem(step.value()) != Some(0) {
             refuse("step", amount, format!("value is not a multiple of a given step ({step}) from ({min})"));
         }
     }
