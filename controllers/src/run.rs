@@ -69,7 +69,7 @@ pub(crate) async fn run_with(
     let world = Arc::new(World::new(config.settings));
     let sources: Vec<Source> =
         config.controllers.iter().flat_map(|controller| catalog::sources(controller.name)).copied().collect();
-    crate::storage::metrics::export(&world);
+    crate::storage::metrics::export(&world, &config.controllers);
     crate::storage::selinux_warning::export_metric(&world, &config.controllers);
     let driver = Arc::new(Driver::new(world.clone(), config.controllers));
     let (changes, inbox) = mpsc::channel(CHANGES_QUEUED);

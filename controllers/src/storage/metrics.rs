@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use balsa_base::metrics::instrument::Histogram;
 use balsa_base::metrics::page::Page;
+use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::metrics;
 use balsa_controller_runtime::object::{annotation, is_deleting, namespace_of};
 use balsa_controller_runtime::volume::volume_name;
@@ -22,7 +23,12 @@ const PROVISION: &str = "provision";
 /// By operation and plugin.
 static DURATIONS: Mutex<BTreeMap<(&str, String), Histogram>> = Mutex::new(BTreeMap::new());
 
-pub fn export(world: &Arc<World>) {
+/// The cloud controllers may share the process, and must not replace these metrics with their empty view.
+pub fn export(world: &Arc<World>, running: &[Controller]) {
+    let owners = [super::volume_binder::CONTROLLER.name, super::attach_detach::CONTROLLER.name];
+    if !running.iter().any(|controller| owners.contains(&controller.name)) {
+        return;
+    }
     let world = Arc::downgrade(world);
     metrics::read_storage_from(move || world.upgrade().map(|world| render(&world)).unwrap_or_default());
 }
