@@ -4,8 +4,10 @@
 //! the containers' own groups below a pod's; here the pod's group gets the sum of its containers, so that one pod
 //! cannot take from its neighbours. Where cgroups cannot be written, nothing is done and containers go without.
 
+pub(crate) mod cpu_period;
 mod driver;
 mod limit;
+pub(crate) mod memory_qos;
 pub(crate) mod root;
 pub(crate) mod settings;
 pub(crate) mod swap;

@@ -1,6 +1,7 @@
 //! The fields of upstream's configurations that cannot be changed here. Upstream's default passes, and a refusal says why.
 
 use balsa_base::flags::duration;
+use balsa_base::flags::kubernetes::gates;
 use serde_json::Value;
 
 use crate::config_file::{is_default, unsupported};
@@ -21,7 +22,7 @@ pub const KUBELET: &Table = &[
     ),
     (
         "this period is fixed",
-        "volumeStatsAggPeriod=1m runtimeRequestTimeout=2m cpuCFSQuotaPeriod=100ms containerLogMonitorInterval=10s",
+        "volumeStatsAggPeriod=1m runtimeRequestTimeout=2m containerLogMonitorInterval=10s",
     ),
     ("this limit is fixed", "nodeStatusMaxImages=50 containerLogMaxWorkers=1"),
     (
@@ -46,7 +47,7 @@ pub const KUBELET: &Table = &[
     ("maxPods limits the pods", "podsPerCore"),
     ("evictionHard must list every signal", "mergeDefaultEvictionSettings"),
     ("eviction checks memory periodically", "kernelMemcgNotification"),
-    ("memory QoS is not implemented", "qosReserved memoryThrottlingFactor=0.9 memoryReservationPolicy=None"),
+    ("memoryReservationPolicy protects requested memory", "qosReserved"),
     ("the controllers attach volumes", "enableControllerAttachDetach=true"),
     // kOps writes the other two on Flatcar and on Container-Optimized OS.
     (
@@ -56,10 +57,7 @@ pub const KUBELET: &Table = &[
     ("ConfigMaps and Secrets are always watched", "configMapAndSecretChangeDetectionStrategy=Watch"),
     ("images come from containerRuntimeEndpoint", "imageServiceEndpoint"),
     ("the agent has no traces and no hidden metrics", "tracing showHiddenMetricsForVersion"),
-    (
-        "the agent has no feature gates",
-        "featureGates.RotateKubeletServerCertificate=true featureGates.NodeSwap=true featureGates",
-    ),
+    ("the agent does not have this feature", "featureGates"),
 ];
 
 pub const PROXY: &Table = &[
@@ -83,6 +81,9 @@ pub fn check(table: &Table, name: &str, value: &Value) -> Result<(), String> {
     if let Value::Object(fields) = value {
         return fields.iter().try_for_each(|(inner, value)| check(table, &format!("{name}.{inner}"), value));
     }
+    if value == true && name.strip_prefix("featureGates.").is_some_and(is_implemented) {
+        return Ok(());
+    }
     let given = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let is_given = |text: &str| {
         text == given || (duration::parse(text).is_ok() && duration::parse(text) == duration::parse(&given))
@@ -98,4 +99,8 @@ pub fn check(table: &Table, name: &str, value: &Value) -> Result<(), String> {
         }
     }
     Err(unsupported(name))
+}
+
+fn is_implemented(gate: &str) -> bool {
+    gates::parse(&format!("{gate}=true")).is_ok()
 }

@@ -34,6 +34,8 @@ struct Metrics {
     node_name: Family<[(&'static str, String); 1], Gauge>,
     cores: Gauge,
     memory: Gauge,
+    memory_min: Gauge,
+    memory_low: Gauge,
     active_pods: Labelled<Gauge>,
     running_pods: Gauge,
     containers: Labelled<Gauge>,
@@ -60,6 +62,18 @@ impl Metrics {
             node_name: add(to, "kubelet_node_name", "The name of this node", Family::default()),
             cores: add(to, "machine_cpu_cores", "Logical processors", Gauge::default()),
             memory: add(to, "machine_memory_bytes", "Installed memory", Gauge::default()),
+            memory_min: add(
+                to,
+                "kubelet_memory_qos_node_memory_min_bytes",
+                "Memory protected for Guaranteed pods",
+                Gauge::default(),
+            ),
+            memory_low: add(
+                to,
+                "kubelet_memory_qos_node_memory_low_bytes",
+                "Memory protected for Burstable pods",
+                Gauge::default(),
+            ),
             active_pods: add(to, "kubelet_active_pods", "Pods of this node", Family::default()),
             running_pods: add(to, "kubelet_running_pods", "Pods with a ready sandbox", Gauge::default()),
             containers: add(to, "kubelet_running_containers", "Containers by state", Family::default()),
@@ -101,6 +115,11 @@ pub fn describe_node(name: &str, capacity: Capacity) {
     METRICS.node_name.get_or_create(&[("node", name.to_owned())]).set(1);
     METRICS.cores.set(capacity.cpu_millis / 1000);
     METRICS.memory.set(capacity.memory_bytes);
+}
+
+pub(crate) fn protected_memory(guaranteed: u64, burstable: u64) {
+    METRICS.memory_min.set(guaranteed.cast_signed());
+    METRICS.memory_low.set(burstable.cast_signed());
 }
 
 pub fn relisted(sandboxes: &[PodSandbox], containers: &[Container], took: Duration) {

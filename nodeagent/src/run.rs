@@ -361,7 +361,11 @@ pub(crate) fn shared(
         },
         cgroups,
         cgroup_driver: config.cgroup_driver,
-        cgroup_settings: config.resources.cgroups.clone(),
+        cgroup_settings: config
+            .resources
+            .cgroups
+            .clone()
+            .on_host(cgroups, capacity.allocatable_above(config.reserved, &config.thresholds).memory_bytes),
         settings: config.pods.clone(),
         sysctls: config.sysctls.clone(),
         network_problem,

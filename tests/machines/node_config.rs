@@ -24,6 +24,24 @@ healthzBindAddress: 127.0.0.1
 conntrack: { maxPerCore: 0, tcpCloseWaitTimeout: 77s }
 ";
 
+const LIMITED: &str = "
+apiVersion: v1
+kind: Pod
+metadata: {name: limited}
+spec:
+  securityContext: {seLinuxChangePolicy: MountOption}
+  volumes: [{name: out, hostPath: {path: /var/lib/balsa/quota}}]
+  containers:
+  - name: main
+    image: balsa.local/busybox:1
+    command: [sh, -c, 'cd /sys/fs/cgroup; while sleep 0.2; do echo $(cat cpu.max cpu/*_quota_us cpu/*cfs_period_us) >>/out/seen; done']
+    volumeMounts: [{name: out, mountPath: /out}]
+    resources: {requests: {cpu: 10m}, limits: {cpu: 500m}}
+";
+/// Debian's kubectl does not know this subresource.
+const RESIZE: &str = "-X PATCH -H 'Content-Type: application/json-patch+json' \
+    https://127.0.0.1:6443/api/v1/namespaces/default/pods/limited/resize";
+
 #[test]
 fn the_file_of_kops_starts_a_node_and_restrictions_act() -> Result<()> {
     run(|site| {
@@ -58,10 +76,21 @@ fn the_file_of_kops_starts_a_node_and_restrictions_act() -> Result<()> {
         answers(&m1, "http://127.0.0.1:10256/healthz", "503")?;
         answers(&m1, "http://127.0.0.1:10256/livez", "200")?;
 
-        configure("{kind: KubeletConfiguration, enableServer: false}")?;
+        configure("{kind: KubeletConfiguration, enableServer: false, cpuCFSQuotaPeriod: 20ms}")?;
         m1.restart("up")?;
         m1.kubectl("taint node m1 ToBeDeletedByClusterAutoscaler- node-role.kubernetes.io/control-plane-")?;
         m1.run_hello()?;
+        m1.apply(LIMITED)?;
+        m1.kubectl(
+            "create clusterrolebinding resize --clusterrole=cluster-admin --group=system:authenticated",
+        )?;
+        for (limit, quota) in [("500m", "10000 20000"), ("250m", "5000 20000"), ("1", "20000 20000")] {
+            let patch = format!(
+                r#"[{{"op":"replace","path":"/spec/containers/0/resources/limits/cpu","value":"{limit}"}}]"#
+            );
+            answers(&m1, &format!("{RESIZE} --cert {pair}.crt --key {pair}.key -d '{patch}'"), "200")?;
+            until("the quota holds", || says(&m1.sh("tail -1 /var/lib/balsa/quota/seen")?, quota))?;
+        }
         ensure!(!m1.sh("ss -ltn")?.contains(":10250 "), "the kubelet API is served");
         Ok(())
     })

@@ -97,12 +97,17 @@ impl Ledger {
         self.0.subscribe().wait_for(|book| book.is_open).await.expect("this ledger is a sender");
     }
 
-    /// Waits until the CPU requests of all Burstable pods differ from `known`.
-    pub async fn burstable_millis_other_than(&self, known: Option<i64>) -> i64 {
+    /// Waits until the total requests of these classes and resources differ from `known`.
+    pub async fn requests_other_than<const N: usize>(
+        &self,
+        of: [(facts::QosClass, &str); N],
+        known: Option<[i64; N]>,
+    ) -> [i64; N] {
         let sum = |book: &Book| {
-            let burstable =
-                book.shares.values().filter(|share| share.demand.class == facts::QosClass::Burstable);
-            burstable.map(|share| share.demand.amount("cpu")).fold(0, i64::saturating_add)
+            of.map(|(class, resource)| {
+                let shares = book.shares.values().filter(|share| share.demand.class == class);
+                shares.map(|share| share.demand.amount(resource)).fold(0, i64::saturating_add)
+            })
         };
         let mut book = self.0.subscribe();
         sum(&book

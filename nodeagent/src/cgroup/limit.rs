@@ -1,10 +1,12 @@
 //! One limit of a group, and the files that hold it in each hierarchy. Pure.
 
 use balsa_machinery::quota::{self, Side};
-use k8s_openapi::api::core::v1::Pod;
+use balsa_wire::cri::LinuxContainerResources;
+use k8s_openapi::api::core::v1::{Container, Pod};
 
+use super::cpu_period::CpuPeriod;
 use super::swap::{self, Behavior};
-use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, Settings, weight_of_shares};
+use super::{CPU_PERIOD_MICROS, Hierarchy, PodLimits, Settings, Tree, weight_of_shares};
 use crate::host::huge_pages::PageSize;
 use crate::pod::resources::with_overhead;
 
@@ -12,8 +14,15 @@ use crate::pod::resources::with_overhead;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Limit {
     CpuShares(u64),
+    /// In the default period.
     CpuQuotaMicros(Option<u64>),
+    CpuPeriod(CpuPeriod),
+    CpuQuotaPer(u64, CpuPeriod),
     MemoryBytes(Option<u64>),
+    /// Only cgroup v2 has this and the next two.
+    MemoryMin(u64),
+    MemoryLow(u64),
+    MemoryHigh(Option<u64>),
     Pids(Option<u64>),
     Swap(Behavior),
     HugePageBytes(PageSize, u64),
@@ -32,8 +41,14 @@ impl PodLimits {
 impl Limit {
     pub(super) fn controller(self) -> &'static str {
         match self {
-            Self::CpuShares(_) | Self::CpuQuotaMicros(_) => "cpu",
-            Self::MemoryBytes(_) | Self::Swap(_) => "memory",
+            Self::CpuShares(_) | Self::CpuQuotaMicros(_) | Self::CpuPeriod(_) | Self::CpuQuotaPer(..) => {
+                "cpu"
+            }
+            Self::MemoryBytes(_)
+            | Self::MemoryMin(_)
+            | Self::MemoryLow(_)
+            | Self::MemoryHigh(_)
+            | Self::Swap(_) => "memory",
             Self::Pids(_) => "pids",
             Self::HugePageBytes(..) => "hugetlb",
         }
@@ -45,6 +60,9 @@ impl Limit {
             self,
             Self::CpuQuotaMicros(None)
                 | Self::MemoryBytes(None)
+                | Self::MemoryMin(_)
+                | Self::MemoryLow(_)
+                | Self::MemoryHigh(_)
                 | Self::Pids(None)
                 | Self::Swap(_)
                 | Self::HugePageBytes(..)
@@ -61,6 +79,13 @@ impl Limit {
             // A new group has our period already.
             Self::CpuQuotaMicros(quota) if is_v1 => ("cpu.cfs_quota_us", or(quota, "-1")),
             Self::CpuQuotaMicros(quota) => ("cpu.max", format!("{} {CPU_PERIOD_MICROS}", or(quota, "max"))),
+            Self::CpuPeriod(CpuPeriod(period)) if is_v1 => ("cpu.cfs_period_us", period.to_string()),
+            Self::CpuPeriod(CpuPeriod(period)) => ("cpu.max", format!("max {period}")),
+            Self::CpuQuotaPer(quota, _) if is_v1 => ("cpu.cfs_quota_us", quota.to_string()),
+            Self::CpuQuotaPer(quota, CpuPeriod(period)) => ("cpu.max", format!("{quota} {period}")),
+            Self::MemoryMin(bytes) => ("memory.min", bytes.to_string()),
+            Self::MemoryLow(bytes) => ("memory.low", bytes.to_string()),
+            Self::MemoryHigh(bytes) => ("memory.high", or(bytes, "max")),
             Self::MemoryBytes(bytes) if is_v1 => ("memory.limit_in_bytes", or(bytes, "-1")),
             Self::MemoryBytes(bytes) => ("memory.max", or(bytes, "max")),
             // Version 1 cannot limit swap alone. The groups of containers inherit this value.
@@ -73,6 +98,35 @@ impl Limit {
             }
         };
         (name.to_owned(), value)
+    }
+}
+
+impl Settings {
+    /// The limits of the pod's group that follow a resize.
+    pub(crate) fn pod_limits(&self, pod: &Pod, mut limits: PodLimits) -> Vec<Limit> {
+        let quota = self.cpu_period.and_then(|period| Some(period.limits(limits.cpu_quota_micros.take()?)));
+        let mut list = limits.to_list();
+        list.extend(quota.into_iter().flatten());
+        if self.memory_qos.is_in_use() {
+            list.extend(self.memory_qos.of_pod(pod, limits.memory_bytes));
+        }
+        list
+    }
+
+    /// Applies the node's settings to the resources that follow from a container's spec.
+    pub(crate) async fn adjust(
+        &self,
+        tree: &Tree,
+        pod: &Pod,
+        container: &Container,
+        resources: &mut LinuxContainerResources,
+    ) {
+        self.swap.limit(tree, pod, container, resources).await;
+        if let Some(period) = self.cpu_period {
+            period.apply(resources);
+        }
+        let qos = self.memory_qos.of_container(pod, container);
+        resources.unified.extend(qos.into_iter().map(|limit| limit.file(Hierarchy::V2)));
     }
 }
 
@@ -96,6 +150,8 @@ mod tests {
             (Limit::CpuShares(2), "cpu.shares 2", "cpu.weight 1"),
             (Limit::CpuQuotaMicros(Some(50_000)), "cpu.cfs_quota_us 50000", "cpu.max 50000 100000"),
             (Limit::CpuQuotaMicros(None), "cpu.cfs_quota_us -1", "cpu.max max 100000"),
+            (Limit::CpuPeriod(CpuPeriod(9000)), "cpu.cfs_period_us 9000", "cpu.max max 9000"),
+            (Limit::CpuQuotaPer(2000, CpuPeriod(9000)), "cpu.cfs_quota_us 2000", "cpu.max 2000 9000"),
             (Limit::MemoryBytes(Some(4096)), "memory.limit_in_bytes 4096", "memory.max 4096"),
             (Limit::MemoryBytes(None), "memory.limit_in_bytes -1", "memory.max max"),
             (Limit::Swap(Behavior::NoSwap), "memory.swappiness 0", "memory.swap.max 0"),

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use balsa_machinery::Quantity;
 
+use super::Hierarchy;
+use super::cpu_period::CpuPeriod;
+use super::memory_qos::MemoryQos;
 use crate::host::capacity::Reserved;
 
 /// The kernel refuses a higher `pids.max`.
@@ -16,6 +19,8 @@ pub struct Settings {
     pub(crate) pod_pids: Option<u64>,
     pub(crate) limits_pods: bool,
     pub(crate) swap: super::swap::Behavior,
+    pub(crate) cpu_period: Option<CpuPeriod>,
+    pub(crate) memory_qos: MemoryQos,
     pub(crate) kube: Reservation,
     pub(crate) system: Reservation,
 }
@@ -38,8 +43,17 @@ pub(crate) enum Enforced {
 
 impl Default for Settings {
     fn default() -> Self {
-        let (kube, system, swap) = Default::default();
-        Self { root: String::new(), pod_pids: None, limits_pods: true, swap, kube, system }
+        let (kube, system, swap, cpu_period, memory_qos) = Default::default();
+        Self {
+            root: String::new(),
+            pod_pids: None,
+            limits_pods: true,
+            swap,
+            cpu_period,
+            memory_qos,
+            kube,
+            system,
+        }
     }
 }
 
@@ -89,7 +103,18 @@ impl Settings {
                 return Err(format!("enforceNodeAllocatable has {name}-reserved: set {name}ReservedCgroup"));
             }
         }
-        Ok(())
+        self.memory_qos.check()
+    }
+
+    pub(crate) fn on_host(mut self, hierarchy: Hierarchy, allocatable_bytes: i64) -> Self {
+        self.memory_qos.allocatable_bytes = allocatable_bytes.cast_unsigned();
+        if self.memory_qos.is_in_use() && hierarchy != Hierarchy::V2 {
+            tracing::warn!(
+                "memoryThrottlingFactor and memoryReservationPolicy have no effect: boot with cgroup v2"
+            );
+            self.memory_qos = MemoryQos::default();
+        }
+        self
     }
 }
 

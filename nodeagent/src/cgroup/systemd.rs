@@ -61,6 +61,13 @@ pub fn property(hierarchy: Hierarchy, limit: Limit) -> Option<(&'static str, u64
         Limit::CpuQuotaMicros(quota) => {
             ("CPUQuotaPerSecUSec", quota.unwrap_or(u64::MAX).saturating_mul(1_000_000 / CPU_PERIOD_MICROS))
         }
+        Limit::CpuPeriod(period) => ("CPUQuotaPeriodUSec", period.0),
+        Limit::CpuQuotaPer(quota, period) => {
+            ("CPUQuotaPerSecUSec", quota.saturating_mul(1_000_000).div_ceil(period.0))
+        }
+        Limit::MemoryMin(bytes) => ("MemoryMin", bytes),
+        Limit::MemoryLow(bytes) => ("MemoryLow", bytes),
+        Limit::MemoryHigh(bytes) => ("MemoryHigh", bytes.unwrap_or(u64::MAX)),
         Limit::MemoryBytes(bytes) => {
             (if is_v1 { "MemoryLimit" } else { "MemoryMax" }, bytes.unwrap_or(u64::MAX))
         }

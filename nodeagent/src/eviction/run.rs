@@ -21,14 +21,14 @@ use crate::cgroup::{KUBEPODS, Tree};
 use crate::event::Level;
 use crate::host::pressure::Pressure;
 use crate::host::signals::Reading;
-use crate::host::signals::{self, Signal};
+use crate::host::signals::{self, Disk, Signal};
 use crate::host::spare::Spare;
 use crate::host::thresholds::Thresholds;
 use crate::image_gc::Collector;
-use crate::limits;
 use crate::pod::facts::{self, Pods};
 use crate::runtime::Result;
 use crate::worker::task::Shared;
+use crate::{blocking, limits};
 
 pub struct Config {
     /// The hard thresholds.
@@ -98,8 +98,8 @@ impl Evictor {
         };
         let message = format!("Attempting to reclaim {}", shortage.reading.signal.resource());
         self.shared.node_event(Level::Warning, "EvictionThresholdMet", message);
-        if shortage.reading.signal.is_of_disk() {
-            self.reclaim().await;
+        if let Signal::Bytes(disk) | Signal::Inodes(disk) = shortage.reading.signal {
+            self.reclaim(disk).await;
             let Some(left) = self.measure().await else { return Ok(()) };
             shortage = left;
         }
@@ -128,12 +128,19 @@ impl Evictor {
         shortage
     }
 
-    async fn reclaim(&self) {
+    async fn reclaim(&self, disk: Disk) {
         let pods = self.pods.borrow().clone();
         for pod in pods.values().filter(|pod| facts::is_terminal(pod)) {
             reclaim::ended_pod(&self.shared, facts::uid(pod)).await;
         }
-        self.images.free(u64::MAX).await;
+        let (shared, image_fs) = (self.shared.clone(), self.image_fs.clone());
+        let holds_images = blocking::run(move || {
+            let meter = Meter { shared: &shared, stats: &[], image_fs: image_fs.as_deref() };
+            meter.device(disk) == meter.device(Disk::Image)
+        });
+        if holds_images.await {
+            self.images.free(u64::MAX).await;
+        }
         sleep(limits::RECLAIM_SETTLE).await;
     }
 

@@ -36,7 +36,13 @@ pub struct Storage {
 impl Meter<'_> {
     pub fn used(&self, pod: &Pod, signal: Signal) -> u64 {
         let tree = self.shared.cgroup_tree();
-        let layers = self.stats_of(pod, None).filter_map(|stats| stats.writable_layer.as_ref());
+        let layers = |disk| {
+            let all = self.stats_of(pod, None).filter_map(|stats| stats.writable_layer.as_ref());
+            all.filter(move |layer| {
+                let named = layer.fs_id.as_ref().and_then(|id| device(Path::new(&id.mountpoint)));
+                named.or_else(|| self.device(Disk::Image)) == self.device(disk)
+            })
+        };
         match signal {
             // The pod's group also counts the files in memory that an ended container has left.
             Signal::Memory | Signal::AllocatableMemory => {
@@ -44,12 +50,12 @@ impl Meter<'_> {
             }
             Signal::Pids => tree.processes(facts::uid(pod)),
             Signal::Bytes(disk) => {
-                let in_layers = layers.filter_map(|layer| Some(layer.used_bytes?.value)).sum();
-                self.on_disk(pod, disk, in_layers, bytes)
+                let in_layers: u64 = layers(disk).filter_map(|layer| Some(layer.used_bytes?.value)).sum();
+                in_layers + self.on_disk(pod, disk, bytes)
             }
             Signal::Inodes(disk) => {
-                let in_layers = layers.filter_map(|layer| Some(layer.inodes_used?.value)).sum();
-                self.on_disk(pod, disk, in_layers, |_| 1)
+                let in_layers: u64 = layers(disk).filter_map(|layer| Some(layer.inodes_used?.value)).sum();
+                in_layers + self.on_disk(pod, disk, |_| 1)
             }
         }
     }
@@ -118,17 +124,20 @@ impl Meter<'_> {
     }
 
     /// The files that a pod can write count if they lie on the file system that is short.
-    fn on_disk(&self, pod: &Pod, disk: Disk, in_layers: u64, weigh: fn(&Metadata) -> u64) -> u64 {
+    fn on_disk(&self, pod: &Pod, disk: Disk, weigh: fn(&Metadata) -> u64) -> u64 {
         let paths = &self.shared.paths;
-        let of_images = device(self.image_fs.unwrap_or(&paths.root_dir));
-        let short = if disk == Disk::Image { of_images } else { device(&paths.root_dir) };
+        let short = self.device(disk);
         let uid = facts::uid(pod);
         let mut folders = vec![paths.logs(pod), paths.volumes(uid).join(empty_dir::KIND)];
         let ephemeral: Vec<_> = facts::ephemeral_containers(pod).collect();
         let containers = facts::all_containers(pod).chain(&ephemeral);
         folders.extend(containers.map(|it| paths.termination_messages(uid, &it.name)));
         let hosts = self.hosts(pod).filter(|file| Some(file.dev()) == short).map_or(0, |file| weigh(&file));
-        charged(folders, short, weigh) + hosts + if short == of_images { in_layers } else { 0 }
+        charged(folders, short, weigh) + hosts
+    }
+
+    pub fn device(&self, disk: Disk) -> Option<u64> {
+        device(self.image_fs.filter(|_| disk == Disk::Image).unwrap_or(&self.shared.paths.root_dir))
     }
 }
 
@@ -164,6 +173,24 @@ mod tests {
         let used = meter.storage(&pod);
         assert_eq!((used.hosts >> 20, used.containers["web"] >> 20), (1, 1));
         assert_eq!(meter.used(&pod, Signal::Bytes(Disk::Node)) >> 20, 2);
+    }
+
+    #[tokio::test]
+    async fn a_writable_layer_counts_on_the_file_system_that_holds_it() {
+        let node = TestNode::new();
+        let pod = node.run("web", json!({})).await;
+        let mut stats = [ContainerStats::default()];
+        stats[0].attributes.get_or_insert_default().labels.insert(label::POD_UID.into(), "web".into());
+        for (mountpoint, expected) in [(node.shared.paths.root_dir.to_str().unwrap(), [1, 0]), ("", [0, 1])] {
+            let layer = stats[0].writable_layer.get_or_insert_default();
+            layer.used_bytes.get_or_insert_default().value = 1 << 30;
+            layer.fs_id.get_or_insert_default().mountpoint = mountpoint.into();
+            let meter = Meter { shared: &node.shared, stats: &stats, image_fs: Some("/proc".as_ref()) };
+            assert_eq!(
+                [Disk::Node, Disk::Image].map(|disk| meter.used(&pod, Signal::Bytes(disk)) >> 30),
+                expected
+            );
+        }
     }
 
     #[test]

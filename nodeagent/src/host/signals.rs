@@ -31,7 +31,7 @@ pub enum Signal {
 pub enum Disk {
     /// Holds volumes and logs.
     Node,
-    /// Holds images and the writable layers of containers.
+    /// Holds images, and with most runtimes the writable layers of containers.
     Image,
 }
 

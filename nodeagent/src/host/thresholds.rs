@@ -68,6 +68,9 @@ impl Thresholds {
                 "imagefs.available" => &mut thresholds.images_available,
                 "imagefs.inodesFree" => &mut thresholds.images_inodes_free,
                 "pid.available" => &mut thresholds.pids_available,
+                "containerfs.available" | "containerfs.inodesFree" => {
+                    return Err(format!("{signal} follows nodefs or imagefs: set these instead"));
+                }
                 other => return Err(format!("the signal {other} is not watched by this node agent")),
             };
             let threshold = Threshold::parse(amount)

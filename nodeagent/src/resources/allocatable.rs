@@ -12,12 +12,13 @@ use tracing::warn;
 
 use crate::admission::Ledger;
 use crate::cgroup::settings::{Enforced, Reservation};
-use crate::cgroup::{BEST_EFFORT, BURSTABLE, Driver, KUBEPODS, Limit, Settings, Tree};
+use crate::cgroup::{BEST_EFFORT, BURSTABLE, Driver, Hierarchy, KUBEPODS, Limit, Settings, Tree};
 use crate::event::Level;
 use crate::host::capacity::{Capacity, Reserved};
-use crate::limits;
+use crate::pod::facts::QosClass::{Burstable, Guaranteed};
 use crate::pod::resources;
 use crate::worker::task::Shared;
+use crate::{limits, metrics};
 
 /// Runs until it is dropped.
 pub async fn run(shared: Arc<Shared>, ledger: Ledger, of_pods: Vec<Limit>) {
@@ -32,7 +33,7 @@ pub async fn run(shared: Arc<Shared>, ledger: Ledger, of_pods: Vec<Limit>) {
         let done = format!("Updated limits on {name} reserved cgroup {}", reservation.cgroup);
         enforce(&shared, done, || limit_daemons(&tree, reservation))
     }));
-    tokio::join!(pods, daemons, weigh_classes(&tree, &ledger));
+    tokio::join!(pods, daemons, weigh_classes(&tree, &ledger), protect_classes(&tree, &ledger, settings));
 }
 
 /// The limits of `/kubepods`. The eviction threshold is not taken off, so that eviction comes before the OOM killer.
@@ -74,7 +75,12 @@ async fn limit_daemons(tree: &Tree, reservation: &Reservation) -> io::Result<()>
     if !tokio::fs::try_exists(tree.hierarchy.group("memory", &path)).await? {
         return Err(io::Error::other(format!("the reserved cgroup {path} does not exist; create it")));
     }
-    tree.ensure_path(path, of_daemons(reservation)).await
+    let mut limits = of_daemons(reservation);
+    let bytes = reservation.amounts.memory_bytes.cast_unsigned();
+    if tree.hierarchy == Hierarchy::V2 && limits.contains(&Limit::MemoryBytes(Some(bytes))) {
+        limits.push(Limit::MemoryMin(bytes));
+    }
+    tree.ensure_path(path, limits).await
 }
 
 async fn enforce<F: Future<Output = io::Result<()>>>(shared: &Shared, done: String, attempt: impl Fn() -> F) {
@@ -90,12 +96,34 @@ async fn enforce<F: Future<Output = io::Result<()>>>(shared: &Shared, done: Stri
 async fn weigh_classes(tree: &Tree, ledger: &Ledger) {
     let mut written = None;
     loop {
-        let millis = ledger.burstable_millis_other_than(written).await;
+        let [millis] = ledger.requests_other_than([(Burstable, "cpu")], written).await;
         let best_effort = tree.ensure(BEST_EFFORT, vec![shares(0)]).await;
         match tree.ensure(BURSTABLE, vec![shares(millis)]).await.and(best_effort) {
-            Ok(()) => written = Some(millis),
+            Ok(()) => written = Some([millis]),
             Err(error) => {
                 warn!(%error, "the weights of the pod classes were not set; tried again each minute");
+                sleep(limits::RESYNC).await;
+            }
+        }
+        sleep(limits::CLASS_WEIGHTS).await;
+    }
+}
+
+/// A group's memory is protected only as far as its parents' is. So zeros here undo an earlier policy for all pods.
+async fn protect_classes(tree: &Tree, ledger: &Ledger, settings: &Settings) {
+    let (reserves, mut written) = (settings.memory_qos.reserves(), None);
+    while tree.hierarchy == Hierarchy::V2 && (reserves || written.is_none()) {
+        let requests =
+            ledger.requests_other_than([(Guaranteed, "memory"), (Burstable, "memory")], written).await;
+        let [hard, soft] = requests.map(|bytes| if reserves { bytes.cast_unsigned() } else { 0 });
+        let of_all = tree.ensure(KUBEPODS, vec![Limit::MemoryMin(hard + soft), Limit::MemoryLow(soft)]).await;
+        match tree.ensure(BURSTABLE, vec![Limit::MemoryLow(soft)]).await.and(of_all) {
+            Ok(()) => {
+                written = Some(requests);
+                metrics::protected_memory(hard, soft);
+            }
+            Err(error) => {
+                warn!(%error, "cannot set the memory protection of the QoS classes; retrying in a minute");
                 sleep(limits::RESYNC).await;
             }
         }

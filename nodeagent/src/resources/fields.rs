@@ -7,6 +7,7 @@ use balsa_machinery::Quantity;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::cgroup::cpu_period::CpuPeriod;
 use crate::config::{Config, ResourceSettings};
 use crate::host::thresholds::Thresholds;
 use crate::image_gc::Policy;
@@ -15,6 +16,7 @@ use crate::image_gc::Policy;
 pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<bool, String> {
     let ResourceSettings { eviction, image_gc, cgroups, shutdown, .. } = &mut config.resources;
     shutdown.is_configured |= name.starts_with("shutdownGracePeriod");
+    cgroups.memory_qos.is_disabled |= name == "featureGates" && value["MemoryQoS"] == false;
     match name {
         "evictionSoft" => eviction.soft = Thresholds::from_signals(&read(value)?)?,
         "evictionSoftGracePeriod" => eviction.set_soft_grace(&read(value)?)?,
@@ -36,6 +38,11 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<boo
         "memorySwap" if !crate::config_file::is_default(value) => {
             cgroups.swap = read(&value["swapBehavior"])?
         }
+        "cpuCFSQuotaPeriod" => cgroups.cpu_period = CpuPeriod::new(period(value)?.unwrap_or_default())?,
+        "memoryThrottlingFactor" if value.as_f64() != Some(0.) => {
+            cgroups.memory_qos.set_throttling_factor(read(value)?)?
+        }
+        "memoryReservationPolicy" if value != "" => cgroups.memory_qos.policy = read(value)?,
         "cgroupsPerQOS" if value == true => {}
         "localStorageCapacityIsolation" => eviction.enforces_storage_limits = read(value)?,
         "shutdownGracePeriod" => shutdown.total = period(value)?.unwrap_or_default(),

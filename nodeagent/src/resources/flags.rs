@@ -62,6 +62,9 @@ pub struct Flags {
     /// Cgroups to apply resource limits to: pods, kube-reserved, system-reserved, or none [default: pods]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     enforce_node_allocatable: Option<Vec<String>>,
+    /// Period in which CPU limits are enforced, from 1ms to 1s [default: 100ms]
+    #[arg(long, value_name = "DURATION")]
+    cpu_cfs_quota_period: Option<String>,
     /// Parent of the kubepods cgroup [default: /]
     #[arg(long, value_name = "CGROUP")]
     cgroup_root: Option<String>,
@@ -96,6 +99,7 @@ impl Flags {
             ("kube-reserved-cgroup", "kubeReservedCgroup", json!(self.kube_reserved_cgroup)),
             ("system-reserved-cgroup", "systemReservedCgroup", json!(self.system_reserved_cgroup)),
             ("enforce-node-allocatable", "enforceNodeAllocatable", json!(self.enforce_node_allocatable)),
+            ("cpu-cfs-quota-period", "cpuCFSQuotaPeriod", json!(self.cpu_cfs_quota_period)),
             ("cgroup-root", "cgroupRoot", json!(self.cgroup_root)),
             ("pod-max-pids", "podPidsLimit", json!(self.pod_max_pids)),
         ];

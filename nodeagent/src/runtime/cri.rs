@@ -394,6 +394,11 @@ impl Runtime for Cri {
         Some(self.image_filesystems().await.ok()?.into_iter().next()?.fs_id?.mountpoint.into())
     }
 
+    async fn container_fs(&self) -> Option<api::FilesystemUsage> {
+        let answer = self.images.clone().image_fs_info(request(api::ImageFsInfoRequest {}, CALL)).await;
+        answer.ok()?.into_inner().container_filesystems.into_iter().next()
+    }
+
     async fn image_fs_used_bytes(&self) -> Result<u64> {
         let systems = self.image_filesystems().await?;
         Ok(systems.iter().filter_map(|fs| fs.used_bytes.as_ref()).map(|used| used.value).sum())

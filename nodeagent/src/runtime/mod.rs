@@ -133,6 +133,10 @@ pub trait Runtime: Send + Sync + 'static {
     async fn image_fs_path(&self) -> Option<PathBuf> {
         None
     }
+    /// The file system of the writable layers, if the runtime reports it apart from the images'.
+    async fn container_fs(&self) -> Option<api::FilesystemUsage> {
+        None
+    }
     /// Mounts the files of an image read-only on a folder of the host.
     async fn mount_image(&self, _image_id: &str, _target: &Path) -> Result<()> {
         Err(image_mount::unsupported())

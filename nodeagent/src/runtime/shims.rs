@@ -68,6 +68,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_sweep_ends_only_a_shim_without_a_bundle() {
+        use std::io::Read;
+        use std::os::unix::process::{CommandExt, ExitStatusExt};
+        use std::process::{Command, Stdio};
+
+        let [kept, deleted] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let socket = kept.path().join("containerd.sock");
+        let shims = [&kept, &deleted].map(|bundle| {
+            let mut shell = Command::new("sh");
+            shell.arg0("containerd-shim").args(["-c", "echo; read line", "-address"]).arg(&socket);
+            let mut shim =
+                shell.current_dir(bundle).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            shim.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+            shim
+        });
+        drop(deleted);
+        end_idle_if(&socket, has_lost_bundle);
+        assert_eq!(shims.map(|mut shim| shim.wait().unwrap().signal()), [None, Some(9)]);
+    }
+
+    #[test]
     fn a_shim_belongs_to_the_socket_that_it_was_given() {
         let rows = [
             ("/usr/bin/containerd-shim-runc-v2 -namespace k8s.io -id 1 -address /a/containerd.sock", true),

@@ -175,7 +175,7 @@ impl Writer<'_> {
             for (own, unit) in &self.units {
                 let Some(space) = unit.disk else { continue };
                 let number =
-                    if unit.id.is_empty() { &self.snapshot.node_device } else { &self.snapshot.image_device };
+                    if unit.id.is_empty() { &self.snapshot.node_device } else { &self.snapshot.layer_device };
                 self.page.sample(name, &with_device(own, self.snapshot, number), value(space) as f64);
             }
         };

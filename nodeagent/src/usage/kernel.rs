@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use balsa_wire::cri::FilesystemUsage;
 use k8s_openapi::api::core::v1::Pod;
 use nix::sys::stat::{major, minor};
 use procfs::FromRead;
@@ -20,13 +21,23 @@ use crate::pod::resources;
 use crate::worker::task::Shared;
 
 /// Pods of other users of the runtime are dropped.
-pub fn add(snapshot: &mut Snapshot, shared: &Shared, pods: &Pods, image_fs: &Path) {
+pub fn add(
+    snapshot: &mut Snapshot,
+    shared: &Shared,
+    pods: &Pods,
+    image_fs: &Path,
+    container_fs: Option<&FilesystemUsage>,
+) {
     read_group(&mut snapshot.node, shared, "/".to_owned());
     snapshot.read_machine();
     snapshot.node.interfaces = interfaces("thread-self");
     snapshot.node.disk = Space::of_file_system(&shared.paths.root_dir);
     snapshot.image_fs = Space::of_file_system(image_fs);
-    (snapshot.node_device, snapshot.image_device) = (device(&shared.paths.root_dir), device(image_fs));
+    let layers = container_fs.and_then(|it| Some(Path::new(&it.fs_id.as_ref()?.mountpoint)));
+    let used_bytes = container_fs.and_then(|it| it.used_bytes).unwrap_or_default().value;
+    snapshot.container_fs = layers.and_then(Space::of_file_system).map(|space| Space { used_bytes, ..space });
+    (snapshot.node_device, snapshot.layer_device) =
+        (device(&shared.paths.root_dir), device(layers.unwrap_or(image_fs)));
     let disks = procfs::diskstats().unwrap_or_default().into_iter();
     snapshot.device_names =
         disks.map(|it| (format!("{}:{}", it.major, it.minor), format!("/dev/{}", it.name))).collect();
@@ -38,7 +49,7 @@ pub fn add(snapshot: &mut Snapshot, shared: &Shared, pods: &Pods, image_fs: &Pat
         read_groups(&mut usage, shared, pod);
         for (name, unit) in &mut usage.containers {
             unit.image = facts::find_container(pod, name).and_then(|it| it.image.clone()).unwrap_or_default();
-            unit.disk = snapshot.image_fs.map(|whole| whole.used_by(unit.disk));
+            unit.disk = snapshot.container_fs.or(snapshot.image_fs).map(|whole| whole.used_by(unit.disk));
             unit.logs = Space::of_folder(&shared.paths.logs(pod).join(name));
             usage.own_files.extend(Space::of_folder(&shared.paths.termination_messages(&uid, name)));
         }

@@ -20,9 +20,11 @@ pub struct Snapshot {
     /// By uid.
     pub pods: BTreeMap<String, PodUsage>,
     pub image_fs: Option<Space>,
-    /// The devices of the node's and of the images' file system, as `major:minor`.
+    /// Holds the writable layers, if `image_fs` does not.
+    pub container_fs: Option<Space>,
+    /// The devices of the node's and of the writable layers' file system, as `major:minor`.
     pub node_device: String,
-    pub image_device: String,
+    pub layer_device: String,
     /// Paths below `/dev`, by `major:minor`.
     pub device_names: BTreeMap<String, String>,
 }

@@ -15,6 +15,7 @@ pub fn render(snapshot: &Snapshot, node_name: &str) -> Value {
 
 fn node(snapshot: &Snapshot, name: &str) -> Value {
     let images = timed(json!(snapshot.image_fs));
+    let layers = timed(json!(snapshot.container_fs.or(snapshot.image_fs)));
     let all_pods = snapshot
         .all_pods
         .counters
@@ -27,7 +28,7 @@ fn node(snapshot: &Snapshot, name: &str) -> Value {
         "systemContainers": all_pods,
         "network": network(&snapshot.node),
         "fs": timed(json!(snapshot.node.disk)),
-        "runtime": known(json!({ "imageFs": images, "containerFs": images })),
+        "runtime": known(json!({ "imageFs": images, "containerFs": layers })),
         "rlimit": timed(json!({ "maxpid": procfs::sys::kernel::pid_max().ok(), "curproc": tasks })),
         "swap": swap.map(timed),
     });

@@ -33,6 +33,7 @@ pub mod payload;
 mod provisioned;
 pub(crate) mod relabel;
 mod release;
+mod selinux;
 mod site;
 pub mod sub_path;
 pub mod token;
@@ -117,12 +118,14 @@ pub struct Volumes {
     /// By pod uid, and by the name of a volume that pods share. A pod's lock is taken first.
     pub(crate) locks: Locks,
     drivers: csi::Drivers,
+    selinux_file_label: Option<String>,
 }
 
 impl Volumes {
     pub fn new(paths: Paths, link: Arc<dyn ApiLink>, node: NodeFacts) -> Self {
         let tokens = token::Tokens::new(link.clone());
         Self {
+            selinux_file_label: selinux::file_label(Path::new("/")),
             tokens,
             meters: Default::default(),
             paths,

@@ -163,7 +163,7 @@ impl Worker {
         let (group, mut limits) =
             (resources::cgroup_parent(&self.pod), resources::pod_limits(sized, self.shared.resources));
         limits.cpu_quota_micros.take_if(|_| self.shared.devices.has_own_cpus(&self.pod));
-        let mut limits = limits.to_list();
+        let mut limits = self.shared.cgroup_settings.pod_limits(sized, limits);
         limits.extend(crate::cgroup::fixed_limits(
             sized,
             &self.shared.cgroup_settings,
@@ -432,7 +432,7 @@ impl Worker {
         security.supplemental_groups.extend(&self.mounted.groups);
         crate::plugins::stock_path::add_real_paths(&shared.paths.root_dir, &mut config.mounts).await;
         let limits = config.linux.get_or_insert_default().resources.get_or_insert_default();
-        shared.cgroup_settings.swap.limit(&shared.cgroup_tree(), &self.pod, spec, limits).await;
+        shared.cgroup_settings.adjust(&shared.cgroup_tree(), &self.pod, spec, limits).await;
         shared.devices.equip(&self.pod, spec, &mut config).await?;
         Ok(config)
     }

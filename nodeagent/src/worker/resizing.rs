@@ -78,11 +78,7 @@ impl Worker {
                 "it uses more memory than its new limit; the limit is set when it uses less".to_owned()
             );
         }
-        self.shared
-            .cgroup_settings
-            .swap
-            .limit(&self.shared.cgroup_tree(), &self.pod, spec, &mut wanted)
-            .await;
+        self.shared.cgroup_settings.adjust(&self.shared.cgroup_tree(), &self.pod, spec, &mut wanted).await;
         self.shared.devices.lift_quota(&self.pod, &spec.name, &mut wanted);
         self.shared.runtime.update_container(id, wanted).await.map_err(|error| error.to_string())
     }

@@ -241,3 +241,23 @@ async fn a_volume_for_one_pod_waits_until_that_is_gone() {
     volumes.release("p").await.unwrap();
     volumes.mount(&claiming("q"), &[]).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_volume_is_mounted_with_one_selinux_label_at_a_time() {
+    let rig = Rig::new();
+    rig.api.patch("driver", json!({ "spec": { "seLinuxMount": true } }));
+    let mut volumes = rig.agent().await;
+    volumes.selinux_file_label = Some("u:r:t:s0".into());
+    let [first, second] = ["s1", "s2"].map(|level| {
+        let mut pod = json!(claiming(level));
+        pod["spec"]["securityContext"] = json!({ "seLinuxOptions": { "level": level } });
+        pod["spec"]["containers"] = json!([{ "volumeMounts": [{ "name": "v" }] }]);
+        serde_json::from_value(pod).unwrap()
+    });
+    volumes.mount(&first, &[]).await.unwrap();
+    assert!(format!("{:?}", volumes.mount(&second, &[]).await.err()).contains("conflicting SELinux"));
+    volumes.release("s1").await.unwrap();
+    volumes.mount(&second, &[]).await.unwrap();
+    let access = rig.driver.published.lock().clone().volume_capability.unwrap().access_type;
+    assert!(matches!(access, Some(AccessType::Mount(it)) if it.mount_flags == [r#"context="u:r:t:s2""#]));
+}

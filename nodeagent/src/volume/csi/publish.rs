@@ -16,7 +16,9 @@ pub async fn set_up(site: &Site<'_>, source: &Source<'_>, mounted: &mut Mounted)
     let attached = attachment::wait(site.volumes, &record).await?;
     let held = site.volumes.locks.hold(&record.unique_name()).await;
     if !std::mem::replace(&mut record.is_called, true) {
+        record.selinux_label = usage.selinux_label(site.name)?;
         refuse_second_pod(site, source, &record).await?;
+        refuse_other_label(site, &record).await?;
         record.save(site.held).await?;
     }
     if let Some(staging) = &record.staging_path {
@@ -80,6 +82,23 @@ async fn refuse_second_pod(site: &Site<'_>, source: &Source<'_>, record: &Record
     if is_exclusive && Record::all(site.volumes, site.held).await?.iter().any(has_it) {
         return Err(Reason::refused(
             "volume uses the ReadWriteOncePod access mode and is already in use by another pod",
+        ));
+    }
+    Ok(())
+}
+
+/// A mounted file system has one label. The caller holds the volume's lock.
+async fn refuse_other_label(site: &Site<'_>, record: &Record) -> Result<(), Reason> {
+    let conflicts = |other: &Record| {
+        other.is_called
+            && other.unique_name() == record.unique_name()
+            && other.selinux_label != record.selinux_label
+    };
+    if site.volumes.selinux_file_label.is_some()
+        && Record::all(site.volumes, site.held).await?.iter().any(conflicts)
+    {
+        return Err(Reason::refused(
+            "conflicting SELinux labels of volume: give its pods the same seLinuxOptions, or set seLinuxChangePolicy to Recursive in all of them",
         ));
     }
     Ok(())

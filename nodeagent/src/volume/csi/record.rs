@@ -27,6 +27,9 @@ pub struct Record {
     pub needs_attachment: bool,
     /// The driver may have heard of this use. False while the pod waits for the attachment.
     pub is_called: bool,
+    /// The value of the mount option `context`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub selinux_label: Option<String>,
 }
 
 impl Record {

@@ -13,7 +13,7 @@ use super::wire::volume_capability::AccessType;
 use super::wire::{self, Feature, Mode};
 use super::{KIND, Source, Strings, sha256};
 use crate::pod::facts;
-use crate::volume::{Reason, Volumes, fs_group, payload};
+use crate::volume::{Reason, Volumes, fs_group, payload, selinux};
 
 pub struct Usage<'a> {
     pub volumes: &'a Volumes,
@@ -65,7 +65,15 @@ impl<'a> Usage<'a> {
                 .then_some(staging),
             needs_attachment: bound.is_some() && self.policy.attach_required != Some(false),
             is_called: false,
+            selinux_label: None,
         }
+    }
+
+    /// `volume` is the name in the pod's spec.
+    pub fn selinux_label(&self, volume: &str) -> Result<Option<String>, Reason> {
+        let is_supported = self.policy.se_linux_mount == Some(true) && self.source.bound.is_some();
+        let file_label = self.volumes.selinux_file_label.as_ref().filter(|_| is_supported);
+        file_label.map_or(Ok(None), |label| selinux::mount_label(label, self.pod, volume))
     }
 
     /// Whether the agent, and not the driver, gives the files to fsGroup.
@@ -95,7 +103,7 @@ impl<'a> Usage<'a> {
             volume_id: record.volume_handle.clone(),
             publish_context: attached.clone(),
             staging_target_path: staging_path(record),
-            volume_capability: Some(self.capability()),
+            volume_capability: Some(self.capability(record)),
             secrets: self.secrets(self.source.csi.node_stage_secret_ref.as_ref()).await?,
             volume_context: self.source.csi.volume_attributes.clone().unwrap_or_default(),
         })
@@ -121,7 +129,7 @@ impl<'a> Usage<'a> {
             publish_context: attached.clone(),
             staging_target_path: staging_path(record),
             target_path: record.target_path.display().to_string(),
-            volume_capability: Some(self.capability()),
+            volume_capability: Some(self.capability(record)),
             readonly: self.source.is_read_only(),
             secrets,
             volume_context,
@@ -138,12 +146,12 @@ impl<'a> Usage<'a> {
             volume_path: record.target_path.display().to_string(),
             capacity_range: Some(wire::CapacityRange { required_bytes }),
             staging_target_path: staging_path(record),
-            volume_capability: Some(self.capability()),
+            volume_capability: Some(self.capability(record)),
             secrets: self.secrets(self.source.csi.node_expand_secret_ref.as_ref()).await?,
         })
     }
 
-    fn capability(&self) -> wire::VolumeCapability {
+    fn capability(&self, record: &Record) -> wire::VolumeCapability {
         let mode = match self.source.access_modes().first().map(String::as_str) {
             Some("ReadOnlyMany") => Mode::MultiNodeReaderOnly,
             Some("ReadWriteMany") => Mode::MultiNodeMultiWriter,
@@ -152,15 +160,13 @@ impl<'a> Usage<'a> {
             _ => Mode::SingleNodeMultiWriter,
         };
         let group = fs_group(self.pod).filter(|_| self.driver.has(Feature::VolumeMountGroup));
+        let options = self.source.bound.into_iter().flat_map(|bound| bound.mount_options().to_vec());
+        let context = record.selinux_label.as_ref().map(|label| format!("context=\"{label}\""));
         let access = match self.source.is_block() {
             true => AccessType::Block(wire::Empty {}),
             false => AccessType::Mount(wire::MountVolume {
                 fs_type: self.source.csi.fs_type.clone().unwrap_or_default(),
-                mount_flags: self
-                    .source
-                    .bound
-                    .map(|bound| bound.mount_options().to_vec())
-                    .unwrap_or_default(),
+                mount_flags: options.chain(context).collect(),
                 volume_mount_group: group.map(|id| id.to_string()).unwrap_or_default(),
             }),
         };

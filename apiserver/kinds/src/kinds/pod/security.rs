@@ -35,7 +35,7 @@ fn of_pod(spec: Cursor) {
     }
     context.at("fsGroupChangePolicy").optional_one_of(&["Always", "OnRootMismatch"]);
     context.at("supplementalGroupsPolicy").optional_one_of(&["Merge", "Strict"]);
-    context.at("seLinuxChangePolicy").optional_one_of(&["Recursive"]);
+    context.at("seLinuxChangePolicy").optional_one_of(&["MountOption", "Recursive"]);
 }
 
 fn of_container(context: Cursor, has_host_users: bool) {
