@@ -28,7 +28,7 @@ var flagDefinition = regexp.MustCompile(`VarP?\(\s*[^"\n]*,\s*"([a-z][a-z0-9_-]+
 func printDiff(version string) {
 	source := download("k8s.io/kubernetes@" + version)
 	printTypes(source)
-	printGates(source)
+	printGates(source, version)
 	printFlags(version)
 }
 
@@ -53,12 +53,13 @@ func printTypes(source fs.FS) {
 }
 
 // printGates lists unknown gates, and those that are on by default there but not here.
-func printGates(source fs.FS) {
+func printGates(source fs.FS, version string) {
 	var gates []struct {
 		Name           string
 		VersionedSpecs []struct {
-			Default    bool
-			PreRelease string
+			Default                 bool
+			PreRelease              string
+			MinCompatibilityVersion string
 		}
 	}
 	check(yaml.Unmarshal(must(fs.ReadFile(source, "test/compatibility_lifecycle/reference/versioned_feature_list.yaml")), &gates))
@@ -67,6 +68,10 @@ func printGates(source fs.FS) {
 		spec, state := gate.VersionedSpecs[len(gate.VersionedSpecs)-1], "unknown"
 		if words := strings.Fields(ours[gate.Name]); len(words) > 1 {
 			state = words[1]
+		}
+		// By default, a release stays compatible with the one before it.
+		if strings.HasPrefix(version, "v"+spec.MinCompatibilityVersion+".") {
+			spec.Default = false
 		}
 		if state == "unknown" || spec.Default && (state == "absent" || strings.HasSuffix(state, "off")) {
 			fmt.Printf("gate  %s: %s, default %t; %s here\n", gate.Name, spec.PreRelease, spec.Default, state)

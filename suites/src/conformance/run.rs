@@ -29,6 +29,8 @@ const PROCESSES: usize = 6;
 
 pub(crate) const DUAL_STACK: &str = "Feature: consistsOf IPv6DualStack";
 
+pub(crate) const HPA: &str = "Feature: consistsOf HPA";
+
 /// Which specs to run.
 pub struct Choice<'a> {
     /// A regular expression over names.
@@ -87,8 +89,14 @@ pub(crate) fn run_chosen(
     }
     let _registry = registry::serve(images::served_folder(&suite), &cluster)?;
     let (serial, shared) = specs.into_iter().partition(|spec| spec.is_serial);
+    let processes = match labels {
+        LABEL => PROCESSES,
+        // Their pods must really get the CPU time that they try to use, up to 0.7 cores for each spec.
+        HPA => std::thread::available_parallelism().map_or(1, usize::from).min(PROCESSES),
+        _ => 2 * PROCESSES,
+    };
     let phases = [
-        Phase { name: "shared", processes: if is_wider { 2 * PROCESSES } else { PROCESSES }, specs: shared },
+        Phase { name: "shared", processes, specs: shared },
         Phase { name: "serial", processes: 1, specs: serial },
     ];
     let mut done = Vec::new();

@@ -44,3 +44,8 @@ pub fn tests(
     }
     Ok(tests)
 }
+
+/// Whether the test demands a rate of requests or limits a delay, and so must run alone.
+pub fn is_timed(test: &Test) -> bool {
+    test.title().starts_with("robustness") || test.name.starts_with("TestWatchDelay")
+}

@@ -63,10 +63,11 @@ impl Module {
 
     /// A package that starts with `./` is one of ours, and runs in the outside module's folder of that name.
     pub fn tests(&self, package: &'static str, tags: &str) -> Result<Vec<Test>> {
-        let (path, package, source) = match package.strip_prefix("./") {
-            Some(own) => (package.to_owned(), own, self.source.join(own)),
-            None => (format!("{}/{package}", self.path), package, self.source.join(package)),
+        let (path, package) = match package.strip_prefix("./") {
+            Some(own) => (package.to_owned(), own),
+            None => (format!("{}/{package}", self.path), package),
         };
+        let source = self.source.join(package);
         let name = format!("{}.test", package.replace('/', "-"));
         let binary = self.compile(&["test", "-c", "-vet=off", "-tags", tags], &name, &path)?;
         let help = Command::new(&binary).arg("-h").current_dir(&source).output().context("run the tests")?;
@@ -103,7 +104,9 @@ pub fn run_all(tests: &[Test], side_by_side: usize, logs: &Path, results: &mut R
         for sender in vec![sender; side_by_side] {
             let next = &next;
             scope.spawn(move || {
-                while let Some(test) = tests.get(next.fetch_add(1, Ordering::Relaxed)) {
+                while !INTERRUPTED.load(Ordering::Relaxed)
+                    && let Some(test) = tests.get(next.fetch_add(1, Ordering::Relaxed))
+                {
                     let specs = test.run(logs);
                     if INTERRUPTED.load(Ordering::Relaxed) || sender.send((test.title(), specs)).is_err() {
                         break;

@@ -18,7 +18,7 @@ use balsa_lab::scenario::run::INTERRUPTED;
 use clap::ValueEnum;
 use regex::Regex;
 
-use crate::conformance::run::{DUAL_STACK, run_chosen};
+use crate::conformance::run::{DUAL_STACK, HPA, run_chosen};
 use crate::conformance::suite::LABEL;
 use etcd::Client;
 use expected::Expected;
@@ -128,7 +128,7 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
         Name::E2e => return run_e2e(options, BEYOND_CONFORMANCE, builds, results),
         Name::NetworkPolicy => return run_e2e(options, "Feature: consistsOf NetworkPolicy", builds, results),
         Name::LoadBalancer => return run_e2e(options, "Feature: consistsOf LoadBalancer", builds, results),
-        Name::Hpa => return run_e2e(options, "Feature: consistsOf HPA", builds, results),
+        Name::Hpa => return run_e2e(options, HPA, builds, results),
         Name::DualStack => return run_e2e(options, DUAL_STACK, builds, results),
         Name::GatewayApi => return gateway_api::run(options, builds, folder, results),
         Name::EtcdRobustness => {
@@ -145,9 +145,9 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
     };
     tests.retain(|test| options.chooses(&test.title(), results));
     let started = Instant::now();
-    // The robustness scenarios demand a rate of requests.
-    let side_by_side = if matches!(options.name, Name::EtcdRobustness) { 1 } else { go_test::SIDE_BY_SIDE };
-    go_test::run_all(&tests, side_by_side, folder, results)?;
+    let (timed, others): (Vec<_>, Vec<_>) = tests.into_iter().partition(etcd::is_timed);
+    go_test::run_all(&others, go_test::SIDE_BY_SIDE, folder, results)?;
+    go_test::run_all(&timed, 1, folder, results)?;
     println!("the tests took {:.0} s; logs are in {}", started.elapsed().as_secs_f64(), folder.display());
     Ok(())
 }
