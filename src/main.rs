@@ -109,7 +109,7 @@ enum Verb {
     /// Run a member of the etcd-compatible store, with etcd's flags.
     Store(Box<standalone_store::Args>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
-    Apiserver(Box<balsa_apiserver::Args>),
+    Apiserver(Box<balsa_apiserver::StandaloneArgs>),
     /// Run the controllers, with kube-controller-manager's flags.
     // Beside its longest flag, the help would have room for one word a line.
     #[command(next_line_help = true)]
@@ -271,13 +271,15 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         }
         Verb::Store(args) => standalone_store::run(*args, when_ready(), shutdown).await,
         Verb::Apiserver(args) => {
-            logging::init_kubernetes(&args.log);
+            logging::init_kubernetes(&args.common.log);
             shutdown::on_signal(&shutdown)?;
-            let config = args.into_config()?;
+            let (config, peers) = args.into_config()?;
             if alias::component().is_some() {
-                sandbox::envtest::run_apiserver(config, shutdown).await
+                sandbox::envtest::run_apiserver(config, peers, shutdown).await
             } else {
-                balsa_apiserver::run(config, when_ready(), shutdown).await.map_err(Into::into)
+                balsa_apiserver::run_with_peers(config, peers, when_ready(), shutdown)
+                    .await
+                    .map_err(Into::into)
             }
         }
         Verb::Controllers(args) => {

@@ -301,3 +301,10 @@ pub(crate) const USAGE_CONNECTIONS: usize = 32;
 pub(crate) const USAGE_PAGE_BYTES: usize = 2 << 20;
 /// A list of more metrics objects takes milliseconds to render, and leaves the async threads.
 pub(crate) const USAGE_LARGE_LIST: usize = 500;
+
+/// How often the other API servers are asked what they serve.
+pub(crate) const PEER_INTERVAL: Duration = Duration::from_secs(3);
+/// As upstream. It outlasts the interval and a discovery that times out.
+pub(crate) const PEER_TTL: Duration = Duration::from_secs(15);
+/// Further API servers are not asked.
+pub(crate) const PEERS: usize = 32;

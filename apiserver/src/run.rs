@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::aws_lc_rs;
@@ -29,6 +30,7 @@ use crate::flowcontrol::{self, FlowControl};
 use crate::limits;
 use crate::outbound::AggregationConfig;
 use crate::outbound::kubelets::{Kubelets, KubeletsError};
+use crate::peers::{PeerConfig, Peers};
 use crate::pipeline::{Api, SharedApi};
 use crate::registry::{self, Registry};
 use crate::scrape::Metrics;
@@ -69,11 +71,23 @@ pub fn run(
     ready: oneshot::Sender<()>,
     signal: CancellationToken,
 ) -> BoxFuture<'static, Result<(), Error>> {
-    Box::pin(run_server(config, ready, signal))
+    run_with_peers(config, None, ready, signal)
+}
+
+/// Like [`run`], and forwards requests for resources that only other API servers have.
+#[inline(never)]
+pub fn run_with_peers(
+    config: Config,
+    peers: Option<PeerConfig>,
+    ready: oneshot::Sender<()>,
+    signal: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(run_server(config, peers, ready, signal))
 }
 
 async fn run_server(
     mut config: Config,
+    peers: Option<PeerConfig>,
     ready: oneshot::Sender<()>,
     signal: CancellationToken,
 ) -> Result<(), Error> {
@@ -148,8 +162,15 @@ async fn run_server(
     let aggregator = Aggregator::new(api.clone(), identity, publisher).with_builtin_metrics(has_metrics);
     tasks.spawn(aggregator.run(shutdown.clone()));
     tasks.spawn(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
+    let peers = peers.map(|config| Arc::new(Peers::new(config, facts.identity.name.clone(), advertised)));
+    if let Some(peers) = peers.clone() {
+        let api = api.clone();
+        tasks.spawn(
+            signal.clone().run_until_cancelled_owned(async move { peers.follow(&api).await }).map(drop),
+        );
+    }
     tasks.spawn(start_up(api.clone(), facts, definitions, ready, signal));
-    let front = Arc::new(Front::new(api, external, shutdown.clone()).extended(extension));
+    let front = Arc::new(Front::new(api, external, shutdown.clone()).extended(extension).with_peers(peers));
     serve(listener, acceptor, front, streams, shutdown).await;
     cache_shutdown.cancel();
     while tasks.join_next().await.is_some() {}
@@ -204,8 +225,10 @@ pub(crate) fn api(
     let files = FollowedConfigs { authn: std::mem::take(&mut config.authn.files), authz };
     let mut metrics = Metrics::new(cache.clone(), &store.metrics);
     auditor.register_metrics(metrics.registry());
+    let authenticator = Authenticator::new(config.authn, reader.clone())?;
+    authenticator.register_metrics(metrics.registry(), &bootstrap::Identity::of_host(host_name()).name);
     let api = Api {
-        authenticator: Authenticator::new(config.authn, reader.clone())?,
+        authenticator,
         authorizer,
         allocator: Allocator::new(alloc, reader),
         mutations: FollowedMutations::default(),

@@ -12,16 +12,23 @@ use rustls::pki_types::pem::PemObject;
 
 /// `bundle` is PEM in base64, as objects have it. Empty: those count that the machine trusts.
 pub fn verifier(bundle: &str) -> Result<Arc<dyn ServerCertVerifier>, String> {
-    let unusable = |why: &dyn std::fmt::Display| format!("unable to load root certificates: {why}");
+    let pem = (!bundle.is_empty()).then(|| STANDARD.decode(bundle)).transpose();
+    of_pem(pem.map_err(|error| unusable(&error))?.as_deref())
+}
+
+fn unusable(why: &dyn std::fmt::Display) -> String {
+    format!("unable to load root certificates: {why}")
+}
+
+pub(crate) fn of_pem(pem: Option<&[u8]>) -> Result<Arc<dyn ServerCertVerifier>, String> {
     let mut roots = RootCertStore::empty();
-    if bundle.is_empty() {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    } else {
-        let pem = STANDARD.decode(bundle).map_err(|error| unusable(&error))?;
-        for certificate in CertificateDer::pem_slice_iter(&pem) {
+    if let Some(pem) = pem {
+        for certificate in CertificateDer::pem_slice_iter(pem) {
             let certificate = certificate.map_err(|error| unusable(&error))?;
             roots.add(certificate).map_err(|error| unusable(&error))?;
         }
+    } else {
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
     if roots.is_empty() {
         return Err(unusable(&"no root trust anchors were provided"));

@@ -19,11 +19,11 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde_json::Value;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::backends::backend::ServicePort;
 use crate::cache::Reader;
+use crate::egress::Network;
 use crate::remote::{Login, Logins, clean_path};
 use crate::{limits, serving, trust};
 
@@ -225,22 +225,19 @@ impl Webhook {
     }
 
     async fn connect(&self, (host, port): Address) -> Result<Connection, String> {
-        let name = match &self.server {
-            Server::Host { name, .. } => name.clone(),
-            Server::Service { namespace, name, .. } => format!("{name}.{namespace}.svc"),
+        let (network, name) = match &self.server {
+            Server::Host { name, .. } => (Network::ControlPlane, name.clone()),
+            Server::Service { namespace, name, .. } => (Network::Cluster, format!("{name}.{namespace}.svc")),
         };
         let tls = TlsConnector::from(self.tls.clone()?);
         let server_name = ServerName::try_from(name).map_err(|error| error.to_string())?;
-        let stream = TcpStream::connect((host.as_str(), port)).await;
-        let stream = stream.map_err(|error| {
+        let stream = network.dial(&host, port).await.map_err(|error| {
             let why = match error.kind() {
                 ErrorKind::ConnectionRefused => "connect: connection refused".to_owned(),
                 _ => error.to_string(),
             };
             format!("dial tcp {host}:{port}: {why}")
         })?;
-        // Questions are small, and each waits for its answer.
-        stream.set_nodelay(true).map_err(|error| error.to_string())?;
         let stream = tls.connect(server_name, stream).await.map_err(|error| error.to_string())?;
         let sender = http_client::handshake(stream).await.map_err(|error| error.to_string())?;
         Ok(Connection { sender, address: (host, port) })

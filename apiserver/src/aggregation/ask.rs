@@ -9,6 +9,7 @@ use http_body_util::{BodyExt, Limited};
 
 use super::headers;
 use crate::backends::backend::Backend;
+use crate::backends::link::Link;
 use crate::request::{GROUP_MASTERS, User};
 use crate::{body, limits};
 
@@ -42,7 +43,15 @@ pub async fn ask(
     path: &str,
     more: &[(HeaderName, &str)],
 ) -> Result<Told, String> {
-    let link = backend.link.as_ref().map_err(Clone::clone)?;
+    ask_over(backend.link.as_ref().map_err(Clone::clone)?, base, path, more).await
+}
+
+pub async fn ask_over(
+    link: &Link,
+    base: &str,
+    path: &str,
+    more: &[(HeaderName, &str)],
+) -> Result<Told, String> {
     let mut request = Request::get(format!("{base}{path}"))
         .header(USER_AGENT, "balsa-apiserver")
         .body(body::full(Bytes::new()))

@@ -13,6 +13,7 @@ use hyper::body::Incoming;
 
 use super::headers;
 use crate::backends::backend::Backend;
+use crate::backends::link::Link;
 use crate::body::{self, Answer, BoxError};
 use crate::outbound::headers::{HOP, forget_origins, onward_headers};
 use crate::outbound::tunnel;
@@ -37,18 +38,30 @@ pub async fn forward(
         Ok(link) => link,
         Err(why) => return Ok(body::text(StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n"))),
     };
-    let config = &api.aggregation;
-    let base = match backend.service.url(&api.cache, config.routes_to_endpoints) {
+    let base = match backend.service.url(&api.cache, api.aggregation.routes_to_endpoints) {
         Ok(base) => base,
         Err(why) => {
             tracing::warn!(api_service = backend.name, why, "an API service cannot be reached");
             return Ok(unavailable("service unavailable"));
         }
     };
+    forward_over(api, link, &base, request, info, user).await
+}
+
+/// `base` is the server's address as a URL.
+pub async fn forward_over(
+    api: &Api,
+    link: &Link,
+    base: &str,
+    request: Request<Incoming>,
+    info: &RequestInfo,
+    user: &User,
+) -> Result<Answer, ApiError> {
+    let config = &api.aggregation;
     let (parts, incoming) = request.into_parts();
     let mut onward = Request::new(incoming.map_err(BoxError::from).boxed_unsync());
     *onward.method_mut() = parts.method.clone();
-    *onward.uri_mut() = at(&base, parts.uri.path_and_query())?;
+    *onward.uri_mut() = at(base, parts.uri.path_and_query())?;
     *onward.headers_mut() = onward_headers(&parts.headers, "");
     onward.headers_mut().remove(HOST);
     headers::forget_client(onward.headers_mut(), config.request_headers.as_ref());

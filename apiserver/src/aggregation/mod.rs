@@ -20,5 +20,7 @@ mod legacy;
 
 pub use crate::compat::aggregation::*;
 pub use aggregator::Aggregator;
+pub(crate) use ask::ask_over;
 pub use flags::AggregationArgs;
 pub use forward::forward;
+pub(crate) use forward::forward_over;

@@ -82,7 +82,7 @@ struct Inner {
     longest_token_life: Option<Duration>,
     jwks_uri: Option<String>,
     bootstrap_tokens: bool,
-    issuers: ArcSwap<Vec<JwtAuthenticator>>,
+    issuers: Arc<ArcSwap<Vec<JwtAuthenticator>>>,
     webhook: Option<TokenWebhook>,
     anonymous: AnonymousConfig,
 }
@@ -109,13 +109,25 @@ impl Authenticator {
             longest_token_life: config.longest_token_life,
             jwks_uri: config.jwks_uri,
             bootstrap_tokens: config.bootstrap_tokens,
-            issuers: ArcSwap::from_pointee(config.jwt.into_iter().map(JwtAuthenticator::start).collect()),
+            issuers: Arc::new(ArcSwap::from_pointee(
+                config.jwt.into_iter().map(JwtAuthenticator::start).collect(),
+            )),
             webhook: config.webhook,
             anonymous,
         };
         let authenticator = Self { inner: Arc::new(inner) };
         authenticator.update_ca_names();
         Ok(authenticator)
+    }
+
+    pub(crate) fn register_metrics(
+        &self,
+        registry: &mut prometheus_client::registry::Registry,
+        server_id: &str,
+    ) {
+        let issuers = self.inner.issuers.clone();
+        registry
+            .register_collector(Box::new(jwt::metrics::KeyMetrics { server_id: server_id.into(), issuers }));
     }
 
     fn update_ca_names(&self) {

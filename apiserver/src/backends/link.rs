@@ -23,10 +23,10 @@ use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
 use rustls::sign::CertifiedKey;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::body::Body;
+use crate::egress::{self, Network};
 use crate::{limits, trust};
 
 /// Whom a server must be.
@@ -77,16 +77,25 @@ impl Link {
             true => Arc::new(AnyServer::new(&aws_lc_rs::default_provider())),
             false => trust::verifier(expected.ca_bundle)?,
         };
+        Link::through(Network::Cluster, expected.name, verifier, identity)
+    }
+
+    pub(crate) fn through(
+        network: Network,
+        name: &str,
+        verifier: Arc<dyn ServerCertVerifier>,
+        identity: Option<Arc<dyn ResolvesClientCert>>,
+    ) -> Result<Link, String> {
         let mut tls = tls_client::anonymous(verifier);
         if let Some(identity) = identity {
             tls.client_auth_cert_resolver = identity;
         }
         // A resumed session would go on with the previous certificate.
         tls.resumption = Resumption::disabled();
-        let name = ServerName::try_from(expected.name.to_owned()).map_err(|error| error.to_string())?;
-        let alone = Connector { tls: TlsConnector::from(Arc::new(tls.clone())), name: name.clone() };
+        let name = ServerName::try_from(name.to_owned()).map_err(|error| error.to_string())?;
+        let alone = Connector { network, tls: TlsConnector::from(Arc::new(tls.clone())), name: name.clone() };
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let shared = Connector { tls: TlsConnector::from(Arc::new(tls)), name };
+        let shared = Connector { network, tls: TlsConnector::from(Arc::new(tls)), name };
         Ok(Link { pool: Mutex::new(Pool::new(&shared)), shared, alone })
     }
 
@@ -126,10 +135,11 @@ impl Link {
 }
 
 /// Always TLS. It tells the client which HTTP was agreed on.
-type Stream = MaybeHttpsStream<TokioIo<TcpStream>>;
+type Stream = MaybeHttpsStream<TokioIo<egress::Stream>>;
 
 #[derive(Clone)]
 struct Connector {
+    network: Network,
     tls: TlsConnector,
     name: ServerName<'static>,
 }
@@ -143,14 +153,13 @@ impl Connector {
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
         let port = uri.port_u16().unwrap_or(443);
         let made = async {
-            let stream = TcpStream::connect((host, port)).await.map_err(|error| {
+            let stream = self.network.dial(host, port).await.map_err(|error| {
                 let why = match error.kind() {
                     io::ErrorKind::ConnectionRefused => "connect: connection refused".to_owned(),
                     _ => error.to_string(),
                 };
                 io::Error::new(error.kind(), format!("dial tcp {host}:{port}: {why}"))
             })?;
-            stream.set_nodelay(true)?;
             self.tls.connect(self.name, TokioIo::new(TokioIo::new(stream))).await
         };
         let late = || io::Error::new(io::ErrorKind::TimedOut, format!("dial tcp {host}:{port}: i/o timeout"));

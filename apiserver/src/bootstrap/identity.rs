@@ -22,7 +22,7 @@ const COMPONENT: &str = "kube-apiserver";
 
 pub struct Identity {
     /// The name of the lease. A stock server on the same host has the same, so one takes over from the other.
-    pub(super) name: String,
+    pub(crate) name: String,
     host: String,
     /// Differs from start to start.
     holder: String,

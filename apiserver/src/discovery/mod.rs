@@ -31,7 +31,7 @@ pub struct Document {
 }
 
 impl Document {
-    fn new(value: &Value, content_type: &'static str) -> Document {
+    pub(crate) fn new(value: &Value, content_type: &'static str) -> Document {
         let body = serde_json::to_string(&ordered::Ordered(value)).expect("its keys are strings");
         let digest: String =
             Sha512::digest(body.as_bytes()).iter().map(|byte| format!("{byte:02X}")).collect();

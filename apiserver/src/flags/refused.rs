@@ -19,7 +19,7 @@ const BROWSERS: &str = "Balsa sends no CORS or HSTS headers; set them in a rever
 const COUNTS: &str = "these metrics are updated without polling; remove the flag";
 const ELECTIONS: &str =
     "coordinated leader election is not implemented; components compete for their Lease directly";
-const PEERS: &str = "all API servers serve the same kinds, so requests are never proxied to a peer";
+const STANDALONE: &str = "only `balsa apiserver` takes this flag";
 const PORTS: &str = "the kubelet's port is read from the status of its Node";
 
 /// Further flags that are refused belong here; those that all programs have in common are in `balsa_base::flags::kubernetes`.
@@ -46,11 +46,7 @@ const REFUSALS: &[Refusal] = &[
         &["1"],
         "a request deletes its objects one at a time; for more speed, send several with different label selectors",
     ),
-    no(
-        "egress-selector-config-file",
-        &[""],
-        "the API server connects to nodes directly; give this machine a route to them",
-    ),
+    no("egress-selector-config-file", &[""], STANDALONE),
     no(
         "emulation-forward-compatible",
         OFF,
@@ -92,9 +88,9 @@ const REFUSALS: &[Refusal] = &[
         "only /readyz waits for start-up, so /livez needs no grace period; remove the flag",
     ),
     no("max-connection-bytes-per-sec", &["0"], "streams are not throttled; shape the port's traffic with tc"),
-    no("peer-advertise-ip", &[""], PEERS),
-    no("peer-advertise-port", &[""], PEERS),
-    no("peer-ca-file", &[""], PEERS),
+    no("peer-advertise-ip", &[""], STANDALONE),
+    no("peer-advertise-port", &[""], STANDALONE),
+    no("peer-ca-file", &[""], STANDALONE),
     no(
         "runtime-config-emulation-forward-compatible",
         OFF,

@@ -11,14 +11,13 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::links::Links;
 use super::page;
 use super::target::{Scheme, Upstream};
 use crate::body::{Answer, BoxError};
+use crate::egress::{Network, Stream};
 use crate::limits;
 use crate::outbound::headers::{HOP, onward_headers};
 use crate::outbound::kubelets::Kubelets;
@@ -114,17 +113,11 @@ where
     sender.send_request(request).await.map_err(|error| error.to_string())
 }
 
-trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
-
-async fn connected(kubelets: &Kubelets, upstream: &Upstream) -> std::io::Result<Box<dyn Io>> {
-    let stream = match upstream.address {
-        Some(address) => TcpStream::connect((address, upstream.port)).await?,
-        None => TcpStream::connect((upstream.host.as_str(), upstream.port)).await?,
-    };
-    stream.set_nodelay(true)?;
+async fn connected(kubelets: &Kubelets, upstream: &Upstream) -> std::io::Result<Stream> {
+    let host = upstream.address.map_or_else(|| upstream.host.clone(), |address| address.to_string());
+    let stream = Network::Cluster.dial(&host, upstream.port).await?;
     let tls = match upstream.scheme {
-        Scheme::Http => return Ok(Box::new(stream)),
+        Scheme::Http => return Ok(stream),
         Scheme::Https => Arc::new(unverified::client_config(Arc::new(aws_lc_rs::default_provider()))),
         Scheme::Kubelet => kubelets.tls.clone(),
     };

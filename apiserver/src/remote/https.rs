@@ -5,12 +5,12 @@ use http::{Request, Response};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 
+use crate::egress::Network;
 use crate::limits;
 
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,7 @@ pub enum Schemes {
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct HttpsClient {
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: Client<HttpsConnector<Network>, Full<Bytes>>,
 }
 
 impl HttpsClient {
@@ -46,10 +46,15 @@ impl HttpsClient {
         tls: ClientConfig,
         server_name: Option<ServerName<'static>>,
     ) -> HttpsClient {
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(limits::UPSTREAM_CONNECT_TIMEOUT));
+        HttpsClient::through(Network::ControlPlane, schemes, tls, server_name)
+    }
+
+    pub(crate) fn through(
+        network: Network,
+        schemes: Schemes,
+        tls: ClientConfig,
+        server_name: Option<ServerName<'static>>,
+    ) -> HttpsClient {
         let builder = HttpsConnectorBuilder::new().with_tls_config(tls);
         let mut builder = match schemes {
             Schemes::Https => builder.https_only(),
@@ -61,7 +66,7 @@ impl HttpsClient {
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_max_idle_per_host(limits::REMOTE_IDLE_CONNECTIONS)
-            .build(builder.enable_http1().wrap_connector(tcp));
+            .build(builder.enable_http1().wrap_connector(network));
         HttpsClient { client }
     }
 

@@ -6,6 +6,7 @@ mod objects;
 mod process;
 
 use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
@@ -28,6 +29,7 @@ pub struct Metrics {
     pub flow: FlowMetrics,
     pub health: HealthMetrics,
     pub(crate) impersonation: ImpersonationMetrics,
+    pub(crate) rerouted: Family<[(&'static str, String); 4], Counter>,
     storage_bytes: Gauge,
 }
 
@@ -62,7 +64,14 @@ impl Metrics {
         registry.register("kubernetes_build_info", "Version of the server; always 1", build);
         registry.register_collector(Box::new(Objects(cache)));
         registry.register_collector(Box::new(Process));
+        let rerouted = Family::default();
+        registry.register(
+            "apiserver_rerouted_request",
+            "Requests forwarded to another API server",
+            rerouted.clone(),
+        );
         Metrics {
+            rerouted,
             requests: Requests::new(&mut registry),
             watches: WatchMetrics::new(&mut registry),
             admission: AdmissionMetrics::new(&mut registry),

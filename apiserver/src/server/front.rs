@@ -25,6 +25,7 @@ use crate::http::logging::{describe, log_error};
 use crate::http::measure::{self, Measure};
 use crate::http::{health, indent, reading, render, resource, weight, writing};
 use crate::negotiate::{self, Encoding, Wanted, accepts_gzip, is_grpc};
+use crate::peers::{Peer, Peers};
 use crate::pipeline::SharedApi;
 use crate::query::{Query, decode};
 use crate::registry::Registry;
@@ -46,6 +47,7 @@ pub struct Front {
     shutdown: CancellationToken,
     advertised: String,
     extension: Option<Arc<dyn Extension>>,
+    peers: Option<Arc<Peers>>,
 }
 
 impl Front {
@@ -59,11 +61,20 @@ impl Front {
             shutdown,
             advertised,
             extension: None,
+            peers: None,
         }
     }
 
     pub fn extended(self, extension: Option<Arc<dyn Extension>>) -> Front {
         Front { extension, ..self }
+    }
+
+    pub(crate) fn with_peers(self, peers: Option<Arc<Peers>>) -> Front {
+        Front { peers, ..self }
+    }
+
+    fn peer(&self, registry: &Registry, info: &RequestInfo, headers: &HeaderMap) -> Option<Peer<'_>> {
+        self.peers.as_ref()?.choose(registry, info, headers)
     }
 
     pub async fn answer(
@@ -172,8 +183,8 @@ impl Front {
             let _ = class.set(found);
         }
         let class = class.get();
+        let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
         if let Some(backend) = backend {
-            let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             // Its place is free when the answer begins.
             return match self.api.flow.enter_class(class, &asked).await {
                 Ok(_place) => Box::pin(aggregation::forward(&self.api, backend, request, info, &user)).await,
@@ -182,7 +193,6 @@ impl Front {
         }
         if metrics_api::serves(&registry, info) {
             let wanted = Wanted::without_protobuf(request.headers(), &query)?;
-            let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             return match self.api.flow.enter_class(class, &asked).await {
                 Ok(_place) => {
                     Box::pin(metrics_api::answer(&self.api, &self.scraper, info, &user, wanted)).await
@@ -190,8 +200,13 @@ impl Front {
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
+        if let Some(peer) = self.peer(&registry, info, request.headers()) {
+            return match self.api.flow.enter_class(class, &asked).await {
+                Ok(_place) => Box::pin(peer.forward(&self.api, request, info, &user)).await,
+                Err(refusal) => Ok(too_many(refusal)),
+            };
+        }
         if !info.is_resource_request {
-            let asked = Asked { user: &user, info, kind: None, listing: Listing::default() };
             return match self.api.flow.enter_class(class, &asked).await {
                 Ok(_place) => Box::pin(self.plain(&registry, request, info, &query, &user)).await,
                 Err(refusal) => Ok(too_many(refusal)),
@@ -257,6 +272,7 @@ impl Front {
         if info.is_resource_request
             && registry.aggregated.answers(&info.path).is_none()
             && !metrics_api::serves(&registry, info)
+            && self.peer(&registry, info, headers).is_none()
         {
             resource::served_kind(api, info)?;
         }
@@ -328,7 +344,9 @@ impl Front {
                 let answer = async { openapi::respond(&registry.openapi, path, query, headers) };
                 self.api.flow.capacity().large_work.run_if(true, user, answer).await
             }
-            path if path.starts_with("/api") => discovered(&self.api.registry.load(), path, headers),
+            path if path.starts_with("/api") => {
+                discovered(&self.api.registry.load(), self.peers.as_deref(), path, headers)
+            }
             _ => Ok(not_found()),
         }
     }
@@ -407,11 +425,18 @@ fn protobuf_to_json(headers: &mut HeaderMap, body: Bytes) -> Result<Bytes, ApiEr
     Ok(Bytes::from(value.to_string()))
 }
 
-fn discovered(registry: &Registry, path: &str, headers: &HeaderMap) -> Result<Answer, ApiError> {
+fn discovered(
+    registry: &Registry,
+    peers: Option<&Peers>,
+    path: &str,
+    headers: &HeaderMap,
+) -> Result<Answer, ApiError> {
     let Some(found) = registry.discovery.respond(path, negotiate::accept(headers)) else {
         return Ok(not_found());
     };
     let (document, encoding) = found?;
+    let extended = peers.and_then(|peers| peers.extend(path, document, headers));
+    let document = extended.as_ref().unwrap_or(document);
     let known = headers.get(IF_NONE_MATCH).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut answer = if document.is_known(known) {
         body::respond(StatusCode::NOT_MODIFIED, document.content_type, Vec::new())

@@ -52,6 +52,26 @@ impl Store {
         Ok(page.kvs.iter().filter_map(|kv| Some((address(&kv.key)?, kv.lease))).collect())
     }
 
+    /// Publishes the Endpoints object at which other API servers reach this one, and returns those of all servers.
+    pub(crate) async fn exchange_peer_endpoints(
+        &self,
+        id: &str,
+        own: Bytes,
+        ttl: Duration,
+    ) -> Result<Vec<Bytes>, StoreError> {
+        let prefix = format!("{}peerserverleases/", self.prefix());
+        let (key, end) = (Bytes::from(format!("{prefix}{id}")), prefix_end(prefix.as_bytes()));
+        let all = self.range(prefix.into_bytes(), end, 0, 0).await?.kvs;
+        match all.iter().find(|kv| kv.key == key && kv.value == own) {
+            Some(kv) => self.leases.renew(kv.lease).await?,
+            None => {
+                let lease = self.leases.grant(ttl).await?;
+                self.put_call(pb::PutRequest { key, value: own, lease, ..Default::default() }).await?;
+            }
+        }
+        Ok(all.into_iter().map(|kv| kv.value).collect())
+    }
+
     fn presence_key(&self, address: &str) -> String {
         format!("{}masterleases/{address}", self.prefix())
     }

@@ -12,7 +12,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use balsa_apiserver::pki::{CertKey, Pki, PkiOptions};
-use balsa_apiserver::{Args, run};
+use balsa_apiserver::{StandaloneArgs, run_with_peers};
 use balsa_client::{ClientConfig, Credential};
 use balsa_wire::resources::resources_client::ResourcesClient;
 use bytes::Bytes;
@@ -53,7 +53,7 @@ pub struct Cluster {
 #[derive(clap::Parser)]
 struct Cli {
     #[command(flatten)]
-    args: Args,
+    args: StandaloneArgs,
 }
 
 impl Cluster {
@@ -95,22 +95,34 @@ impl Cluster {
     }
 
     async fn start_server(&mut self) {
+        self.shutdown = CancellationToken::new();
+        self.server = Some(self.serve(self.port, &self.flags).await);
+    }
+
+    /// Starts another server on the same etcd, and returns its port.
+    pub async fn add_server(&self, flags: &[String]) -> u16 {
+        let reserved = reserve_port();
+        let port = reserved.local_addr().expect("it is bound").port();
+        drop(self.serve(port, flags).await);
+        port
+    }
+
+    async fn serve(&self, port: u16, flags: &[String]) -> tokio::task::JoinHandle<()> {
         let cert_dir = self.directory.path().join("pki");
         let words = [
             "apiserver".to_owned(),
             format!("--etcd-servers=http://127.0.0.1:{}", self.etcd_port),
             "--bind-address=127.0.0.1".into(),
-            format!("--secure-port={}", self.port),
+            format!("--secure-port={port}"),
             format!("--cert-dir={}", cert_dir.display()),
         ];
-        let config =
-            Cli::parse_from(words.iter().chain(&self.flags)).args.into_config().expect("a configuration");
+        let (config, peers) =
+            Cli::parse_from(words.iter().chain(flags)).args.into_config().expect("a configuration");
         let (ready, is_ready) = tokio::sync::oneshot::channel();
-        self.shutdown = CancellationToken::new();
-        let shutdown = self.shutdown.clone();
-        self.server =
-            Some(tokio::spawn(async move { run(config, ready, shutdown).await.expect("a clean run") }));
+        let running = run_with_peers(config, peers, ready, self.shutdown.clone());
+        let server = tokio::spawn(async { running.await.expect("a clean run") });
         is_ready.await.expect("the server becomes ready");
+        server
     }
 
     /// A second server process on the same etcd would see the same; so does a restart.

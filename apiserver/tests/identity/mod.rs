@@ -108,6 +108,13 @@ async fn tokens_of_every_sort_name_their_users() {
     let client = cluster.nobody();
     until("the issuer has told its keys", async || (whoami(&client, &token).await != "401").then_some(()))
         .await;
+    let metrics = cluster.admin().get("/metrics").await.text();
+    for (name, label) in [("timestamp_seconds", "result=\"success"), ("key_set_info", ",hash=\"sha256:")] {
+        assert!(
+            metrics.lines().any(|it| it.contains(&format!("jwks_fetch_last_{name}")) && it.contains(label)),
+            "{name}"
+        );
+    }
     for (token, user) in [
         (token.as_str(), "o:olga dev,system:authenticated"),
         ("static", "stan a,b,system:authenticated"),

@@ -17,7 +17,8 @@ use super::file::{
     UserRuleSection,
 };
 use super::mapping::{About, Expression, Mapping, Rule, Source};
-use crate::remote::{HttpsClient, roots, with_causes};
+use crate::egress::Network;
+use crate::remote::{HttpsClient, Schemes, roots, with_causes};
 
 const WELL_KNOWN: &str = "/.well-known/openid-configuration";
 /// Stock value.
@@ -126,8 +127,10 @@ fn issuer(
         check_url(discovery, &field, errors);
     }
     check_audiences(section, place, errors);
-    if !section.egress_selector_type.is_empty() {
-        let why = "egress selectors are not supported: leave it out, and the issuer is asked directly";
+    let network = Network::named(&section.egress_selector_type).filter(|it| it.is_configured());
+    if network.is_none() && !section.egress_selector_type.is_empty() {
+        let why =
+            "egress selector must be either controlplane or cluster, and be in --egress-selector-config-file";
         let field = format!("{place}.egressSelectorType");
         errors.push(FieldError::invalid(field, section.egress_selector_type.as_str(), why));
     }
@@ -147,7 +150,7 @@ fn issuer(
     Some(IssuerConfig {
         url: url.to_owned(),
         discovery: discovery?,
-        https: HttpsClient::new(tls, None),
+        https: HttpsClient::through(network.unwrap_or(Network::Direct), Schemes::Https, tls, None),
         algorithms: around.algorithms.clone(),
     })
 }

@@ -8,10 +8,12 @@ use arc_swap::ArcSwapOption;
 use http::header::{ACCEPT, USER_AGENT};
 use http::{Request, Uri};
 use http_body_util::Full;
+use jiff::Timestamp;
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
 use parking_lot::Mutex;
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
 use super::config::IssuerConfig;
@@ -37,6 +39,19 @@ pub struct Issuer {
     complaint: Mutex<String>,
     /// When the keys were asked for. Held while they are, so that many tokens ask once.
     asked: tokio::sync::Mutex<Option<Instant>>,
+    pub fetches: Mutex<Fetches>,
+}
+
+/// The last requests for the key set.
+#[derive(Clone, Default)]
+pub struct Fetches {
+    pub success: Option<Timestamp>,
+    pub failure: Option<Timestamp>,
+    pub digest: Option<String>,
+}
+
+pub fn digest(bytes: impl AsRef<[u8]>) -> String {
+    format!("sha256:{:x}", Sha256::digest(bytes))
 }
 
 struct Keys {
@@ -52,6 +67,7 @@ impl Issuer {
             keys: ArcSwapOption::empty(),
             complaint: Mutex::new(complaint),
             asked: tokio::sync::Mutex::new(None),
+            fetches: Mutex::default(),
         });
         let weak = Arc::downgrade(&issuer);
         // Ends with the last use of the issuer.
@@ -112,14 +128,14 @@ impl Issuer {
             return Ok(None);
         }
         *asked = Some(Instant::now());
-        let set = self.fetch(&old.url).await.map_err(|why| format!("fetching keys {why}"))?;
-        let newer = Arc::new(Keys { url: old.url.clone(), set: keys_of(&set)? });
+        let newer =
+            Arc::new(self.fetch_keys(old.url.clone()).await.map_err(|why| format!("fetching keys {why}"))?);
         self.keys.store(Some(newer.clone()));
         Ok(Some(newer))
     }
 
     async fn discover(&self) -> Result<Keys, String> {
-        let document = self.fetch(&self.config.discovery).await?;
+        let (document, _) = self.fetch(&self.config.discovery).await?;
         let told = document["issuer"].as_str().unwrap_or_default();
         if told != self.config.url {
             let url = &self.config.url;
@@ -129,13 +145,23 @@ impl Issuer {
         }
         let url = document["jwks_uri"].as_str().unwrap_or_default();
         let url: Uri = url.parse().map_err(|_| "provider did not return JWKS URL".to_owned())?;
-        let set = self.fetch(&url).await?;
-        Ok(Keys { url, set: keys_of(&set)? })
+        self.fetch_keys(url).await
     }
 
-    async fn fetch(&self, url: &Uri) -> Result<Value, String> {
+    async fn fetch_keys(&self, url: Uri) -> Result<Keys, String> {
+        let fetched = self.fetch(&url).await.and_then(|(set, digest)| Ok((keys_of(&set)?, digest)));
+        let (mut fetches, now) = (self.fetches.lock(), Some(Timestamp::now()));
+        let (set, digest) = fetched.inspect_err(|_| fetches.failure = now)?;
+        (fetches.success, fetches.digest) = (now, Some(digest));
+        Ok(Keys { url, set })
+    }
+
+    /// Returns a document and its digest.
+    async fn fetch(&self, url: &Uri) -> Result<(Value, String), String> {
         let body = get(&self.config.https, url, None).await?;
-        serde_json::from_slice(&body).map_err(|why| format!("{url}: the answer is not JSON: {why}"))
+        let document =
+            serde_json::from_slice(&body).map_err(|why| format!("{url}: the answer is not JSON: {why}"))?;
+        Ok((document, digest(body)))
     }
 }
 

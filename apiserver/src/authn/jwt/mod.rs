@@ -10,6 +10,7 @@ mod distributed;
 mod file;
 mod issuer;
 mod mapping;
+pub(super) mod metrics;
 
 #[cfg(test)]
 mod jwt_test;

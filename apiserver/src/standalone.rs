@@ -1,0 +1,104 @@
+//! Adds the flags that only `balsa apiserver` takes. [`Args`] knows their names, and refuses them elsewhere.
+
+use std::path::Path;
+use std::str::FromStr;
+
+use clap::{ArgMatches, Command, FromArgMatches};
+
+use crate::args::Args;
+use crate::config::Config;
+use crate::config_error::{ConfigError, read};
+use crate::egress;
+use crate::peers::PeerConfig;
+
+const FLAGS: [(&str, &str, &str); 4] = [
+    (
+        "egress-selector-config-file",
+        "FILE",
+        "EgressSelectorConfiguration that names proxies, such as Konnectivity",
+    ),
+    (
+        "peer-ca-file",
+        "FILE",
+        "CA of the other API servers. Requests for resources that only they serve are forwarded to them",
+    ),
+    (
+        "peer-advertise-ip",
+        "IP",
+        "Address at which other API servers reach this one. Defaults to --advertise-address",
+    ),
+    (
+        "peer-advertise-port",
+        "PORT",
+        "Port at which other API servers reach this one. Defaults to --secure-port",
+    ),
+];
+
+pub struct StandaloneArgs {
+    pub common: Args,
+    /// In the order of `FLAGS`.
+    values: [Option<String>; 4],
+}
+
+impl StandaloneArgs {
+    /// Also applies the egress configuration, to the whole process.
+    pub fn into_config(self) -> Result<(Config, Option<PeerConfig>), ConfigError> {
+        let [egress, ca, ip, port] = self.values;
+        if let Some(path) = &egress {
+            egress::install(&read(Path::new(path))?).map_err(|why| invalid(path, why))?;
+        }
+        let config = self.common.into_config()?;
+        if ca.is_none() && ip.is_none() && port.is_none() {
+            return Ok((config, None));
+        }
+        let mut peers = PeerConfig {
+            ip: parse("--peer-advertise-ip", ip, "an IP address")?,
+            port: parse("--peer-advertise-port", port, "a port number")?,
+            link: None,
+        };
+        if let Some(path) = ca {
+            let Some(identity) = config.aggregation.identity.clone() else {
+                let expected = "usable without --proxy-client-cert-file";
+                return Err(ConfigError::Value { flag: "--peer-ca-file", value: path, expected });
+            };
+            peers.trust(&read(Path::new(&path))?, identity).map_err(|why| invalid(&path, why))?;
+        }
+        Ok((config, Some(peers)))
+    }
+}
+
+fn invalid(path: &str, why: String) -> ConfigError {
+    ConfigError::Read { path: path.into(), source: std::io::Error::other(why) }
+}
+
+fn parse<T: FromStr>(
+    flag: &'static str,
+    value: Option<String>,
+    expected: &'static str,
+) -> Result<Option<T>, ConfigError> {
+    value.map(|value| value.parse().map_err(|_| ConfigError::Value { flag, value, expected })).transpose()
+}
+
+impl clap::Args for StandaloneArgs {
+    fn augment_args(command: Command) -> Command {
+        FLAGS.into_iter().fold(Args::augment_args(command), |command, (flag, value, help)| {
+            command.mut_arg(flag, |arg| arg.hide(false).num_args(1).value_name(value).help(help))
+        })
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for StandaloneArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut matches = matches.clone();
+        let values = FLAGS.map(|(flag, ..)| matches.remove_one::<String>(flag).filter(|it| !it.is_empty()));
+        Ok(Self { common: Args::from_arg_matches_mut(&mut matches)?, values })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|new| *self = new)
+    }
+}
