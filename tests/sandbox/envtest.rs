@@ -70,7 +70,7 @@ fn each_name_answers_as_upstreams_binary() -> Result<()> {
     for (line, expected) in [
         ("etcd --version", "etcd Version: 3."),
         ("etcd --help", "--listen-peer-urls"),
-        ("etcdctl version", "API version"),
+        ("etcdctl version", "etcdctl version: 3."),
         ("kube-apiserver --version", "Kubernetes v1."),
         ("kube-apiserver --help", "--etcd-servers"),
         ("kube-controller-manager -h", "Comma-separated controllers to run"),

@@ -131,3 +131,19 @@ webhooks:
     }
     Ok(())
 }
+
+#[test]
+fn etcdctl_streams_a_range_and_names_an_empty_key() -> Result<()> {
+    let user = User::new()?;
+    let script = r#"ln -s balsa etcdctl
+        ctl() { ./etcdctl --endpoints "unix://${KUBECONFIG%/*}/client.sock" "$@"; }
+        for flag in --stream --stream=false; do
+          ctl get --prefix /registry/clusterrolebindings/ --limit 30 -w fields $flag | grep -v '^"Revision' >./$flag
+        done
+        cmp ./--stream*; grep More ./--stream
+        ctl role add r; ctl role grant-permission r read '' --from-key; ctl role revoke-permission r '' --from-key"#;
+    fs::write(user.path("script"), script)?;
+    let output = user.run("balsa sandbox -- sh -e script")?;
+    assert!(output.contains(": true") && output.contains("range [, <open ended>"), "{output}");
+    Ok(())
+}

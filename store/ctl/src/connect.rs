@@ -220,7 +220,20 @@ pub async fn ask<T>(
 ) -> Result<T, Failure> {
     let answer =
         tokio::time::timeout(flags.command_timeout, answer).await.map_err(|_| Failure::deadline())?;
-    Ok(answer.map_err(Failure::from)?.into_inner())
+    Ok(answer.map_err(|status| failure_of(flags, status))?.into_inner())
+}
+
+/// With TLS 1.3, only the first call shows that the server rejects the client's certificate. etcdctl retries until its deadline,
+/// and scripts match that text.
+fn failure_of(flags: &Flags, status: Status) -> Failure {
+    let is_broken = std::error::Error::source(&status).is_some_and(|it| it.is::<tonic::transport::Error>());
+    if !is_broken || !flags.endpoints.iter().all(|endpoint| is_secure(flags, endpoint)) {
+        return status.into();
+    }
+    let cause = root_cause(&status);
+    Failure::deadline().within(|text| {
+        format!("{text}\nthe connection broke ({cause}): if the server runs, check --cert and --key")
+    })
 }
 
 /// The scheme decides; without one, any certificate flag does, or a refusal to go without.

@@ -1,7 +1,9 @@
 //! `get` reads a key, a range or a prefix.
 
 use balsa_store::mvcc::prefix_end;
-use balsa_wire::etcd::etcdserverpb::RangeRequest;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse};
+use tonic::{Response, Status};
 
 use super::display::decoded::{self, Parts};
 use super::failure::{BAD_FEATURE, Failure};
@@ -60,7 +62,19 @@ pub struct Args {
     pub values: ValueFlags,
 }
 
+/// Not a field of [`Args`], which `txn` shares.
+pub(crate) fn stream_flag() -> clap::Arg {
+    clap::Arg::new("stream")
+        .long("stream")
+        .action(clap::ArgAction::SetTrue)
+        .help("Read the range in chunks, with the RangeStream call")
+}
+
 pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
+    read(flags, args, false).await
+}
+
+pub(crate) async fn read(flags: &Flags, args: Args, is_streamed: bool) -> Result<(), Failure> {
     let value_only = args.print_value_only;
     let count_only = args.count_only;
     let (is_pretty, readable) = (args.values.is_pretty(flags), args.values.readable(flags));
@@ -77,7 +91,10 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         return Err(Failure::bad_args("--count-only is only for `--write-out=fields`"));
     }
     let mut client = connect::kv(flags, connect::any(flags).await?);
-    let response = connect::ask(flags, client.range(request)).await?;
+    let response = match is_streamed {
+        true => connect::ask(flags, in_chunks(client, request)).await?,
+        false => connect::ask(flags, client.range(request)).await?,
+    };
     if flags.format() == Format::Yaml {
         return response.kvs.iter().try_for_each(|kv| say(decoded::yaml(kv, parts, readable)?));
     }
@@ -85,6 +102,21 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         return response.kvs.iter().try_for_each(|kv| say(decoded::text(kv, parts, readable)));
     }
     print(flags, &Answer::Get { response, value_only })
+}
+
+async fn in_chunks(
+    mut client: KvClient<connect::Connection>,
+    request: RangeRequest,
+) -> Result<Response<RangeResponse>, Status> {
+    let (mut chunks, mut whole) =
+        (client.range_stream(request).await?.into_inner(), RangeResponse::default());
+    while let Some(chunk) = chunks.message().await? {
+        let RangeResponse { header, kvs, more, count } = chunk.range_response.unwrap_or_default();
+        whole.kvs.extend(kvs);
+        (whole.header, whole.more, whole.count) =
+            (header.or(whole.header), more || whole.more, count.max(whole.count));
+    }
+    Ok(Response::new(whole))
 }
 
 pub fn request(args: Args) -> Result<RangeRequest, Failure> {

@@ -101,7 +101,10 @@ pub fn main() -> ExitCode {
 pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     let command = command();
     let words = go_flags::flags_last(&command, std::env::args_os().collect());
-    let parsed = command.try_get_matches_from(words).and_then(|matches| Cli::from_arg_matches(&matches));
+    let matches = command.try_get_matches_from(words);
+    let is_streamed =
+        matches.iter().filter_map(|it| it.subcommand_matches("get")).any(|it| it.get_flag("stream"));
+    let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     let cli = match parsed {
         Ok(cli) => cli,
         Err(error) if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
@@ -126,7 +129,7 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
             return ExitCode::from(failure::ERROR);
         }
     };
-    let done = runtime.block_on(run(cli, decoder));
+    let done = runtime.block_on(run(cli, is_streamed, decoder));
     // A thread may sit in a read of stdin, which nothing wakes.
     runtime.shutdown_background();
     match done {
@@ -140,14 +143,18 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     }
 }
 
-async fn run(cli: Cli, decoder: flags::Decoder) -> Result<(), Failure> {
+async fn run(cli: Cli, is_streamed: bool, decoder: flags::Decoder) -> Result<(), Failure> {
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
     flags.decoder = Some(decoder);
     if flags.format() == flags::Format::Yaml && !matches!(verb, Verb::Get(_)) {
         return Err(Failure::new(failure::BAD_FEATURE, "only get is printed as yaml: use -w json"));
     }
-    match verbs::run(&flags, verb).await {
+    let outcome = match verb {
+        Verb::Get(args) if is_streamed => get::read(&flags, args, true).await,
+        verb => verbs::run(&flags, verb).await,
+    };
+    match outcome {
         Ok(()) => Ok(()),
         Err(failure) => Err(flags.plain_endpoints.explain(failure, flags.dial_timeout).await),
     }

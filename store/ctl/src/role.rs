@@ -144,9 +144,11 @@ async fn revoke(flags: &Flags, words: &[String], spread: Spread) -> Result<(), F
         return Err(revoke_usage());
     }
     let (key, range_end) = range(keys, spread)?;
+    // The text has the key as it was given, which may be empty.
+    let given = raw_word::bytes(&keys[0]);
     let text = match &range_end[..] {
         [] => format!("Permission of key {} is revoked from role {role}", String::from_utf8_lossy(&key)),
-        end => format!("Permission of range {} is revoked from role {role}", interval(&key, end)),
+        end => format!("Permission of range {} is revoked from role {role}", interval(&given, end)),
     };
     let request = pb::AuthRoleRevokePermissionRequest {
         role: role.clone(),

@@ -13,6 +13,7 @@ use super::{
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// Read a key, a range or a prefix
+    #[command(arg = get::stream_flag())]
     Get(get::Args),
     /// Write a key
     Put(put::Args),
