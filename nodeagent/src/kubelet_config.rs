@@ -187,7 +187,7 @@ mod tests {
         for (field, words) in [
             ("syncFrequency: 1m0s, logging: {format: text, verbosity: 0}, providerID: x", ""),
             ("syncFrequency: 2m", "period is fixed"),
-            ("featureGates: {Other: true}", "no feature gates"),
+            ("featureGates: {Other: true}", "does not have this feature"),
             ("tlsCipherSuites: [TLS_RSA_WITH_RC4_128_SHA]", "at least one"),
             ("tlsMinVersion: VersionTLS10", "use VersionTLS12"),
             ("memorySwap: {swapBehavior: UnlimitedSwap}", "`LimitedSwap`"),

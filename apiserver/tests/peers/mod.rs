@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::harness::Cluster;
 
-const CLASSES: &str = "/apis/resource.k8s.io/v1beta2/deviceclasses";
+const RULES: &str = "/apis/resource.k8s.io/v1beta2/devicetaintrules";
 const DISCOVERY: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const KEY: &str = "/registry/peerserverleases/other";
 
@@ -22,17 +22,17 @@ async fn a_resource_of_a_peer_is_served_while_its_address_is_published() {
     let endpoints = json!({"subsets": [{"addresses": [{"ip": "127.0.0.1"}], "ports": [{"port": port}]}]});
     cluster.etcdctl(&["put", KEY, &endpoints.to_string()], b"");
     let admin = cluster.admin();
-    admin.until_code(CLASSES, 200).await;
+    admin.until_code(RULES, 200).await;
     let published = cluster.etcdctl(&["get", "--prefix", "/registry/peerserverleases/apiserver-"], b"");
     assert!(String::from_utf8_lossy(&published).contains("127.0.0.9"));
 
-    let created = admin.post(CLASSES, &json!({"metadata": {"name": "a"}, "spec": {}})).await.ok();
+    let created = admin
+        .post(RULES, &json!({"metadata": {"name": "a"}, "spec": {"taint": {"key": "k", "effect": "None"}}}))
+        .await
+        .ok();
     assert_eq!(created["apiVersion"], "resource.k8s.io/v1beta2");
-    assert_eq!(cluster.user("eve", &[]).get(CLASSES).await.code, 403);
-    assert_eq!(
-        admin.send(Method::GET, CLASSES, &[("x-kubernetes-peer-proxied", "true")], "").await.code,
-        404
-    );
+    assert_eq!(cluster.user("eve", &[]).get(RULES).await.code, 403);
+    assert_eq!(admin.send(Method::GET, RULES, &[("x-kubernetes-peer-proxied", "true")], "").await.code, 404);
     for profile in ["", ";profile=nopeer"] {
         let list =
             admin.send(Method::GET, "/apis", &[("accept", &format!("{DISCOVERY}{profile}"))], "").await.ok();
@@ -41,5 +41,5 @@ async fn a_resource_of_a_peer_is_served_while_its_address_is_published() {
     assert!(admin.get("/metrics").await.text().contains("apiserver_rerouted_request_total{code=\"201\""));
 
     cluster.etcdctl(&["del", KEY], b"");
-    admin.until_code(CLASSES, 404).await;
+    admin.until_code(RULES, 404).await;
 }
