@@ -15,9 +15,12 @@ use crate::registry::Registry;
 pub struct Offers {
     /// The entry in discovery and the servers, by group, version and resource.
     resources: BTreeMap<[String; 3], (Value, Vec<SocketAddr>)>,
-    /// By whether it is of the core group and by content type, with the ETag of the local document.
-    extended: Mutex<BTreeMap<(bool, &'static str), (String, Document)>>,
+    /// Each with the ETag of the local document.
+    extended: Mutex<BTreeMap<Form, (String, Document)>>,
 }
+
+/// Whether a document is of the core group, and its content type.
+type Form = (bool, &'static str);
 
 pub fn is_local(registry: &Registry, [group, version, resource]: [&str; 3]) -> bool {
     registry.kinds.lookup(group, version, resource).is_some()
