@@ -35,8 +35,12 @@ impl Peers {
     /// collector must not get 404 for objects that exist.
     pub async fn follow(&self, api: &Api) {
         let subset = json!({"addresses": [{"ip": self.address.ip()}], "ports": [{"name": "https", "port": self.address.port()}]});
-        let own =
-            Bytes::from(json!({"apiVersion": "v1", "kind": "Endpoints", "subsets": [subset]}).to_string());
+        // kube-apiserver finds the object by this label, not by its key.
+        let metadata = json!({"labels": {"apiserverIdentity": self.id}});
+        let own = Bytes::from(
+            json!({"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata, "subsets": [subset]})
+                .to_string(),
+        );
         let mut known = BTreeMap::<(SocketAddr, &'static str), Listing>::new();
         loop {
             match api.store.exchange_peer_endpoints(&self.id, own.clone(), limits::PEER_TTL).await {

@@ -24,7 +24,11 @@ async fn a_resource_of_a_peer_is_served_while_its_address_is_published() {
     let admin = cluster.admin();
     admin.until_code(RULES, 200).await;
     let published = cluster.etcdctl(&["get", "--prefix", "/registry/peerserverleases/apiserver-"], b"");
-    assert!(String::from_utf8_lossy(&published).contains("127.0.0.9"));
+    let published = String::from_utf8_lossy(&published);
+    assert!(
+        published.contains("127.0.0.9") && published.contains(r#""apiserverIdentity":"apiserver-"#),
+        "{published}"
+    );
 
     let created = admin
         .post(RULES, &json!({"metadata": {"name": "a"}, "spec": {"taint": {"key": "k", "effect": "None"}}}))
