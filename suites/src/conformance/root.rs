@@ -44,7 +44,7 @@ const PROGRAMS: [(&str, &str, u32); 7] = [
     ("regression-issue-74839", "regression-issue-74839", 0o755),
     ("agnhost", "agnhost", 0o755),
     ("resource-consumer", "consumer", 0o755),
-    ("consume-cpu", "consume-cpu", 0o755),
+    ("consume-cpu", "consume-cpu/consume-cpu", 0o755),
     ("sample-apiserver", "sample-apiserver", 0o755),
     // Tells whether it may become root.
     ("nonewprivs", "usr/local/bin/nnp", 0o4755),
