@@ -93,10 +93,30 @@ fn the_log_goes_where_it_is_sent() -> Result<()> {
     Ok(())
 }
 
+fn balsactl(place: &Place, line: &str) -> Result<String> {
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_balsactl"));
+    balsa_lab::process::output(
+        command.env_clear().args(["--endpoints", &place.endpoint()]).args(line.split(' ')),
+    )
+}
+
+#[test]
+fn a_slow_compaction_does_not_delay_a_stop() -> Result<()> {
+    let place = Place::new()?;
+    let slow = ["--compaction-batch-limit=1", "--compaction-sleep-interval=1h"];
+    let mut process = place.start_serving(&mut place.member(&slow))?;
+    balsactl(&place, "bench put --total=10000 --clients=100")?;
+    let error = balsactl(&place, "compaction 10000 --physical --command-timeout=1s").unwrap_err();
+    ensure!(format!("{error:#}").contains("deadline exceeded"), "{error:#}");
+    process.stop()?;
+    ensure!(!process.log().contains("finished scheduled compaction"));
+    Ok(())
+}
+
 #[test]
 fn members_find_each_other_through_another_store() -> Result<()> {
     let [service, one, two, late] = [Place::new()?, Place::new()?, Place::new()?, Place::new()?];
-    let mut serving = service.start_serving(&mut service.member(&["--compaction-batch-limit=1"]))?;
+    let mut serving = service.start_serving(&mut service.member(&[]))?;
     let member = |place: &Place, name| {
         place.member(&[
             "--name",
@@ -106,12 +126,7 @@ fn members_find_each_other_through_another_store() -> Result<()> {
             &service.endpoint(),
         ])
     };
-    let balsactl = |place: &Place, line: &str| {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_balsactl"));
-        balsa_lab::process::output(
-            command.env_clear().args(["--endpoints", &place.endpoint()]).args(line.split(' ')),
-        )
-    };
+
     ensure!(ending(&mut member(&one, "one"))?.1.contains("put the number of members into"));
     balsactl(&service, "put /_etcd/registry/shop/_config/size 2")?;
     let _first = balsa_lab::Process::start(&mut member(&one, "one"), &one.path("output"))?;

@@ -317,15 +317,26 @@ async fn remove(job: &Job, counts: &Counts, stop: &AtomicBool) -> Result<bool, B
     failpoint::pass(Point::CompactionBeforeFirstStep);
     while let Some(worked) = timed_step(&mut compaction, &*job.backend, counts)? {
         failpoint::pass(Point::CompactionAfterStep);
-        if stop.load(Ordering::Relaxed) {
+        if !sleep_unless_stopped(pause(started.elapsed(), worked), stop).await {
             return Ok(false);
         }
-        host::nap(pause(started.elapsed(), worked)).await;
     }
     failpoint::pass(Point::CompactionAfterLastStep);
     counts.compaction_ended(started.elapsed(), compaction.removed);
     tracing::info!(revision = job.target, took = ?started.elapsed(), "finished scheduled compaction");
     Ok(true)
+}
+
+/// Returns false as soon as the store stops: `--compaction-sleep-interval` may be long.
+async fn sleep_unless_stopped(mut left: Duration, stop: &AtomicBool) -> bool {
+    while !stop.load(Ordering::Relaxed) {
+        host::nap(left.min(COMPACTION_RETRY_LOOK)).await;
+        left = left.saturating_sub(COMPACTION_RETRY_LOOK);
+        if left.is_zero() {
+            return true;
+        }
+    }
+    false
 }
 
 /// How long it took; `None` if it was the last.
