@@ -137,8 +137,8 @@ pub fn judge(members: &Members, member: usize, acknowledged: &Acknowledged) -> R
     let endpoint = members.endpoint(member);
     let found = load::read_all(&endpoint, false)?;
     acknowledged.check(&found)?;
-    load::check_history(&endpoint, found.revision)?;
     let next = load::put(&endpoint, "after", "1")?;
     ensure!(next > acknowledged.revision, "revision {next} was given before: {}", acknowledged.revision);
-    Ok(())
+    // After the put, because the load may have compacted its very last revision.
+    load::check_history(&endpoint, next)
 }
