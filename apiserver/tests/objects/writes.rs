@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;
-use crate::{APPLY, DEPLOYMENTS, JSON_PATCH, MAPS, config_map, deployment};
+use crate::{APPLY, DEPLOYMENTS, JSON_PATCH, MAPS, STRATEGIC, config_map, deployment};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replace_adds_an_absent_member() {
@@ -62,4 +62,16 @@ async fn an_applied_scale_shares_the_owners_of_the_replicas() {
     // A Scale without replicas leaves those of another owner alone.
     admin.merge(&path, &json!({ "spec": { "replicas": 5 } })).await.ok();
     assert_eq!(scale("", json!({})).await.ok()["spec"]["replicas"], 5);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_strategic_patch_of_the_wrong_type_has_upstreams_error() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    admin.post(MAPS, &config_map("m", json!({ "a": "b" }))).await.ok();
+    let patch = json!({ "metadata": { "labels": "invalid" } });
+    admin
+        .patch(&format!("{MAPS}/m"), STRATEGIC, &patch)
+        .await
+        .refused_ending("cannot restore map from string");
 }

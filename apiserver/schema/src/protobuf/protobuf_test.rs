@@ -260,3 +260,15 @@ fn damaged_messages_are_refused_or_read_consistently() {
     }
     assert!(refused > 100 && read > 100, "{refused} refused, {read} read");
 }
+
+#[test]
+fn a_bare_object_is_the_content_of_its_envelope() {
+    let form = Form::of("v1", "Pod").unwrap();
+    // The lengths take one, two and three bytes.
+    for length in [1, 200, 20_000] {
+        let json = json!({ "metadata": { "name": "n".repeat(length) } }).to_string();
+        let mut whole = BytesMut::new();
+        form.write(json.as_bytes(), &mut whole).unwrap();
+        assert_eq!(form.bare(json.as_bytes()).unwrap(), envelope(&whole).unwrap().2);
+    }
+}

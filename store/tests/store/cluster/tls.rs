@@ -149,13 +149,30 @@ fn a_renewed_certificate_is_shown_without_a_restart() {
 
 /// What `get a` prints, over TLS.
 fn get(program: &str, endpoint: &str, files: &PemFiles, dir: &Path) -> String {
+    String::from_utf8_lossy(&run_get(program, endpoint, files, dir).stdout).into_owned()
+}
+
+fn run_get(program: &str, endpoint: &str, files: &PemFiles, dir: &Path) -> std::process::Output {
     let mut command = std::process::Command::new(program);
     command.args(["--endpoints", endpoint, "--command-timeout", "2s", "get", "a"]).current_dir(dir);
     for (flag, file) in [("--cacert", &files.trusted_ca), ("--cert", &files.cert), ("--key", &files.key)] {
         command.args(file.iter().flat_map(|file| [flag.as_ref(), file.as_os_str()]));
     }
-    let output = command.env("ETCDCTL_API", "3").output().unwrap();
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    command.env("ETCDCTL_API", "3").output().unwrap()
+}
+
+#[test]
+fn a_rejected_client_certificate_is_reported_as_by_etcdctl() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Authority::new(dir.path(), "ours").issue("server");
+    let foreign = Authority::new(dir.path(), "foreign").issue("client");
+    let client = PemFiles { trusted_ca: server.trusted_ca.clone(), ..foreign };
+    let cluster = serving_tls(&server);
+    for program in ["etcdctl", crate::harness::balsactl()] {
+        let error =
+            String::from_utf8(run_get(program, &cluster.endpoint(0), &client, dir.path()).stderr).unwrap();
+        assert!(error.contains("context deadline exceeded"), "{program}: {error}");
+    }
 }
 
 #[test]
