@@ -78,7 +78,7 @@ pub(crate) fn run_chosen(
     eprintln!("making images");
     let (mut archives, is_wider) = (vec![images::ensure(&suite)?], labels != LABEL);
     let sidecars = tempfile::tempdir_in(folder).context("make a folder for images")?;
-    if is_wider {
+    if is_wider && specs.iter().any(|spec| spec.sig() == "sig-storage") {
         archives.extend(wider::sidecar_images(&suite, sidecars.path())?);
     }
     let shape = if is_wider { Shape::Wider { is_dual_stack: labels == DUAL_STACK } } else { Shape::Usual };
