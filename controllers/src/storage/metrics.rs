@@ -135,3 +135,16 @@ fn render_durations(page: &mut Page) {
         );
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_controllers_in_the_process_leave_the_metrics_alone() {
+        let world = Arc::new(World::new(Default::default()));
+        export(&world, &[crate::storage::volume_binder::CONTROLLER]);
+        export(&Arc::new(World::new(Default::default())), &[]);
+        assert!(metrics::text().contains("pv_collector_total_pv_count"));
+    }
+}
