@@ -29,7 +29,7 @@ pub async fn shown(
     kind: &Kind,
     object: Arc<CachedObject>,
 ) -> Result<Arc<CachedObject>, ApiError> {
-    if !kind.is_converted() {
+    if kind.custom.is_none() {
         return Ok(object);
     }
     let mut objects = all_shown(services, kind, vec![object]).await?;
@@ -42,7 +42,8 @@ pub async fn all_shown(
     kind: &Kind,
     mut objects: Vec<Arc<CachedObject>>,
 ) -> Result<Vec<Arc<CachedObject>>, ApiError> {
-    if !kind.is_converted() {
+    // Also for the storage version: the definition may have changed it since the request began.
+    if kind.custom.is_none() {
         return Ok(objects);
     }
     let api_version = kind.api_version();

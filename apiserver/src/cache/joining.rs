@@ -109,14 +109,13 @@ impl Cache {
 
     fn replace(&self, prefix: &str, resource: Option<Arc<ResourceCache>>) {
         let mut resources = self.resources().as_ref().clone();
-        let old = match resource {
+        let old = match resource.clone() {
             Some(resource) => resources.insert(SmolStr::new(prefix), resource),
             None => resources.remove(prefix),
         };
         self.inner.resources.store(Arc::new(resources));
         if let Some(old) = old {
-            // Its watchers would wait for ever: they are told to look again.
-            old.reset(Snapshot { last_change: self.revision(), ..Snapshot::default() });
+            old.retire(resource, self.revision());
         }
     }
 }
@@ -168,4 +167,28 @@ async fn read(store: &Store, resource: &ResourceCache) -> Result<Snapshot, ApiEr
 
 fn stopping() -> ApiError {
     ApiError::service_unavailable("the server is stopping")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cache::CachedObject;
+
+    #[test]
+    fn a_request_that_holds_a_replaced_resource_sees_its_objects_and_cannot_watch_it() {
+        let kind = balsa_kinds::kinds::lookup("", "v1", "namespaces").unwrap();
+        let filled = |name: &str| {
+            let json = serde_json::json!({ "metadata": { "name": name } }).to_string();
+            let object = Arc::new(CachedObject::decode(kind, json.into(), 5).unwrap());
+            Cache::of_objects(kind, [object].into_iter(), 5)
+        };
+        let cache = filled("first");
+        let held = cache.resource(kind).unwrap();
+        for name in ["second", "third"] {
+            cache.replace(&held.prefix, filled(name).resource(kind));
+            assert!(held.snapshot().get("", name).is_some());
+        }
+        let mut position = held.position_after(5).unwrap();
+        assert!(held.read(&mut position, &mut Vec::new()).is_err());
+    }
 }

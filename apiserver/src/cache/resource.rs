@@ -4,8 +4,8 @@
 //! of a batch of pointers. Order of a change: window, snapshot, then the news to watchers.
 
 use std::ops::Bound;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use balsa_kinds::kinds::Kind;
@@ -98,6 +98,8 @@ pub struct ResourceCache {
     news: watch::Sender<u64>,
     /// Changes so far.
     events: AtomicU64,
+    /// Set when the reflector stops updating this one. `None` inside means that the resource was removed.
+    successor: OnceLock<Option<Arc<ResourceCache>>>,
 }
 
 impl ResourceCache {
@@ -109,15 +111,18 @@ impl ResourceCache {
             window: Mutex::new(Window::new(0)),
             news: watch::channel(0).0,
             events: AtomicU64::new(0),
+            successor: OnceLock::new(),
         }
     }
 
     pub fn snapshot(&self) -> Arc<Snapshot> {
-        self.snapshot.load_full()
+        // Loaded first, because `retire` empties it after setting the successor.
+        let own = self.snapshot.load_full();
+        self.successor.get().and_then(Option::as_ref).map_or(own, |successor| successor.snapshot())
     }
 
     pub fn size(&self) -> Size {
-        let snapshot = self.snapshot.load();
+        let snapshot = self.snapshot();
         Size { objects: snapshot.objects.len() as u64, bytes: snapshot.bytes }
     }
 
@@ -127,7 +132,7 @@ impl ResourceCache {
     }
 
     pub fn last_change(&self) -> u64 {
-        self.snapshot.load().last_change
+        self.snapshot().last_change
     }
 
     /// Told of every batch of changes; the value is only a counter.
@@ -144,6 +149,9 @@ impl ResourceCache {
     }
 
     pub fn read(&self, position: &mut Position, out: &mut Vec<Arc<Event>>) -> Result<(), Lost> {
+        if self.successor.get().is_some() {
+            return Err(Lost);
+        }
         self.window.lock().read(position, out)
     }
 
@@ -161,6 +169,12 @@ impl ResourceCache {
     pub(super) fn reset(&self, snapshot: Snapshot) {
         self.window.lock().reset(snapshot.last_change);
         self.show(snapshot);
+    }
+
+    /// Reflector only. Requests in flight may still hold this resource: they get the successor's objects, and their watches end.
+    pub(super) fn retire(&self, successor: Option<Arc<ResourceCache>>, revision: u64) {
+        self.successor.get_or_init(|| successor);
+        self.reset(Snapshot { last_change: revision, ..Snapshot::default() });
     }
 
     fn show(&self, snapshot: Snapshot) {

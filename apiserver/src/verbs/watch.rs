@@ -171,6 +171,14 @@ pub(crate) fn from_state(
     Ok(watcher)
 }
 
+/// This happens if a definition changes its storage version while a watch opens.
+fn has_another_version(kind: &Kind, given: &[Given]) -> bool {
+    let expected = kind.custom.as_ref().map(|_| kind.api_version());
+    expected.is_some_and(|expected| {
+        given.iter().filter_map(Given::object).any(|object| !object.says_version(&expected))
+    })
+}
+
 /// Holds the place of a watch while it sends its initial state. A client that does not read gives it back before the requests
 /// that wait for it time out.
 fn until_sent(place: Arc<Place>) -> DropGuard {
@@ -250,7 +258,7 @@ impl Watcher {
 
     /// Brings what was taken into the version of `kind`, and selects by the fields that only this version has.
     pub async fn convert(&self, cache: &Cache, kind: &Kind, given: &mut Vec<Given>) -> Result<(), ApiError> {
-        if !kind.is_converted() {
+        if !kind.is_converted() && !has_another_version(kind, given) {
             return Ok(());
         }
         let may_cross = |one: &Given| self.selection.needs_conversion() && one.kind() == EventKind::Modified;

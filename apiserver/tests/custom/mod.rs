@@ -1,6 +1,7 @@
 //! Kinds that definitions bring: they are served like built-in ones, through both doors, until their definition goes.
 
 mod kubectl;
+mod updates;
 mod versions;
 
 use std::time::Instant;
