@@ -94,7 +94,8 @@ fn the_log_goes_where_it_is_sent() -> Result<()> {
 }
 
 fn balsactl(place: &Place, line: &str) -> Result<String> {
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_balsactl"));
+    let mut command = std::process::Command::new("timeout");
+    command.args(["120", env!("CARGO_BIN_EXE_balsactl")]);
     balsa_lab::process::output(
         command.env_clear().args(["--endpoints", &place.endpoint()]).args(line.split(' ')),
     )
@@ -110,6 +111,19 @@ fn a_slow_compaction_does_not_delay_a_stop() -> Result<()> {
     ensure!(format!("{error:#}").contains("deadline exceeded"), "{error:#}");
     process.stop()?;
     ensure!(!process.log().contains("finished scheduled compaction"));
+    Ok(())
+}
+
+#[test]
+fn a_snapshot_that_exceeds_its_timeout_leaves_no_file() -> Result<()> {
+    let place = Place::new()?;
+    let process = place.start_serving(&mut place.member(&[]))?;
+    process.signal(nix::sys::signal::Signal::SIGSTOP)?;
+    let flags = "--command-timeout=200ms --dial-timeout=1h --keepalive-time=1h";
+    let error =
+        balsactl(&place, &format!("snapshot save {} {flags}", place.path("db").display())).unwrap_err();
+    ensure!(format!("{error:#}").contains("deadline exceeded"), "{error:#}");
+    ensure!(!place.path("db").exists() && !place.path("db.part").exists());
     Ok(())
 }
 

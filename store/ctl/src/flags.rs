@@ -75,7 +75,7 @@ pub struct Flags {
     /// How long to wait for a connection
     #[arg(long, global = true, env = "ETCDCTL_DIAL_TIMEOUT", default_value = "2s", value_parser = duration::parse)]
     pub dial_timeout: Duration,
-    /// How long to wait for a response once connected. Does not limit long-running commands such as watch
+    /// How long to wait for a response once connected. Does not limit long-running commands such as watch. The default does not limit snapshot save or compaction --physical
     #[arg(long, global = true, env = "ETCDCTL_COMMAND_TIMEOUT", default_value = "5s", value_parser = duration::parse)]
     pub command_timeout: Duration,
     /// How often to ping the server

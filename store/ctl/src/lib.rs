@@ -64,6 +64,7 @@ use std::process::ExitCode;
 
 use balsa_base::flags::duration;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{FromArgMatches, Parser};
 
 pub use compat::watch_interactive;
@@ -104,6 +105,8 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     let matches = command.try_get_matches_from(words);
     let is_streamed =
         matches.iter().filter_map(|it| it.subcommand_matches("get")).any(|it| it.get_flag("stream"));
+    let has_timeout =
+        matches.iter().any(|it| it.value_source("command_timeout") != Some(ValueSource::DefaultValue));
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     let cli = match parsed {
         Ok(cli) => cli,
@@ -129,7 +132,7 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
             return ExitCode::from(failure::ERROR);
         }
     };
-    let done = runtime.block_on(run(cli, is_streamed, decoder));
+    let done = runtime.block_on(run(cli, Given { is_streamed, has_timeout }, decoder));
     // A thread may sit in a read of stdin, which nothing wakes.
     runtime.shutdown_background();
     match done {
@@ -143,7 +146,13 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     }
 }
 
-async fn run(cli: Cli, is_streamed: bool, decoder: flags::Decoder) -> Result<(), Failure> {
+/// What the command line says beyond the fields of [`Cli`].
+struct Given {
+    is_streamed: bool,
+    has_timeout: bool,
+}
+
+async fn run(cli: Cli, given: Given, decoder: flags::Decoder) -> Result<(), Failure> {
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
     flags.decoder = Some(decoder);
@@ -151,7 +160,12 @@ async fn run(cli: Cli, is_streamed: bool, decoder: flags::Decoder) -> Result<(),
         return Err(Failure::new(failure::BAD_FEATURE, "only get is printed as yaml: use -w json"));
     }
     let outcome = match verb {
-        Verb::Get(args) if is_streamed => get::read(&flags, args, true).await,
+        Verb::Get(args) if given.is_streamed => get::read(&flags, args, true).await,
+        // These take long on a large store, so the default does not limit them.
+        verb @ (Verb::Compaction(_) | Verb::Snapshot { .. }) if given.has_timeout => {
+            let outcome = tokio::time::timeout(flags.command_timeout, verbs::run(&flags, verb)).await;
+            outcome.unwrap_or_else(|_| Err(Failure::deadline()))
+        }
         verb => verbs::run(&flags, verb).await,
     };
     match outcome {

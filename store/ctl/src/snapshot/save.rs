@@ -5,7 +5,7 @@
 use std::fs::File;
 use std::io::{IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use balsa_store::snapshot_file::seal::SEAL_BYTES;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -42,14 +42,9 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         .mode(0o600)
         .open(&partial)
         .map_err(|error| io_failure(&format!("could not open {}", partial.display()), &error))?;
-    let version = match fetch(flags, endpoint, &mut file).await {
-        Ok(version) => version,
-        Err(failure) => {
-            // Of no use. If it stays, the next snapshot of this name replaces it.
-            let _ = std::fs::remove_file(&partial);
-            return Err(failure);
-        }
-    };
+    let mut unfinished = Unfinished(Some(&partial));
+    let version = fetch(flags, endpoint, &mut file).await?;
+    unfinished.0.take();
     balsa_base::atomic_file::commit(&partial, path).map_err(|error| {
         io_failure(&format!("could not rename {} to {}", partial.display(), path.display()), &error)
     })?;
@@ -57,12 +52,21 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     if version.is_empty() { Ok(()) } else { say(format!("Server version {version}\n")) }
 }
 
+/// Removes the file if its download fails or is cancelled.
+struct Unfinished<'a>(Option<&'a Path>);
+
+impl Drop for Unfinished<'_> {
+    fn drop(&mut self) {
+        // If it stays, the next snapshot of this name replaces it.
+        let _ = self.0.map(std::fs::remove_file);
+    }
+}
+
 fn io_failure(what: &str, error: &std::io::Error) -> Failure {
     Failure::new(IO, format!("{what} ({error})"))
 }
 
-/// The server's storage version; empty of a server older than 3.6. Not bounded by the command's time: a large store takes
-/// long.
+/// The server's storage version; empty of a server older than 3.6.
 async fn fetch(flags: &Flags, endpoint: &str, file: &mut File) -> Result<String, Failure> {
     let mut client =
         MaintenanceClient::new(connect::one(flags, endpoint).await?).max_decoding_message_size(usize::MAX);
