@@ -88,7 +88,9 @@ pub(crate) fn run_chosen(
         wider::prepare(&suite, &cluster)?;
     }
     let _registry = registry::serve(images::served_folder(&suite), &cluster)?;
-    let (serial, shared) = specs.into_iter().partition(|spec| spec.is_serial);
+    // The autoscaler's specs of tolerance need more than a core, to within a few percent.
+    let (serial, shared) =
+        specs.into_iter().partition(|spec| spec.is_serial || spec.name.contains("(configurable tolerance)"));
     let processes = match labels {
         LABEL => PROCESSES,
         // Their pods must really get the CPU time that they try to use, up to 0.7 cores for each spec.
