@@ -73,6 +73,8 @@ impl From<Error> for Failure {
 
 /// The reason why a pod has no node, and the preemption that is to give it one.
 pub struct Report {
+    /// Leaves the status alone, so that whoever supplies a missing claim meets no conflict.
+    pub is_event_only: bool,
     pub reason: &'static str,
     pub message: String,
     pub nominated: Option<String>,
@@ -155,6 +157,9 @@ impl Actor {
     async fn report(&self, pod: &PodFacts, report: &Report, scheduler: &str) -> Result<(), Error> {
         let message = &report.message[..report.message.floor_char_boundary(MESSAGE_BYTES)];
         self.note(pod, Severity::Warning, "FailedScheduling", message.to_owned());
+        if report.is_event_only {
+            return Ok(());
+        }
         let is_told = condition(&pod.pod, "PodScheduled").is_some_and(|told| {
             told.message.as_deref() == Some(message)
                 && told.observed_generation == pod.pod.metadata.generation

@@ -32,6 +32,8 @@ pub struct Profile {
     pub preemption: Option<Preemption>,
     /// A pod that fits nowhere may free the devices of its idle claims.
     pub deallocates: bool,
+    /// A pod whose resource claim is missing is not marked unschedulable.
+    pub awaits_claims: bool,
     pub honours_groups: bool,
     honours_gates: bool,
 }
@@ -111,6 +113,7 @@ impl Profile {
             filters: enabled("filter"),
             scores: enabled("score"),
             preemption: entry.runs(PREEMPTION, "postFilter").then_some(preemption),
+            awaits_claims: entry.runs(DYNAMIC_RESOURCES, "preEnqueue"),
             deallocates: entry.runs(DYNAMIC_RESOURCES, "postFilter"),
             honours_groups: entry.runs(GANGS, "filter") && entry.runs(GANGS, "permit"),
             honours_gates: entry.runs(GATES, "preEnqueue"),

@@ -233,7 +233,10 @@ fn describe(write: &Write) -> (String, Value) {
         Step::Group { obstacle, .. } => {
             (format!("marks its group scheduled={}", obstacle.is_none()), json!({}))
         }
-        Step::Report(Report { reason, message, nominated, victims }) => {
+        Step::Report(Report { is_event_only: true, message, .. }) => {
+            (format!("gets an event: {message}"), json!({}))
+        }
+        Step::Report(Report { reason, message, nominated, victims, .. }) => {
             let victims: Vec<_> = victims.iter().map(|victim| &victim.key.name).collect();
             let plan = nominated.as_ref().map(|node| format!(", nominated for {node}, preempts {victims:?}"));
             (

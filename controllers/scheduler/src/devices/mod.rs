@@ -27,7 +27,7 @@ use k8s_openapi::api::resource::v1::DeviceClass;
 use k8s_openapi::api::resource::v1beta2::DeviceTaintRule;
 
 pub use self::claims::{Grant, Hold, Progress};
-pub use self::pod_claims::{PodClaims, claim_name};
+pub use self::pod_claims::{PodClaims, claim_name, lacks_claim};
 pub use self::search::{Budget, Miss};
 
 #[derive(Default)]

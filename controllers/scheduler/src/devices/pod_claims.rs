@@ -43,6 +43,30 @@ pub fn claim_name<'a>(pod: &'a PodFacts, entry: &'a PodResourceClaim) -> Result<
         .ok_or_else(|| format!("pod \"{}\": ResourceClaim not created yet", pod.key))
 }
 
+/// Whether a claim of the pod is missing, is being deleted, or was made for another pod.
+pub fn lacks_claim(pod: &PodFacts, devices: &Devices) -> bool {
+    pod.spec().resource_claims.iter().flatten().any(|entry| match claim_name(pod, entry) {
+        Ok(name) => name.is_some_and(|name| usable(pod, entry, name, devices).is_err()),
+        Err(_) => true,
+    })
+}
+
+fn usable<'a>(
+    pod: &PodFacts,
+    entry: &PodResourceClaim,
+    name: &str,
+    devices: &'a Devices,
+) -> Result<&'a Arc<ResourceClaim>, String> {
+    let key = ObjectKey::new(&pod.key.namespace, name);
+    let claim = devices.claims.get(&key).ok_or_else(|| format!("could not find ResourceClaim \"{key}\""))?;
+    ensure(!is_deleting(&claim.metadata), format!("resourceclaim {name:?} is being deleted"))?;
+    ensure(
+        entry.resource_claim_name.is_some() || is_controlled_by(&claim.metadata, &pod.pod.metadata),
+        format!("ResourceClaim {key} was not created for Pod {} (Pod is not owner)", pod.key),
+    )?;
+    Ok(claim)
+}
+
 impl<'a> PodClaims<'a> {
     /// The error is the reason that the pod gives for waiting.
     pub fn new(pod: &'a PodFacts, devices: &'a Devices) -> Result<Self, String> {
@@ -63,15 +87,7 @@ impl<'a> PodClaims<'a> {
         let mut names = BTreeSet::new();
         for entry in pod.spec().resource_claims.iter().flatten() {
             let Some(name) = claim_name(pod, entry)?.filter(|name| names.insert(*name)) else { continue };
-            let key = ObjectKey::new(&pod.key.namespace, name);
-            let claim =
-                devices.claims.get(&key).ok_or_else(|| format!("could not find ResourceClaim \"{key}\""))?;
-            ensure(!is_deleting(&claim.metadata), format!("resourceclaim {name:?} is being deleted"))?;
-            ensure(
-                entry.resource_claim_name.is_some() || is_controlled_by(&claim.metadata, &pod.pod.metadata),
-                format!("ResourceClaim {key} was not created for Pod {} (Pod is not owner)", pod.key),
-            )?;
-            all.add(&key, claim)?;
+            all.add(&ObjectKey::new(&pod.key.namespace, name), usable(pod, entry, name, devices)?)?;
         }
         Ok(all)
     }

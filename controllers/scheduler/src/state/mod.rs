@@ -22,6 +22,7 @@ pub use self::intake::{Intake, Kinds, watched_kinds};
 use crate::act::{Failure, Outcome, Report, Step, Write};
 use crate::config::Policy;
 use crate::decide::{Decision, Rotation, Unfit, decide};
+use crate::devices::lacks_claim;
 use crate::facts::{Footprint, PodFacts, Uid};
 use crate::index::Index;
 use crate::metrics::{self, Pending, Status};
@@ -161,7 +162,9 @@ impl State {
             self.release_idle_claim(pod.clone(), grant);
         }
         self.queue.park(&pod.uid, rejecters, self.now);
-        let report = Report { reason: "Unschedulable", message, nominated, victims };
+        let is_event_only = self.policy.profile_of(&pod).is_some_and(|profile| profile.awaits_claims)
+            && lacks_claim(&pod, &self.snapshot.devices);
+        let report = Report { reason: "Unschedulable", message, nominated, victims, is_event_only };
         self.outbox.push_back(Write { pod, step: Step::Report(report) });
     }
 
@@ -179,7 +182,13 @@ impl State {
         let nominated = node.or_else(|| pod.nominated_node().map(str::to_owned));
         self.nominate(&pod.footprint, nominated.as_deref());
         self.queue.back_off(uid, self.now);
-        let report = Report { reason: "SchedulerError", message, nominated, victims: Vec::new() };
+        let report = Report {
+            reason: "SchedulerError",
+            message,
+            nominated,
+            victims: Vec::new(),
+            is_event_only: false,
+        };
         self.outbox.push_back(Write { pod, step: Step::Report(report) });
     }
 
