@@ -162,7 +162,9 @@ impl State {
             self.release_idle_claim(pod.clone(), grant);
         }
         self.queue.park(&pod.uid, rejecters, self.now);
-        let is_event_only = self.policy.profile_of(&pod).is_some_and(|profile| profile.awaits_claims)
+        // A stale nomination must still be removed from the status.
+        let is_event_only = pod.nominated_node().is_none()
+            && self.policy.profile_of(&pod).is_some_and(|profile| profile.awaits_claims)
             && lacks_claim(&pod, &self.snapshot.devices);
         let report = Report { reason: "Unschedulable", message, nominated, victims, is_event_only };
         self.outbox.push_back(Write { pod, step: Step::Report(report) });
