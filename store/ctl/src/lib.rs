@@ -132,7 +132,7 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
             return ExitCode::from(failure::ERROR);
         }
     };
-    let done = runtime.block_on(run(cli, Given { is_streamed, has_timeout }, decoder));
+    let done = runtime.block_on(run(cli, PassedFlags { is_streamed, has_timeout }, decoder));
     // A thread may sit in a read of stdin, which nothing wakes.
     runtime.shutdown_background();
     match done {
@@ -146,13 +146,13 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     }
 }
 
-/// What the command line says beyond the fields of [`Cli`].
-struct Given {
+/// Records whether the user passed `--stream` and `--command-timeout`. The released public structs cannot gain fields for them.
+struct PassedFlags {
     is_streamed: bool,
     has_timeout: bool,
 }
 
-async fn run(cli: Cli, given: Given, decoder: flags::Decoder) -> Result<(), Failure> {
+async fn run(cli: Cli, passed: PassedFlags, decoder: flags::Decoder) -> Result<(), Failure> {
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
     flags.decoder = Some(decoder);
@@ -160,9 +160,9 @@ async fn run(cli: Cli, given: Given, decoder: flags::Decoder) -> Result<(), Fail
         return Err(Failure::new(failure::BAD_FEATURE, "only get is printed as yaml: use -w json"));
     }
     let outcome = match verb {
-        Verb::Get(args) if given.is_streamed => get::read(&flags, args, true).await,
+        Verb::Get(args) if passed.is_streamed => get::read(&flags, args, true).await,
         // These take long on a large store, so the default does not limit them.
-        verb @ (Verb::Compaction(_) | Verb::Snapshot { .. }) if given.has_timeout => {
+        verb @ (Verb::Compaction(_) | Verb::Snapshot { .. }) if passed.has_timeout => {
             let outcome = tokio::time::timeout(flags.command_timeout, verbs::run(&flags, verb)).await;
             outcome.unwrap_or_else(|_| Err(Failure::deadline()))
         }
