@@ -159,8 +159,11 @@ fn run_a_pod_twice(cluster: &mut KubeCluster) -> Result<()> {
     let machine = cluster.units()[unit].machine;
     let name = pods::ordinal_name(0);
     let leave = r#"/bin/busybox sh -c "sleep 100000 & wait" "$@" &"#;
-    let arguments = ["sh", "-c", leave, "sh", pods::PROCESS_MARK, &name, TWIN];
-    cluster.start_beside(machine, Path::new("/bin/busybox"), &arguments.map(str::to_owned)).map(drop)
+    // Both copies start here. On a busy machine, the workload may delete its own pod before that runs.
+    ["original", TWIN].into_iter().try_for_each(|uid| {
+        let arguments = ["sh", "-c", leave, "sh", pods::PROCESS_MARK, &name, uid];
+        cluster.start_beside(machine, Path::new("/bin/busybox"), &arguments.map(str::to_owned)).map(drop)
+    })
 }
 
 /// One that does not lead, so that clients hardly feel it.
