@@ -99,6 +99,9 @@ pub fn remove(config: &Config) -> BoxFuture<'_, ()> {
         if let Err(error) = policy::remove().await {
             warn!(%error, "the rules of network policies were not removed");
         }
+        if let Err(error) = announce::remove().await {
+            warn!(%error, "the rules that spread load balancer traffic were not removed");
+        }
     })
 }
 

@@ -1,5 +1,6 @@
 //! A client on the machines' link uses a Service of type LoadBalancer while the answering node fails.
 
+use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(300);
 const WORKERS: [&str; 2] = ["w1", "w2"];
 const HEALTH_PORT: u16 = 30999;
 
-/// With the policy Local, the pod that answers a request tells which node has the address.
+/// With the policy Local and session affinity, the pod that answers a request tells which node has the address.
 const SERVICE: &str = "
 apiVersion: v1
 kind: Service
@@ -24,6 +25,7 @@ metadata: { name: web }
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
+  sessionAffinity: ClientIP
   healthCheckNodePort: 30999
   loadBalancerSourceRanges: [10.214.0.250/32]
   selector: { app: web }
@@ -68,6 +70,8 @@ fn a_load_balancer_address_moves_when_its_node_fails() -> Result<()> {
     lab.wait_for_health(second, "503")?;
     lab.cluster.kubectl_ok(&["label", "pod", second, "app=web"])?;
     lab.wait_for_health(second, "200")?;
+
+    lab.spread_without_affinity(&first)?;
 
     lab.cluster.power_off(lab.machine(&first)?)?;
     eprintln!("gap after the power cut: {:.1?}", lab.wait_for_move_to(second)?);
@@ -128,6 +132,19 @@ impl Lab {
             ensure!(self.answering_node()? == node);
             Ok(start.elapsed())
         })
+    }
+
+    fn spread_without_affinity(&self, holder: &str) -> Result<()> {
+        for (affinity, expected) in [("None", &WORKERS[..]), ("ClientIP", &[holder])] {
+            let patch = format!("spec: {{sessionAffinity: {affinity}}}");
+            self.cluster.kubectl_ok(&["patch", "service", "web", "-p", &patch])?;
+            eventually(&format!("a client reaches {expected:?}"), PATIENCE, || {
+                let nodes = (0..32).map(|_| self.answering_node()).collect::<Result<BTreeSet<_>>>()?;
+                ensure!(nodes.iter().eq(expected), "{nodes:?}");
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
     fn wait_for_health(&self, node: &str, status: &str) -> Result<()> {

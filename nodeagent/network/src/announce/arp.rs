@@ -29,6 +29,11 @@ impl Arp {
         Self { is_request: true, sender: (mac, address), target: ([0; 6], address) }
     }
 
+    /// Tells the holder of an address how many pods serve it on this node. The sender's address is `0.0.0.PODS`, which no host has.
+    pub fn offer(mac: Mac, pods: u8, holder: (Mac, Ipv4Addr)) -> Self {
+        Self { is_request: false, sender: (mac, Ipv4Addr::new(0, 0, 0, pods)), target: holder }
+    }
+
     pub fn reply(&self, mac: Mac) -> Self {
         Self { is_request: false, sender: (mac, self.target.1), target: self.sender }
     }

@@ -14,6 +14,8 @@ use super::arp::Arp;
 use super::contact::Contact;
 use super::election::{Election, TICK};
 use super::link::{ArpSocket, INTERFACES_KEPT, Interface};
+use super::offers::Offers;
+use super::spread::{self, Device, Plan};
 use crate::proxy::Balanced;
 
 const RETRY: Duration = Duration::from_secs(5);
@@ -21,16 +23,25 @@ const RETRY: Duration = Duration::from_secs(5);
 struct Announcer {
     socket: ArpSocket,
     interfaces: (Vec<Interface>, Instant),
-    elections: BTreeMap<Ipv4Addr, (Interface, Election)>,
+    elections: BTreeMap<Ipv4Addr, Candidacy>,
     /// Addresses in no network of this machine, so that each is logged once.
     off_link: BTreeSet<Ipv4Addr>,
 }
 
+struct Candidacy {
+    interface: Interface,
+    election: Election,
+    offers: Offers,
+}
+
 pub async fn run(mut balanced: watch::Receiver<Balanced>, contact: Contact, shutdown: CancellationToken) {
-    let work = async {
+    let (plans, followed) = watch::channel(Plan::new());
+    let work = async move {
         while balanced.wait_for(|balanced| !balanced.ranks().is_empty()).await.is_ok() {
+            // This also retires the targets of an earlier process.
+            plans.send_replace(Plan::new());
             let result = tokio::select! {
-                result = serve(&balanced, &contact) => result,
+                result = serve(&balanced, &contact, &plans) => result,
                 never = contact.keep() => match never {},
             };
             if let Err(error) = result {
@@ -39,11 +50,15 @@ pub async fn run(mut balanced: watch::Receiver<Balanced>, contact: Contact, shut
             }
         }
     };
-    shutdown.run_until_cancelled(work).await;
+    shutdown.run_until_cancelled(futures::future::join(work, spread::follow(followed))).await;
 }
 
 /// Returns when no address is left.
-async fn serve(balanced: &watch::Receiver<Balanced>, contact: &Contact) -> io::Result<()> {
+async fn serve(
+    balanced: &watch::Receiver<Balanced>,
+    contact: &Contact,
+    plans: &watch::Sender<Plan>,
+) -> io::Result<()> {
     let mut announcer = Announcer::open()?;
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -53,7 +68,12 @@ async fn serve(balanced: &watch::Receiver<Balanced>, contact: &Contact) -> io::R
             biased;
             _ = ticks.tick() => {
                 let ranks = balanced.borrow().ranks();
+                let pods = balanced.borrow().offered_pods();
                 announcer.tick(&ranks, contact)?;
+                let plan = announcer.tick_offers(&pods, contact);
+                if *plans.borrow() != plan {
+                    plans.send_replace(plan);
+                }
                 if ranks.is_empty() {
                     return Ok(());
                 }
@@ -82,20 +102,42 @@ impl Announcer {
         let mut previous = std::mem::take(&mut self.elections);
         for (&address, &rank) in ranks.iter().filter(|_| !contact.is_excluded()) {
             let Some(interface) = self.interface_for(address) else { continue };
-            let running = previous.remove(&address).filter(|(known, _)| *known == interface);
-            let mut election =
-                running.map_or_else(|| Election::new(interface.mac, address), |(_, election)| election);
+            let running = previous.remove(&address).filter(|known| known.interface == interface);
+            let mut candidacy = running.unwrap_or_else(|| Candidacy {
+                interface,
+                election: Election::new(interface.mac, address),
+                offers: Offers::new(interface.mac, address),
+            });
             if contact.is_cut_off() {
-                election.cut_off();
-            } else if let Some(arp) = election.tick(rank) {
+                candidacy.election.cut_off();
+            } else if let Some(arp) = candidacy.election.tick(rank) {
                 self.socket.send(&arp, &interface);
             }
-            self.elections.insert(address, (interface, election));
+            self.elections.insert(address, candidacy);
         }
-        previous
-            .keys()
-            .for_each(|address| info!(%address, "no longer a candidate for a load balancer address"));
+        for (address, mut ended) in previous {
+            info!(%address, "no longer a candidate for a load balancer address");
+            if let Some(withdrawal) = ended.offers.tick(0) {
+                self.socket.send(&withdrawal, &ended.interface);
+            }
+        }
         Ok(())
+    }
+
+    /// Returns where this node forwards new connections.
+    fn tick_offers(&mut self, pods: &BTreeMap<Ipv4Addr, u8>, contact: &Contact) -> Plan {
+        let mut plan = Plan::new();
+        for (address, Candidacy { interface, offers, .. }) in &mut self.elections {
+            let pods = pods.get(address).copied().filter(|_| !contact.is_cut_off());
+            if let Some(withdrawal) = offers.tick(pods.unwrap_or(0)) {
+                self.socket.send(&withdrawal, interface);
+            }
+            if let Some(nodes) = offers.pods_by_node() {
+                let device = Device { index: interface.index(), mac: interface.mac };
+                plan.entry(device).or_default().insert(*address, nodes);
+            }
+        }
+        plan
     }
 
     fn interface_for(&mut self, address: Ipv4Addr) -> Option<Interface> {
@@ -108,9 +150,9 @@ impl Announcer {
 
     fn hear(&mut self, (arp, index): (Arp, usize)) {
         for address in BTreeSet::from([arp.sender.1, arp.target.1]) {
-            if let Some((interface, election)) = self.elections.get_mut(&address)
+            if let Some(Candidacy { interface, election, offers }) = self.elections.get_mut(&address)
                 && interface.index() == index
-                && let Some(reply) = election.hear(&arp)
+                && let Some(reply) = election.hear(&arp).or_else(|| offers.hear(&arp))
             {
                 self.socket.send(&reply, interface);
             }

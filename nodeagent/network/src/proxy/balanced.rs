@@ -31,6 +31,9 @@ pub struct Share {
     pub local_endpoints: usize,
     /// The addresses that this node may answer for, each with the number of nodes that go before it.
     pub ranks: BTreeMap<Ipv4Addr, usize>,
+    /// The holder of the address forwards connections to the other candidates. Session affinity rules that out, since each node
+    /// remembers only its own clients.
+    is_spread: bool,
 }
 
 impl Balanced {
@@ -40,6 +43,13 @@ impl Balanced {
             .flat_map(|share| &share.ranks)
             .map(|(address, rank)| (*address, *rank))
             .collect()
+    }
+
+    /// The pods that this node offers for each address that is spread over nodes.
+    pub(crate) fn offered_pods(&self) -> BTreeMap<Ipv4Addr, u8> {
+        let shares = self.services.values().filter(|share| share.is_spread && self.are_rules_applied);
+        let pods = |share: &Share| u8::try_from(share.local_endpoints).unwrap_or(u8::MAX);
+        shares.flat_map(|share| share.ranks.keys().map(move |address| (*address, pods(share)))).collect()
     }
 }
 
@@ -76,6 +86,7 @@ impl Share {
             health_port: health_port.filter(|port| is_local && *port != 0),
             local_endpoints: ready.iter().filter(|(name, _)| *name == Some(node)).count(),
             ranks: addresses.map(|address| (address, rank(address, node, &nodes))).collect(),
+            is_spread: is_local && spec.session_affinity.as_deref() != Some("ClientIP"),
         })
     }
 }

@@ -30,7 +30,7 @@ mod run;
 mod settings;
 mod tally;
 #[cfg(test)]
-mod test_net;
+pub(crate) mod test_net;
 pub(crate) mod tool;
 #[cfg(test)]
 mod traffic_test;

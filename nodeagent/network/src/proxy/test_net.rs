@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns, unshare};
 
-use super::model::Family;
+pub use super::model::Family;
 
 pub const POD_PORT: u16 = 8080;
 pub const DROPPED: &str = "timed out";
@@ -128,7 +128,7 @@ impl Net {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    fn within<R: Send>(&self, host: &str, work: impl FnOnce() -> R + Send) -> R {
+    pub fn within<R: Send>(&self, host: &str, work: impl FnOnce() -> R + Send) -> R {
         let entered = || setns(&self.hosts[host], CloneFlags::CLONE_NEWNET).map(|()| work()).unwrap();
         thread::scope(|scope| scope.spawn(entered).join().unwrap())
     }
