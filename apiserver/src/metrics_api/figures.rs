@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
 
+use crate::limits::USAGE_LONGEST_WINDOW;
+
 /// Namespace, pod and container. All are empty for the node itself.
 type Key = [SmolStr; 3];
 
@@ -86,6 +88,22 @@ impl Figures {
         self
     }
 
+    /// Starts the window of each young container that has none yet at the container's start.
+    ///
+    /// Load moves from old pods to new ones. If the old were measured over 15 s and the new over the last second, an autoscaler
+    /// would count that load twice.
+    pub fn since_start(mut self) -> Self {
+        for point in
+            self.0.values_mut().filter(|point| point.earlier_cpu.is_none() && point.started_seconds > 0.0)
+        {
+            let at_millis = (point.started_seconds * 1e3) as i64;
+            let age_millis = point.cpu.map_or(0, |now| now.at_millis - at_millis);
+            let is_young = (1..USAGE_LONGEST_WINDOW.as_millis() as i64).contains(&age_millis);
+            point.earlier_cpu = is_young.then_some(Counter { seconds: 0.0, at_millis });
+        }
+        self
+    }
+
     pub fn has_all_rates(&self) -> bool {
         self.0.values().all(|point| point.earlier_cpu.is_some())
     }
@@ -126,6 +144,14 @@ mod tests {
              container_memory_working_set_bytes{labels} 4.096e+03 1\ncontainer_start_time_seconds{labels} {started}\n\
              container_start_time_seconds{{container=\"exited\",namespace=\"n\",pod=\"p\"}} 1\n"
         ))
+    }
+
+    #[test]
+    fn a_new_container_is_measured_from_its_start() {
+        for (started, nanocores) in [(190, 100_000_000), (1, 1_000_000_000)] {
+            let figures = page("1 200000", started).since_start().since(&page("0 199000", started));
+            assert_eq!(figures.containers("n", "p").unwrap()[0].1.nanocores, nanocores);
+        }
     }
 
     #[test]

@@ -83,7 +83,7 @@ where
         return Ok(first);
     }
     sleep(limits::USAGE_SHORTEST_WINDOW).await;
-    Ok(read(connections, fetch()).await?.since(earlier).since(&first))
+    Ok(read(connections, fetch()).await?.since(earlier).since_start().since(&first))
 }
 
 async fn read(
