@@ -14,19 +14,5 @@ SECTIONS {
     *(.text.*5btree6remove*)
     *(.text.*serde_saphyr*)
     *(.text.unlikely.*)
-    /* Features of RocksDB that the store does not use. */
-    *(.text.*rocksdb*Transaction* .text.*rocksdb*Txn* .text.*rocksdb*Backup* .text.*rocksdb*Cuckoo* .text.*rocksdb*PlainTable*)
-    *(.text.*rocksdb*DBImplSecondary* .text.*rocksdb*CompactionService* .text.*rocksdb*Universal* .text.*rocksdb*WideColumn*)
-    *(.text.*rocksdb*MultiScan* .text.*rocksdb*Repair* .text.*rocksdb*Replay* .text.*rocksdb*Mock* .text.*rocksdb*Encrypt*)
-    /* RocksDB runs these only after many writes, or for a snapshot. */
-    *(.text.*rocksdb*CompactionJob* .text.*rocksdb*CompactionIterator* .text.*rocksdb*FlushJob* .text.*rocksdb*Ingest*)
-    /* Optional features of the API server. */
-    *(.text.*balsa_apiserver*webhook* .text.*balsa_apiserver*egress* .text.*balsa_apiserver*kms* .text.*balsa_apiserver*oidc*)
-    *(.text.*rusty_s3* .text.*prost_reflect*)
-  }
-  /* Every C++ file has an initializer, and every subcommand declares its flags at the start. Side by side, they map few blocks. */
-  .text.start : {
-    *(.text.startup .text.startup.* .text.*static_initialization_and_destruction* .text.*_GLOBAL__sub_I_*)
-    *(.text.*augment_args* .text.*augment_subcommands*)
   }
 } INSERT AFTER .text;
