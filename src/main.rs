@@ -104,6 +104,10 @@ enum Verb {
     Config(reconfigure::config::Args),
     /// Encrypt Secrets in the store, and rotate their key.
     SecretsEncrypt(reconfigure::secrets_encrypt::Args),
+    #[command(flatten)]
+    History(balsa_history::Command),
+    /// Run kubectl or another client against the cluster as it was, or against a backup. It is read-only.
+    At(sandbox::at::Args),
     /// Run a private control plane for tests, without root and without a node.
     Sandbox(sandbox::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
@@ -239,6 +243,8 @@ async fn run(verb: Verb) -> Result<ExitCode> {
             join::run(*args, shutdown).await
         }
         Verb::Sandbox(args) => return sandbox::run(args).await,
+        Verb::At(args) => return sandbox::at::run(args).await,
+        Verb::History(command) => balsa_history::run(command).await,
         Verb::Status(args) => status::run(&args).await,
         Verb::SupportBundle(args) => support_bundle::run(&args).await,
         Verb::Node(verb) => node::run(verb).await,

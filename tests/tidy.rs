@@ -14,8 +14,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-const FOLDERS: &str =
-    "apiserver benchmarks chaos-tests controllers docs examples nodeagent proto src store suites tests";
+const FOLDERS: &str = "apiserver benchmarks chaos-tests console controllers docs examples nodeagent proto src store suites tests";
 
 /// Each crate, and the crates that it may depend on besides `features`. The prefix `balsa-` is left out.
 const ARROWS: &str = "
@@ -38,7 +37,8 @@ controllers: base client machinery cel controller-runtime scheduler
 network: base client machinery
 ingress: base client machinery
 nodeagent: base client machinery network wire
-balsa: base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
+history: base machinery
+balsa: history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
 chaos-engine: base
 lab: base chaos-engine client wire
 suites: base lab machinery

@@ -30,6 +30,7 @@ pub mod flags;
 pub mod flowcontrol;
 mod followed_files;
 pub mod grpc;
+mod history;
 pub mod http;
 pub mod limits;
 pub mod metrics;

@@ -308,3 +308,16 @@ pub(crate) const PEER_INTERVAL: Duration = Duration::from_secs(3);
 pub(crate) const PEER_TTL: Duration = Duration::from_secs(15);
 /// Further API servers are not asked.
 pub(crate) const PEERS: usize = 32;
+
+/// Longer texts of an origin are cut. Together they stay below the 4 KiB that the store accepts.
+pub(crate) const ORIGIN_USER_BYTES: usize = 1024;
+pub(crate) const ORIGIN_CLAIM_BYTES: usize = 64;
+/// Changes in one response, and keys in one read of the archive.
+pub(crate) const HISTORY_PAGE_ITEMS: u32 = 1000;
+/// The objects of one list of the past. No other response shares them.
+pub(crate) const HISTORY_LIST_BYTES: usize = 32 << 20;
+/// A client's "now" may be this far ahead.
+pub(crate) const HISTORY_CLOCK_SKEW: Duration = Duration::from_secs(60);
+/// How often the server checks that the archive is on: after it was, and after it was not.
+pub(crate) const HISTORY_POLICY_CHECK: Duration = Duration::from_secs(300);
+pub(crate) const HISTORY_POLICY_RETRY: Duration = Duration::from_secs(30);

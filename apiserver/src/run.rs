@@ -27,7 +27,6 @@ use crate::config::{Config, first_address, host_name};
 use crate::config_error::ConfigError;
 use crate::definitions::Keeper;
 use crate::flowcontrol::{self, FlowControl};
-use crate::limits;
 use crate::outbound::AggregationConfig;
 use crate::outbound::kubelets::{Kubelets, KubeletsError};
 use crate::peers::{PeerConfig, Peers};
@@ -39,6 +38,7 @@ use crate::server::serve::serve;
 use crate::server::tls::{TlsError, server_config_with};
 use crate::storage::{Compactor, ConnectError, Store};
 use crate::trace::Tracer;
+use crate::{history, limits};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -266,14 +266,19 @@ async fn start_up(
         // Its task ends before only at shutdown.
         let _ = definitions.await;
         bootstrap::run(&api, &facts).await;
+        history::policy::ensure(&api.store).await
     };
-    tokio::select! {
-        () = work => {
+    let has_archive = tokio::select! {
+        has_archive = work => {
             tracing::info!(revision = api.cache.revision(), "apiserver is ready");
             // Nobody waiting is fine: the caller may only be interested in the end.
             let _ = ready.send(());
+            has_archive
         }
         () = shutdown.cancelled() => return,
+    };
+    tokio::select! {
+        () = bootstrap::keep(&api, &facts, &shutdown) => {}
+        () = history::policy::keep_ensured(&api.store, has_archive) => {}
     }
-    bootstrap::keep(&api, &facts, &shutdown).await;
 }

@@ -4,7 +4,12 @@ use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::time::Duration;
 
+use balsa_wire::archive::Origin;
+use http::HeaderValue;
+use prost::Message;
+
 use crate::metrics::Subject;
+use crate::request::User;
 use crate::trace::{OpenSpan, TRACEPARENT};
 
 #[derive(Default)]
@@ -18,6 +23,9 @@ struct Serving {
     /// Authentication leaves these two before the request has an answer or an audit event.
     warning: Cell<Option<&'static str>>,
     annotations: RefCell<Vec<(&'static str, String)>>,
+    audit_id: RefCell<Option<HeaderValue>>,
+    /// The encoded origin of the request's writes.
+    origin: RefCell<Option<Vec<u8>>>,
 }
 
 tokio::task_local! {
@@ -83,4 +91,23 @@ pub fn hand_on_trace(headers: &mut http::HeaderMap) {
             headers.insert(TRACEPARENT.clone(), span.context.header());
         }
     });
+}
+
+pub(crate) fn set_audit_id(id: &HeaderValue) {
+    let _ = SERVING.try_with(|serving| serving.audit_id.replace(Some(id.clone())));
+}
+
+pub(crate) fn audit_id() -> String {
+    let id = SERVING.try_with(|serving| Some(serving.audit_id.borrow().as_ref()?.to_str().ok()?.to_owned()));
+    id.ok().flatten().unwrap_or_default()
+}
+
+pub(crate) fn set_origin(origin: Origin) {
+    let _ = SERVING.try_with(|serving| serving.origin.replace(Some(origin.encode_to_vec())));
+}
+
+/// Outside of a request, the server writes in its own name.
+pub(crate) fn encoded_origin() -> Vec<u8> {
+    let origin = SERVING.try_with(|serving| serving.origin.borrow().clone()).ok().flatten();
+    origin.unwrap_or_else(|| Origin { user: User::apiserver().name, ..Origin::default() }.encode_to_vec())
 }

@@ -3,6 +3,7 @@
 pub mod api;
 pub mod cluster;
 pub mod controllers;
+pub mod history;
 pub mod node;
 pub mod proxy;
 pub mod report;

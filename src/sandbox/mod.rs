@@ -7,6 +7,7 @@
 
 mod apply;
 mod assets;
+pub mod at;
 mod backup;
 mod command;
 mod controllers;
@@ -63,6 +64,9 @@ pub struct Args {
     #[arg(long, default_value = "error", value_parser = ["debug", "info", "warn", "error"])]
     log_level: String,
 
+    #[arg(skip)]
+    is_read_only: bool,
+
     /// Run this with KUBECONFIG set, then exit with its code. Without it, print the kubeconfig's path and run until Ctrl-C
     #[arg(last = true)]
     command: Vec<OsString>,
@@ -98,6 +102,10 @@ async fn serve(args: &Args, layout: &Layout, parts: &mut Parts, signals: &mut Si
         signal = signals.next() => return Ok(command::killed_by(signal as i32)),
     }
     let kubeconfig = layout.kubeconfig();
+    if args.is_read_only {
+        std::fs::write(&kubeconfig, balsa_history::frozen_kubeconfig(&kubeconfig).await?)
+            .context("write a kubeconfig")?;
+    }
     let work = async {
         if let Some((program, arguments)) = args.command.split_first() {
             return command::run(program, arguments, &kubeconfig, signals).await;

@@ -5,13 +5,19 @@
 //! after this member has caught up: it then looks a second time.
 
 use crate::apply::Reply;
+use crate::archive::envelope;
 use crate::auth::simple_token::index_of;
 use crate::auth::{Caller, Permit, Tokens};
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::lease::Lessor;
+use crate::limits::ORIGIN_BYTES;
 use crate::net::credentials::Credentials;
+use balsa_wire::ORIGIN_METADATA;
+use balsa_wire::archive::Origin;
 use balsa_wire::store::command::Op;
+use bytes::Bytes;
+use prost::Message;
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -21,6 +27,27 @@ pub struct Authorizer {
     pub tokens: Tokens,
     /// The name in a client certificate is a user's.
     pub trust_certificates: bool,
+}
+
+/// What a write says about its sender.
+pub(crate) struct Sender {
+    pub credentials: Credentials,
+    /// The origin that the client claims, as the API server does for its users.
+    claimed: Option<Origin>,
+}
+
+impl Sender {
+    pub fn of<T>(request: &tonic::Request<T>) -> Result<Self, tonic::Status> {
+        let claimed = request.metadata().get_bin(ORIGIN_METADATA).map(|value| {
+            let bytes = value.to_bytes().ok().filter(|bytes| bytes.len() <= ORIGIN_BYTES);
+            bytes.and_then(|bytes| Origin::decode(bytes).ok()).ok_or_else(|| {
+                tonic::Status::invalid_argument(format!(
+                    "{ORIGIN_METADATA} must be an Origin of at most {ORIGIN_BYTES} bytes"
+                ))
+            })
+        });
+        Ok(Self { credentials: Credentials::of(request), claimed: claimed.transpose()? })
+    }
 }
 
 impl Authorizer {
@@ -96,20 +123,56 @@ impl Authorizer {
 
     /// Proposes in the sender's name, if the sender is permitted to.
     pub async fn propose(&self, credentials: &Credentials, op: Op) -> Result<Reply, Error> {
-        if self.is_open() && credentials.is_empty() {
-            return self.context.consensus.propose(Caller::Nobody, op).await;
+        self.propose_as(credentials, op, |_, op| op).await
+    }
+
+    /// Like [`Self::propose`], for a command that changes keys. It adds the origin if there is an archive.
+    pub(crate) async fn propose_write(&self, sender: &Sender, op: Op) -> Result<Reply, Error> {
+        self.propose_as(&sender.credentials, op, |caller, op| match self.origin(sender, caller) {
+            Some(origin) => envelope::attributed(op, origin),
+            None => op,
+        })
+        .await
+    }
+
+    /// Only a client that may write all keys can name another user. Apply knows a user of the store without an origin.
+    fn origin(&self, sender: &Sender, caller: &Caller) -> Option<Origin> {
+        static ALL: Bytes = Bytes::from_static(b"\0");
+        if !self.context.mvcc.has_archive() {
+            return None;
         }
-        let first = self.try_propose(credentials, op.clone()).await;
+        let claimed =
+            sender.claimed.clone().filter(|_| self.ask(caller, |permit| permit.write(&ALL, &ALL)).is_ok());
+        let certified = sender.credentials.common_name.as_ref().filter(|_| *caller == Caller::Nobody);
+        claimed.or_else(|| certified.map(|name| Origin { user: name.0.to_string(), ..Origin::default() }))
+    }
+
+    async fn propose_as(
+        &self,
+        credentials: &Credentials,
+        op: Op,
+        wrap: impl Fn(&Caller, Op) -> Op,
+    ) -> Result<Reply, Error> {
+        if self.is_open() && credentials.is_empty() {
+            return self.context.consensus.propose(Caller::Nobody, wrap(&Caller::Nobody, op)).await;
+        }
+        let first = self.try_propose(credentials, op.clone(), &wrap).await;
         if !self.may_be_behind(credentials, &first) {
             return first;
         }
         self.context.consensus.read_barrier().await?;
-        self.try_propose(credentials, op).await
+        self.try_propose(credentials, op, &wrap).await
     }
 
-    async fn try_propose(&self, credentials: &Credentials, op: Op) -> Result<Reply, Error> {
+    async fn try_propose(
+        &self,
+        credentials: &Credentials,
+        op: Op,
+        wrap: impl Fn(&Caller, Op) -> Op,
+    ) -> Result<Reply, Error> {
         let caller = self.caller(credentials).await?;
         self.ask(&caller, |permit| permit.command(&op, &self.lessor))?;
+        let op = wrap(&caller, op);
         self.context.consensus.propose(caller, op).await
     }
 

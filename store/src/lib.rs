@@ -13,6 +13,7 @@
 
 pub mod accounts;
 pub mod apply;
+mod archive;
 pub mod args;
 pub mod auth;
 pub mod authorizer;

@@ -268,6 +268,23 @@ pub const COMPACTION_RETRY_LOOK: Duration = Duration::from_millis(100);
 /// Least pause between two compaction steps, so that a large compaction does not starve others. etcd's value.
 pub const COMPACTION_PAUSE: Duration = Duration::from_millis(10);
 
+/// The limits of an archive whose policy names none. Apply reads these three, so a change needs a new cluster version.
+pub(crate) const ARCHIVE_DEFAULT_AGE: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(crate) const ARCHIVE_DEFAULT_BYTES: u64 = 2 << 30;
+/// About 300 rules. Every write is matched against them.
+pub(crate) const ARCHIVE_POLICY_BYTES: usize = 16 << 10;
+/// A reader applies fewer differences than this to restore a version.
+pub(crate) const ARCHIVE_WHOLE_VALUE_EVERY: i64 = 32;
+/// A response, an erase command and a step of the sweep end at either of these.
+pub(crate) const ARCHIVE_PAGE_RECORDS: usize = 1000;
+pub(crate) const ARCHIVE_PAGE_BYTES: usize = 4 << 20;
+/// A read looks at this many keys or entries, even if none matches.
+pub(crate) const ARCHIVE_SCAN_RECORDS: usize = 20_000;
+/// The archive exceeds its size limit by what is written in this time.
+pub(crate) const ARCHIVE_TRIM_INTERVAL: Duration = Duration::from_secs(10);
+/// An encoded origin is stored with each change of its transaction.
+pub(crate) const ORIGIN_BYTES: usize = 4 << 10;
+
 /// A count at an old revision replays the changes since then; beyond this many, scanning the range is cheaper.
 pub const COUNT_REPLAY_CHANGES: i64 = 100_000;
 

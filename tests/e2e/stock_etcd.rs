@@ -26,10 +26,23 @@ pub fn apiserver_on_stock_etcd() -> Result<()> {
     super::verbs::kubectl_verbs(&mut cluster)?;
     let keys = etcdctl(&cluster, "get --prefix --keys-only /registry/namespaces/")?;
     ensure!(keys.contains("/registry/namespaces/default"), "the stock etcd holds the objects:\n{keys}");
+    history_has_versions_but_no_users(&cluster)?;
     another_machine_makes_no_ca_of_its_own(&mut cluster)?;
     // The cluster goes before its store.
     drop(cluster);
     drop(etcd);
+    Ok(())
+}
+
+fn history_has_versions_but_no_users(cluster: &Cluster) -> Result<()> {
+    let script = "kubectl create configmap past --from-literal a=1; kubectl label configmap past b=2; $0 undo cm/past --yes; $0 history cm/past";
+    let mut shell = cluster.host().command("sh");
+    let shown =
+        stdout_of(shell.args(["-ec", script]).arg(binary("balsa")?).env("KUBECONFIG", cluster.kubeconfig()))?;
+    ensure!(
+        shown.matches("by an unknown user").count() == 3 && shown.contains("ends at the last compaction"),
+        "{shown}"
+    );
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! The control plane for tests, as a user without root meets it.
 
 mod envtest;
+mod history;
 mod private;
 mod user;

@@ -128,6 +128,9 @@ webhooks:
     // The first deletion does not reach the file.
     for _ in 0..2 {
         user.run("balsa sandbox --from saved.db -- kubectl -n shop delete widget a")?;
+        let read_only = "balsa at --backup saved.db -- kubectl -n shop";
+        assert_eq!(user.run(&format!("{read_only} get widgets,secrets -o name"))?, "widget.example.com/a\n");
+        user.expect_failure(&format!("{read_only} delete widget a"), 1, "read-only")?;
     }
     Ok(())
 }

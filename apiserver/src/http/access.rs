@@ -11,8 +11,8 @@ use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use rustls::pki_types::CertificateDer;
 
-use super::audited;
 use super::extension::Extension;
+use super::{audited, origin};
 use crate::audit::{Arrival, AuditContext};
 use crate::authn;
 use crate::pipeline::Api;
@@ -62,13 +62,15 @@ impl Access {
         // Read first: the cache may fill between a refusal and this look at it.
         let knows_roles = api.cache.is_filled();
         let refusal = |error: ApiError| if error.code() == 403 && !knows_roles { starting() } else { error };
-        let mut user = caller;
+        let (mut user, mut impersonator) = (caller, String::new());
         if authn::is_impersonation(headers) {
             self.check_withdrawn(&user)?;
+            impersonator.clone_from(&user.name);
             user = Box::pin(impersonate(api, user, headers, info, audit)).await.map_err(refusal)?;
         }
         self.check_withdrawn(&user)?;
         api.authorizer.require_noted(&user, info, audit).await.map_err(refusal)?;
+        origin::note(&user, &impersonator, headers, info);
         Ok(user)
     }
 

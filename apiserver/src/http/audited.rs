@@ -156,7 +156,11 @@ pub(crate) fn lasts_long(info: &RequestInfo) -> bool {
 pub(crate) async fn read(audit: &AuditContext, info: &RequestInfo, answer: Answer) -> Answer {
     let is_whole = answer.body().size_hint().exact().is_some_and(|bytes| bytes > 0);
     let holds_status = is_whole && !matches!(info.verb.as_str(), "get" | "list");
-    if !info.is_resource_request || !(holds_status || audit.records(Level::RequestResponse)) {
+    // Changes hold objects of other resources, whose rules in the audit policy may forbid bodies.
+    if !info.is_resource_request
+        || info.api_group == balsa_machinery::history::GROUP
+        || !(holds_status || audit.records(Level::RequestResponse))
+    {
         return answer;
     }
     let (parts, mut body) = answer.into_parts();

@@ -71,7 +71,7 @@ pub fn listing(info: &RequestInfo, query: &Query) -> Listing {
     }
 }
 
-pub(super) fn list_options(query: &Query) -> Result<ListOptions, ApiError> {
+pub(crate) fn list_options(query: &Query) -> Result<ListOptions, ApiError> {
     if query.find("sendInitialEvents").is_some() {
         let detail = "sendInitialEvents is forbidden for list";
         return Err(invalid_options(FieldError::forbidden("sendInitialEvents", detail)));

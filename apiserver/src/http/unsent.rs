@@ -17,7 +17,7 @@ use crate::request::User;
 use crate::sharing::{Budget, Consumer, Share};
 
 /// Fails with 429 if the user has no room left. A stream that runs out of room later is reset.
-pub(super) fn charged(answer: Answer, budget: &Budget, user: &User) -> Result<Answer, ApiError> {
+pub(crate) fn charged(answer: Answer, budget: &Budget, user: &User) -> Result<Answer, ApiError> {
     let consumer = Consumer::of(user);
     let size = answer.body().size_hint().exact().map(|size| usize::try_from(size).unwrap_or(usize::MAX));
     let is_whole = size.is_some();

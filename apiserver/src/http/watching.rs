@@ -120,7 +120,7 @@ pub fn invalid_options(error: FieldError) -> ApiError {
     ApiError::invalid(&GroupKind::new("meta.k8s.io", "ListOptions"), "", vec![error])
 }
 
-fn timeout_of(api: &Api, query: &Query) -> Result<Duration, ApiError> {
+pub(crate) fn timeout_of(api: &Api, query: &Query) -> Result<Duration, ApiError> {
     match query.number::<u64>("timeoutSeconds")? {
         // More would overflow the clock.
         Some(seconds) if seconds > 0 => Ok(Duration::from_secs(seconds.min(u32::MAX.into()))),

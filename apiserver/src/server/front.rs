@@ -18,6 +18,7 @@ use tracing::{Instrument, Span};
 
 use crate::body::{self, Answer};
 use crate::flowcontrol::{Asked, Class, Listing, TOO_MANY, TooMany};
+use crate::history::{self, past};
 use crate::http::access::{Access, PeerCertificates, starting};
 use crate::http::audited::{self, Begun};
 use crate::http::extension::{self, Call, Extension};
@@ -93,10 +94,12 @@ impl Front {
         client: SocketAddr,
     ) -> Answer {
         let path = decode(request.uri().path(), false);
+        let (moment, path) = past::split(&path);
         let query = request.uri().query().unwrap_or_default().to_owned();
-        let info = RequestInfo::parse(request.method().as_str(), &path, &query);
+        let info = RequestInfo::parse(request.method().as_str(), path, &query);
         let query = Query::parse(&query);
         let audit_id = audit_id(&request);
+        serving::set_audit_id(&audit_id);
         let measure = Measure::begin(&self.api, &mut request, &info, &query);
         let accept = request.headers().get(ACCEPT).cloned();
         let is_ours = info.path.starts_with("/api") && !resource::is_connect(&info.subresource);
@@ -107,7 +110,7 @@ impl Front {
         }
         let (class, audit) = (OnceLock::new(), Begun::new());
         let access = Access { peer, address: Some(client.ip()), extension: self.extension.clone() };
-        let routed = self.route(request, access, &info, query, (&class, &audit));
+        let routed = self.route(request, access, &info, (query, moment), (&class, &audit));
         let routed = routed.instrument(span.clone()).await;
         if let (Some(audit), Err(error)) = (audit.get(), &routed) {
             audit.answers_status(error.status());
@@ -142,7 +145,7 @@ impl Front {
         mut request: Request<Incoming>,
         access: Access,
         info: &RequestInfo,
-        query: Query,
+        (query, mut moment): (Query, Option<&str>),
         (class, audit): (&OnceLock<Arc<Class>>, &Begun),
     ) -> Result<Answer, ApiError> {
         let timeout =
@@ -160,6 +163,12 @@ impl Front {
             let span = tracer.begin(&request, &user, SystemTime::now());
             Span::current().record("trace_id", format_args!("{:032x}", span.context.trace_id));
             serving::begin_span(span);
+        }
+        if moment.is_some() && is_grpc(&request) {
+            return Err(past::read_only());
+        }
+        if moment.is_some() && !past::is_archived(&self.api, info)? {
+            moment = None;
         }
         if is_grpc(&request) {
             request.extensions_mut().insert(access);
@@ -212,12 +221,15 @@ impl Front {
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
-        let kind = resource::kind_of(&registry, info)?.clone();
+        let kind =
+            if history::serves(info) { None } else { Some(resource::kind_of(&registry, info)?.clone()) };
         let (parts, incoming) = request.into_parts();
         // Before it takes a place: what a client never sends must not keep others out.
         let arriving = self.arriving.sent_by(&user);
         let arrived = arriving.read(incoming).await?;
-        let asked = Asked { user: &user, info, kind: Some(&kind), listing: reading::listing(info, &query) };
+        let mut listing = reading::listing(info, &query);
+        listing.is_from_store |= moment.is_some();
+        let asked = Asked { user: &user, info, kind: kind.as_deref(), listing };
         let place = match self.api.flow.enter_class(class, &asked).await {
             Ok(place) => Arc::new(place),
             Err(refusal) => return Ok(too_many(refusal)),
@@ -233,16 +245,28 @@ impl Front {
             audit: audit.get().cloned().unwrap_or_default(),
             shutdown: self.shutdown.clone(),
         };
-        let served = self.serve_resource(kind, request);
+        let served = self.serve_resource(kind, moment, request);
         tokio::time::timeout(timeout, served).await.map_err(|_| body::timed_out())?
     }
 
+    /// The history API has no `kind`.
     async fn serve_resource(
         &self,
-        kind: Arc<Kind>,
+        kind: Option<Arc<Kind>>,
+        moment: Option<&str>,
         mut request: resource::Request,
     ) -> Result<Answer, ApiError> {
         let large_work = &self.api.flow.capacity().large_work;
+        let Some(kind) = kind else {
+            return large_work
+                .run_if(true, &request.user, Box::pin(history::serve(&self.api, &request)))
+                .await;
+        };
+        if let Some(moment) = moment {
+            return large_work
+                .run_if(true, &request.user, Box::pin(past::serve(&self.api, kind, &request, moment)))
+                .await;
+        }
         let is_large = weight::is_large_request(&self.api, &kind, &request);
         let converted = async { protobuf_to_json(&mut request.headers, request.body.clone()) };
         request.body = large_work.run_if(is_large, &request.user, converted).await?;
@@ -272,6 +296,7 @@ impl Front {
         if info.is_resource_request
             && registry.aggregated.answers(&info.path).is_none()
             && !metrics_api::serves(&registry, info)
+            && !history::serves(info)
             && self.peer(&registry, info, headers).is_none()
         {
             resource::served_kind(api, info)?;

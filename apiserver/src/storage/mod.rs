@@ -4,6 +4,7 @@
 //! Claims (allocated addresses and ports) are keys made and removed in the same Txn as their owner, so that two
 //! apiservers can never give one out twice. Shapes of the calls: the Kubernetes contract with etcd.
 
+mod archive;
 mod at_rest;
 mod call;
 mod compactor;
@@ -36,6 +37,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 
+pub(crate) use archive::ArchiveError;
 pub use compactor::Compactor;
 pub use connect::{ConnectError, EtcdConfig, EtcdTls};
 pub use error::StoreError;
@@ -230,7 +232,7 @@ impl Store {
     async fn txn_call(&self, request: pb::TxnRequest) -> Result<pb::TxnResponse, StoreError> {
         let call = |channel| {
             let request = request.clone();
-            async move { kv(channel).txn(traced(request)).await }
+            async move { kv(channel).txn(with_origin(traced(request))).await }
         };
         self.members.once(call).await
     }
@@ -252,6 +254,15 @@ fn kv(channel: Channel) -> KvClient<Channel> {
 fn traced<T>(message: T) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     serving::hand_on_trace(request.metadata_mut().as_mut());
+    request
+}
+
+/// etcd ignores this metadata.
+fn with_origin<T>(mut request: tonic::Request<T>) -> tonic::Request<T> {
+    let mut origin = MetadataValue::from_bytes(&serving::encoded_origin());
+    // Each value is new, and would push the other headers out of HTTP/2's compression table.
+    origin.set_sensitive(true);
+    request.metadata_mut().insert_bin(balsa_wire::ORIGIN_METADATA, origin);
     request
 }
 

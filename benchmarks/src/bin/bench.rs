@@ -4,7 +4,7 @@
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
 use anyhow::Result;
-use balsa_benchmarks::{api, cluster, controllers, node, proxy, sandbox, scheduler, store};
+use balsa_benchmarks::{api, cluster, controllers, history, node, proxy, sandbox, scheduler, store};
 use balsa_lab::usage;
 use clap::Parser;
 
@@ -42,6 +42,8 @@ enum Benchmark {
     Proxy(proxy::Options),
     /// Compare the start time and memory of a control plane for tests with etcd and kube-apiserver (needs Go)
     Sandbox,
+    /// Measure what the archive of changes costs, and how fast it answers
+    History(history::Options),
     /// Measure scheduling decisions per second at 5,000 nodes, without a server
     Scheduler,
     /// Measure a one-node cluster: time to Ready, memory, and time from `kubectl apply` to Running
@@ -66,6 +68,7 @@ fn main() -> Result<()> {
             }
             api::run(&options)
         }
+        Benchmark::History(options) => history::run(&options),
         Benchmark::Layouts => store::layouts::run(),
         Benchmark::Node(options) => node::run(&options),
         Benchmark::Controllers(options) => controllers::run(&options),

@@ -26,10 +26,10 @@ use tracing::{Instrument, debug, error, error_span, warn};
 
 use crate::act::{Actor, Outcome};
 use crate::limits::{LOOK_AGAIN_MIN, REST_MAX, REST_STEP, WRITES_WITHOUT_REST};
-use crate::metrics;
 use crate::upstream_names::UpstreamNames;
 use crate::world::action::Action;
 use crate::world::{Change, World};
+use crate::{cause, metrics};
 
 /// A controller is a row: who looks again because of a change, and what is to be done for a key.
 #[derive(Clone, Copy)]
@@ -171,7 +171,10 @@ async fn worker(lane: Arc<Lane>, world: Arc<World>, actor: Actor, shutdown: Canc
 
 /// Plans and acts; returns how long the key rests, or nothing if the work was cut short by a panic.
 async fn reconcile(lane: &Lane, world: &World, actor: &Actor, key: &ObjectKey) -> Option<Duration> {
-    let work = async { actor.act((lane.controller.plan)(world, key, (world.clock)())).await };
+    let work = async {
+        let actions = (lane.controller.plan)(world, key, (world.clock)());
+        cause::of(lane.controller.name, world, key).scope(actor.act(actions)).await
+    };
     // Named again for log formats that leave out the fields of spans.
     let controller = lane.controller.name;
     let Ok(result) = AssertUnwindSafe(work).catch_unwind().await else {

@@ -13,6 +13,7 @@ pub mod questions;
 pub mod recorder;
 pub mod world;
 
+mod cause;
 pub mod device;
 pub mod disk;
 pub mod node;

@@ -6,7 +6,9 @@ mod claims;
 
 use std::sync::Arc;
 
-use balsa_client::{Client, DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource, SubresourceRef};
+use balsa_client::{
+    Cause, Client, DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource, SubresourceRef,
+};
 use balsa_controller_runtime::object::{annotation, api_time, revision_of, uid_of};
 use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition};
 use balsa_controller_runtime::recorder::Recorder;
@@ -107,7 +109,7 @@ impl Actor {
             }
             Ok(0)
         };
-        tokio::time::timeout(WRITE_TIMEOUT, write)
+        tokio::time::timeout(WRITE_TIMEOUT, Cause::new(scheduler, &pod.pod.metadata).scope(write))
             .await
             .map_err(|_| Failure { message: format!("no answer within {WRITE_TIMEOUT:?}"), may_land: true })?
     }

@@ -53,7 +53,8 @@ impl Connection {
         self.lacks_grpc.load(Ordering::Relaxed)
     }
 
-    async fn send(self, request: Request<Body>) -> Result<Response<Body>, Status> {
+    async fn send(self, mut request: Request<Body>) -> Result<Response<Body>, Status> {
+        crate::cause::add_headers(request.headers_mut());
         let is_grpc = is_grpc(request.headers());
         if is_watch(request.uri()) {
             self.driver.note_watch();

@@ -16,6 +16,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod api;
+mod cause;
 pub mod config;
 mod connection;
 pub mod error;
@@ -31,6 +32,7 @@ pub mod watch;
 pub mod workqueue;
 
 pub use api::{Client, ListOptions, Listed, Patch};
+pub use cause::Cause;
 pub use config::{ClientConfig, ConfigError, Credential, SERVERS_EXTENSION};
 pub use error::Error;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::DeleteOptions;

@@ -2,6 +2,7 @@
 
 pub mod cron;
 pub mod field_selector;
+pub mod history;
 pub mod json;
 pub mod labels;
 pub mod names;

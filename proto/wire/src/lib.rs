@@ -5,6 +5,7 @@
 //! | [`etcd`] | etcd v3 gRPC, as clients of the store speak it | `proto/etcd` |
 //! | [`health`] | gRPC's own health service | `proto/grpc` |
 //! | [`store`] | raft entries, the peer service between store members, and what our store tells beyond etcd | `proto/balsa/store` |
+//! | [`archive`] | the store's archive of changes | `proto/balsa/store` |
 //! | [`resources`] | the API server's gRPC interface for components | `proto/balsa/resources` |
 //! | [`cri`] | the container runtime interface, v1 | `proto/cri` |
 //! | [`kms`] | plugins that keep keys for encryption at rest, v2 | `proto/kms` |
@@ -37,6 +38,11 @@ mod generated {
         }
     }
     pub mod balsa {
+        pub mod archive {
+            pub mod v1 {
+                tonic::include_proto!("balsa.archive.v1");
+            }
+        }
         pub mod store {
             pub mod v1 {
                 tonic::include_proto!("balsa.store.v1");
@@ -58,6 +64,7 @@ mod generated {
     }
 }
 
+pub use generated::balsa::archive::v1 as archive;
 pub use generated::balsa::resources::v1 as resources;
 pub use generated::balsa::store::v1 as store;
 pub use generated::grpc::health::v1 as health;
@@ -66,6 +73,9 @@ pub use generated::v2 as kms;
 
 /// Every message and service above as an encoded `google.protobuf.FileDescriptorSet`.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+
+/// The gRPC metadata in which a write carries its [`archive::Origin`].
+pub const ORIGIN_METADATA: &str = "balsa-origin-bin";
 
 /// etcd v3 on the wire.
 pub mod etcd {

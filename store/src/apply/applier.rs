@@ -4,12 +4,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use balsa_wire::store::CommandBatch;
 use balsa_wire::store::command::Op;
+use balsa_wire::store::{Command, CommandBatch};
 use bytes::Bytes;
 
+use super::archive::{self, Opened};
 use super::command::{self, Core, Reply};
 use super::members;
+use crate::archive::recorder::Recorder;
 use crate::auth::SimpleTokens;
 use crate::backend::{Backend, BackendError, Column, WriteBatch};
 use crate::cluster::level::{self, TooNew};
@@ -85,6 +87,7 @@ pub struct Applier {
     mvcc: Mvcc,
     hub: WatchHub,
     remover: Remover,
+    recorder: Recorder,
     position: Position,
     /// The last compaction that was handed to the remover.
     compaction: i64,
@@ -113,7 +116,9 @@ impl Applier {
         let tokens = SimpleTokens::new(DEFAULT_TOKEN_TTL);
         let writer = Writer::new(version, made_unix_ms);
         let core = Core { writer, lessor: lessor.clone(), tokens, options, batch_level: 0 };
-        let applier = Applier { core, mvcc: mvcc.clone(), hub: hub.clone(), remover, position, compaction };
+        let recorder = Recorder::load(&*backend, mvcc.clone())?;
+        let applier =
+            Applier { core, recorder, mvcc: mvcc.clone(), hub: hub.clone(), remover, position, compaction };
         applier.remove_from(compact_finished, false);
         Ok((applier, mvcc, hub, lessor))
     }
@@ -168,19 +173,34 @@ impl Applier {
         }
         let mut replies = Vec::with_capacity(batch.commands.len());
         for command in &batch.commands {
-            replies.push(match command::apply(&mut self.core, log_index, command) {
+            replies.push(match self.apply_command(log_index, command, changes) {
                 Ok(reply) => Ok(reply),
                 Err(ReadError::Client(error)) => Err(error),
                 Err(ReadError::Vanished) => return Err(FatalError::Missing { log_index }),
                 Err(ReadError::Backend(source)) => return Err(FatalError::Apply { log_index, source }),
             });
-            self.count_command(command.op.as_ref(), replies.last());
-            let changed = self.core.finish(command.unix_ms);
-            if !changed.is_empty() {
-                changes.push(changed);
-            }
         }
         Ok(replies)
+    }
+
+    fn apply_command(
+        &mut self,
+        log_index: u64,
+        command: &Command,
+        changes: &mut Vec<Vec<Changed>>,
+    ) -> Result<Reply, ReadError> {
+        let (command, origin) = match archive::open(&mut self.core, &mut self.recorder, command) {
+            Opened::Command(command, origin) => (command, origin),
+            Opened::Applied(reply) => return Ok(reply?),
+        };
+        let reply = command::apply(&mut self.core, log_index, &command);
+        self.count_command(command.op.as_ref(), reply.as_ref().ok());
+        let changed = self.core.finish(command.unix_ms);
+        if !changed.is_empty() {
+            self.recorder.record(&mut self.core.writer, &changed, &origin, command.unix_ms)?;
+            changes.push(changed);
+        }
+        reply
     }
 
     /// Writes the backend, then publishes to readers, then tells watchers, so a watcher can read every revision that it is sent.
@@ -208,17 +228,17 @@ impl Applier {
         Ok(())
     }
 
-    fn count_command(&self, op: Option<&Op>, reply: Option<&Result<Reply, Error>>) {
+    fn count_command(&self, op: Option<&Op>, reply: Option<&Reply>) {
         let counts = self.mvcc.counts();
         if let Some(Op::Txn(_)) = op {
             counts.txns.inc();
         }
         match reply {
-            Some(Ok(Reply::LeaseGrant(granted))) => {
+            Some(Reply::LeaseGrant(granted)) => {
                 counts.lease_grants.inc();
                 counts.lease_ttls.observe(granted.ttl as f64);
             }
-            Some(Ok(Reply::LeaseRevoke(_))) => counts.lease_revokes.inc(),
+            Some(Reply::LeaseRevoke(_)) => counts.lease_revokes.inc(),
             _ => {}
         }
     }
@@ -262,6 +282,7 @@ impl Applier {
         let Loaded { version, compact_finished, made_unix_ms } =
             load::load(&backend).map_err(FatalError::Install)?;
         self.position = load_position(&*backend).map_err(FatalError::Install)?;
+        self.recorder = Recorder::load(&*backend, self.mvcc.clone()).map_err(FatalError::Install)?;
         self.core.lessor.reload(&version).map_err(FatalError::Install)?;
         self.core.writer = Writer::new(version.clone(), made_unix_ms);
         // This member did not see the commands that ended tokens in the meantime.

@@ -8,6 +8,9 @@
 
 pub mod alarm;
 pub mod applier;
+mod archive;
+#[cfg(test)]
+mod archive_test;
 pub mod auth;
 pub mod capped;
 pub mod check;

@@ -94,8 +94,12 @@ impl Backend for MemoryBackend {
     fn size(&self) -> BackendSize {
         let columns = self.columns.read();
         let total = columns
-            .values()
-            .flat_map(|records| records.iter())
+            .iter()
+            .flat_map(|(column, records)| {
+                records
+                    .iter()
+                    .take_while(|(key, _)| *column != Column::Meta || key[..] < *super::ARCHIVE_START)
+            })
             .map(|(k, v)| (k.len() + v.len()) as u64)
             .sum();
         BackendSize { total_bytes: total, in_use_bytes: total }

@@ -17,6 +17,9 @@ pub use batch::{Change, WriteBatch};
 pub use memory::MemoryBackend;
 pub use rocks::RocksBackend;
 
+/// The keys of `meta` from this one on are the archive. [`Backend::size`] leaves them out, so they never fill the quota.
+pub(crate) const ARCHIVE_START: &[u8] = b"~";
+
 /// The column families of the state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Column {

@@ -23,7 +23,7 @@ use rocksdb::{
     FlushOptions, Options, ReadOptions, Snapshot, WriteOptions,
 };
 
-use super::{Backend, BackendError, BackendSize, Change, Column, Cursor, View, WriteBatch};
+use super::{ARCHIVE_START, Backend, BackendError, BackendSize, Change, Column, Cursor, View, WriteBatch};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::failpoint::{self, Point};
@@ -205,8 +205,15 @@ impl Backend for RocksBackend {
         let mut size = BackendSize::default();
         for column in Column::ALL {
             let buffered = self.property(column, "rocksdb.cur-size-all-mem-tables");
-            size.total_bytes += buffered + self.property(column, "rocksdb.live-sst-files-size");
-            size.in_use_bytes += buffered + self.property(column, "rocksdb.estimate-live-data-size");
+            let mut stored = self.property(column, "rocksdb.live-sst-files-size");
+            if column == Column::Meta {
+                let others = [rocksdb::Range::new(b"", ARCHIVE_START)];
+                let sizes = self.db.get_approximate_sizes_cf(self.family(column), &others);
+                stored = sizes.map_or(0, |sizes| sizes.iter().sum());
+            }
+            size.total_bytes += buffered + stored;
+            size.in_use_bytes +=
+                buffered + stored.min(self.property(column, "rocksdb.estimate-live-data-size"));
         }
         size.in_use_bytes = size.in_use_bytes.min(size.total_bytes);
         size

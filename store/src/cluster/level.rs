@@ -11,14 +11,18 @@
 //! |---|---|
 //! | 0 | programs that publish no level: commit 2e134a4 and earlier |
 //! | 1 | levels themselves; the leader alone decides the shortest lease (`store/src/apply/lease_grant.rs`) |
+//! | 2 | origins and the archive (`store/src/archive/mod.rs`) |
 
 use super::MemberTable;
 
 /// The level of this program.
-pub const LEVEL: u32 = 1;
+pub const LEVEL: u32 = 2;
 
 /// From here on a lease has the time to live that stands in its command.
 pub const LEADER_DECIDES_TTL: u32 = 1;
+
+/// From here on a put of the empty key is an envelope.
+pub(crate) const ARCHIVE: u32 = 2;
 
 /// Something needs a newer program than this one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -20,7 +20,7 @@ use super::far_past::{Allowance, scan_at};
 use super::history::{self, Change};
 use super::read::{Bound, ReadError};
 use super::{KeyRange, Mvcc, Version, etcd_record};
-use crate::backend::{BackendError, Column, View};
+use crate::backend::{ARCHIVE_START, BackendError, Column, View};
 use crate::error::Error;
 use crate::revision::Revision;
 
@@ -186,7 +186,8 @@ fn hash_columns(view: &dyn View) -> Result<u32, BackendError> {
     let mut hash = 0;
     for column in Column::ALL {
         hash = crc32c::crc32c_append(hash, column.name().as_bytes());
-        let mut cursor = view.cursor(column, &[], &[]);
+        // Each member removes trimmed records of the archive at its own pace.
+        let mut cursor = view.cursor(column, &[], if column == Column::Meta { ARCHIVE_START } else { &[] });
         cursor.seek(&[])?;
         while let Some((key, value)) = cursor.item() {
             if column != Column::Meta || !super::load::is_position(key) {

@@ -36,6 +36,7 @@ pub mod write;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use balsa_wire::archive::{Keep, Policy};
 use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse};
 use balsa_wire::etcd::mvccpb::KeyValue;
 use bytes::BytesMut;
@@ -86,6 +87,8 @@ struct Shared {
     members: watch::Sender<Arc<MemberTable>>,
     compaction_hashes: CompactionHashes,
     values: ValueCache,
+    /// It may be ahead of the backend by one batch. Readers of the archive take the policy from their view.
+    archive_policy: watch::Sender<Policy>,
 }
 
 /// The progress of the removal of superseded versions.
@@ -109,6 +112,7 @@ impl Mvcc {
                 members,
                 compaction_hashes: CompactionHashes::default(),
                 values: ValueCache::default(),
+                archive_policy: watch::Sender::new(Policy::default()),
             }),
         }
     }
@@ -215,6 +219,18 @@ impl Mvcc {
 
     pub fn watch_members(&self) -> watch::Receiver<Arc<MemberTable>> {
         self.shared.members.subscribe()
+    }
+
+    pub(crate) fn publish_archive_policy(&self, policy: &Policy) {
+        self.shared.archive_policy.send_replace(policy.clone());
+    }
+
+    pub(crate) fn watch_archive_policy(&self) -> watch::Receiver<Policy> {
+        self.shared.archive_policy.subscribe()
+    }
+
+    pub(crate) fn has_archive(&self) -> bool {
+        self.shared.archive_policy.borrow().rules.iter().any(|rule| rule.keep() != Keep::Nothing)
     }
 
     pub fn alarms(&self) -> Arc<Alarms> {

@@ -86,7 +86,7 @@ impl<'a> Reader<'a> {
         self.live.map(|mvcc| &mvcc.shared.values)
     }
 
-    fn value(&self, key: &[u8], live: &Live) -> Result<Bytes, ReadError> {
+    pub(super) fn value(&self, key: &[u8], live: &Live) -> Result<Bytes, ReadError> {
         if let Some(value) = self.cache().and_then(|cache| cache.read(live.modified, Bytes::clone)) {
             return Ok(value);
         }

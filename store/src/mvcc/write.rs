@@ -175,6 +175,17 @@ impl Writer {
         self.reader().live(key)
     }
 
+    /// The value of a version that a change of this batch has replaced.
+    pub(crate) fn replaced_value(
+        &self,
+        mvcc: &super::Mvcc,
+        key: &[u8],
+        replaced: &Live,
+    ) -> Result<Bytes, ReadError> {
+        let cached = mvcc.shared.values.read(replaced.modified, Bytes::clone);
+        cached.map_or_else(|| self.reader().value(key, replaced), Ok)
+    }
+
     fn next_revision(&self) -> Revision {
         Revision::new(self.version.revision + 1, self.changes.len() as u32)
     }

@@ -17,7 +17,7 @@ use tonic::{Request, Response, Status};
 use super::{Answer, Shared, range_stream};
 use crate::apply::{Reply, check, txn};
 use crate::auth::Caller;
-use crate::authorizer::Authorizer;
+use crate::authorizer::{Authorizer, Sender};
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
@@ -51,17 +51,19 @@ impl KvService {
         }
     }
 
-    async fn propose(&self, credentials: &Credentials, op: Op, request_bytes: usize) -> Result<Reply, Error> {
+    async fn propose(&self, sender: &Sender, op: Op, request_bytes: usize) -> Result<Reply, Error> {
         let field_bytes = 1 + prost::length_delimiter_len(request_bytes) + request_bytes;
         if ENTRY_HEADER_BYTES + field_bytes > self.max_request_bytes {
             return Err(Error::RequestTooLarge);
         }
         // The quota may raise an alarm that stops all writes, so a write without permission must not reach it.
         if !self.authorizer.is_open() {
-            self.authorizer.admit(credentials, |permit| permit.command(&op, &self.authorizer.lessor)).await?;
+            self.authorizer
+                .admit(&sender.credentials, |permit| permit.command(&op, &self.authorizer.lessor))
+                .await?;
         }
         self.quota.admit(&op).await?;
-        self.authorizer.propose(credentials, op).await
+        self.authorizer.propose_write(sender, op).await
     }
 
     /// The reply as bytes behind `room_bytes`: what the gRPC port serves (see [`super::range_bytes`]).
@@ -147,11 +149,11 @@ impl Kv for KvService {
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Answer<PutResponse> {
-        let credentials = Credentials::of(&request);
+        let sender = Sender::of(&request)?;
         let request = request.into_inner();
         check::put(&request)?;
         let request_bytes = request.encoded_len();
-        match self.propose(&credentials, Op::Put(request), request_bytes).await? {
+        match self.propose(&sender, Op::Put(request), request_bytes).await? {
             Reply::Put(mut response) => {
                 self.context.fill(&mut response.header);
                 Ok(Response::new(response))
@@ -161,11 +163,11 @@ impl Kv for KvService {
     }
 
     async fn delete_range(&self, request: Request<DeleteRangeRequest>) -> Answer<DeleteRangeResponse> {
-        let credentials = Credentials::of(&request);
+        let sender = Sender::of(&request)?;
         let request = request.into_inner();
         check::delete_range(&request)?;
         let request_bytes = request.encoded_len();
-        match self.propose(&credentials, Op::DeleteRange(request), request_bytes).await? {
+        match self.propose(&sender, Op::DeleteRange(request), request_bytes).await? {
             Reply::DeleteRange(mut response) => {
                 self.context.fill(&mut response.header);
                 Ok(Response::new(response))
@@ -175,21 +177,21 @@ impl Kv for KvService {
     }
 
     async fn txn(&self, request: Request<TxnRequest>) -> Answer<TxnResponse> {
-        let credentials = Credentials::of(&request);
+        let sender = Sender::of(&request)?;
         let request = request.into_inner();
         check::txn(&request, self.max_txn_ops)?;
         let mut response = if txn::is_read_only(&request) {
             if !all_serializable(&request) {
                 self.context.consensus.read_barrier().await?;
             }
-            let caller = self.authorizer.caller(&credentials).await?;
+            let caller = self.authorizer.caller(&sender.credentials).await?;
             self.authorizer.ask(&caller, |permit| permit.txn(&request, &self.authorizer.lessor))?;
             let response = self.read(true, move |mvcc| mvcc.txn_read_only(&request)).await?;
             self.authorizer.unchanged(&caller)?;
             response
         } else {
             let request_bytes = request.encoded_len();
-            match self.propose(&credentials, Op::Txn(request), request_bytes).await? {
+            match self.propose(&sender, Op::Txn(request), request_bytes).await? {
                 Reply::Txn(response) => response,
                 other => mismatch(other),
             }
@@ -199,10 +201,10 @@ impl Kv for KvService {
     }
 
     async fn compact(&self, request: Request<CompactionRequest>) -> Answer<CompactionResponse> {
-        let credentials = Credentials::of(&request);
+        let sender = Sender::of(&request)?;
         let request = request.into_inner();
         let (physical, revision) = (request.physical, request.revision);
-        match self.propose(&credentials, Op::Compaction(request), 0).await? {
+        match self.propose(&sender, Op::Compaction(request), 0).await? {
             Reply::Compaction(mut response) => {
                 if physical {
                     self.context.mvcc.compaction_removed(revision).await?;

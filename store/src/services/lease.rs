@@ -24,7 +24,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::{Answer, Shared};
 use crate::apply::Reply;
 use crate::auth::Permit;
-use crate::authorizer::Authorizer;
+use crate::authorizer::{Authorizer, Sender};
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
@@ -161,8 +161,8 @@ impl Lease for LeaseService {
     }
 
     async fn lease_revoke(&self, request: Request<LeaseRevokeRequest>) -> Answer<LeaseRevokeResponse> {
-        let credentials = Credentials::of(&request);
-        match self.authorizer.propose(&credentials, Op::LeaseRevoke(request.into_inner())).await? {
+        let sender = Sender::of(&request)?;
+        match self.authorizer.propose_write(&sender, Op::LeaseRevoke(request.into_inner())).await? {
             Reply::LeaseRevoke(mut response) => {
                 self.context.fill(&mut response.header);
                 Ok(Response::new(response))

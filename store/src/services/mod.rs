@@ -1,5 +1,6 @@
 //! Implements the gRPC services of the client port, one per file.
 
+mod archive;
 pub mod auth;
 pub mod cluster;
 pub mod election;
@@ -17,6 +18,7 @@ pub mod router;
 pub mod snapshot;
 pub mod watch;
 
+use balsa_wire::archive::archive_server::ArchiveServer;
 use balsa_wire::etcd::etcdserverpb::auth_server::AuthServer;
 use balsa_wire::etcd::etcdserverpb::cluster_server::ClusterServer;
 use balsa_wire::etcd::etcdserverpb::kv_server::KvServer;
@@ -86,6 +88,7 @@ pub fn services(shared: &Shared) -> Services {
     let cluster = ClusterServer::new(cluster::ClusterService::new(shared));
     let maintenance = MaintenanceServer::new(maintenance::MaintenanceService::new(shared));
     let history = HistoryServer::new(history::HistoryService::new(shared));
+    let archive = ArchiveServer::new(archive::ArchiveService::new(shared));
     let auth = AuthServer::new(auth::AuthService::new(shared));
     let lock = LockServer::new(lock::LockService::new(shared));
     let election = ElectionServer::new(election::ElectionService::new(shared));
@@ -100,6 +103,7 @@ pub fn services(shared: &Shared) -> Services {
         .add_service(maintenance.accept_compressed(Gzip))
         .add_service(auth.accept_compressed(Gzip))
         .add_service(history.accept_compressed(Gzip))
+        .add_service(archive.accept_compressed(Gzip))
         .add_service(lock.accept_compressed(Gzip))
         .add_service(election.accept_compressed(Gzip))
         .add_service(health.accept_compressed(Gzip));

@@ -25,7 +25,7 @@ const DENIED: &str = "etcdserver: permission denied";
 const OLD: &str = "etcdserver: revision of auth store is old";
 
 /// `root` and `alice`, who may read and write what begins with `a`; access control is on. Passwords are names.
-async fn set_up(mut auth: AuthClient<Channel>) {
+pub async fn set_up(mut auth: AuthClient<Channel>) {
     for name in ["root", "alice"] {
         let request =
             pb::AuthUserAddRequest { name: name.into(), password: name.into(), ..Default::default() };
@@ -42,7 +42,7 @@ async fn set_up(mut auth: AuthClient<Channel>) {
     auth.auth_enable(pb::AuthEnableRequest {}).await.unwrap();
 }
 
-async fn login(cluster: &Cluster, member: usize, name: &str) -> String {
+pub async fn login(cluster: &Cluster, member: usize, name: &str) -> String {
     let request = pb::AuthenticateRequest { name: name.into(), password: name.into() };
     cluster.auth(member).authenticate(request).await.unwrap().into_inner().token
 }

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod archive;
 mod auth;
 mod cluster;
 mod cluster_storage;

@@ -1,0 +1,200 @@
+//! Connects as kubectl would, and sends requests.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow};
+use balsa_machinery::history::{Change, ChangeList, GROUP, Subject};
+use http::Method;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
+const PAGE_ITEMS: usize = 500;
+
+#[derive(Clone, Default, clap::Args)]
+pub struct ClusterFlags {
+    /// Namespace. Default: that of the context
+    #[arg(long, short, global = true)]
+    pub(crate) namespace: Option<String>,
+    /// Kubeconfig file. Default: $KUBECONFIG, or ~/.kube/config
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) kubeconfig: Option<PathBuf>,
+    /// Context of the kubeconfig. Default: the current one
+    #[arg(long, global = true)]
+    pub(crate) context: Option<String>,
+    /// User to impersonate
+    #[arg(long = "as", global = true, value_name = "USER")]
+    pub(crate) impersonate: Option<String>,
+}
+
+pub struct Cluster {
+    client: kube::Client,
+    pub namespace: String,
+    /// It has only the chosen context, with the flags applied.
+    pub kubeconfig: Kubeconfig,
+}
+
+/// An error response of the server.
+#[derive(Debug)]
+struct Refusal {
+    code: u16,
+    message: String,
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for Refusal {}
+
+pub type Query = Vec<(&'static str, String)>;
+
+impl ClusterFlags {
+    pub(crate) async fn connect(&self) -> Result<Cluster> {
+        let kubeconfig = self.read().context("read the kubeconfig (set KUBECONFIG, or give --kubeconfig)")?;
+        let config =
+            kube::Config::from_custom_kubeconfig(kubeconfig.clone(), &KubeConfigOptions::default()).await?;
+        Ok(Cluster { namespace: config.default_namespace.clone(), client: config.try_into()?, kubeconfig })
+    }
+
+    fn read(&self) -> Result<Kubeconfig> {
+        let read = self.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
+        let mut file = read.map_err(|error| anyhow!("{error}"))?;
+        let name =
+            self.context.clone().or(file.current_context.take()).context("it has no current context")?;
+        file.contexts.retain(|context| context.name == name);
+        let context = file.contexts.first_mut().and_then(|named| named.context.as_mut());
+        let context = context.with_context(|| format!("it has no context {name:?}"))?;
+        context.namespace = self.namespace.clone().or(context.namespace.take());
+        file.clusters.retain(|cluster| cluster.name == context.cluster);
+        file.auth_infos.retain(|user| Some(&user.name) == context.user.as_ref());
+        for user in file.auth_infos.iter_mut().filter_map(|named| named.auth_info.as_mut()) {
+            user.impersonate = self.impersonate.clone().or(user.impersonate.take());
+        }
+        file.current_context = Some(name);
+        Ok(file)
+    }
+}
+
+impl Cluster {
+    pub async fn send<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<T> {
+        let accept = match path {
+            "/api" | "/apis" => "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList",
+            _ => "application/json",
+        };
+        let request = http::Request::builder()
+            .header(
+                "content-type",
+                if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" },
+            )
+            .header("accept", accept)
+            .header("user-agent", concat!("balsa/", env!("CARGO_PKG_VERSION")))
+            .method(method)
+            .uri(path)
+            .body(body.map(|body| body.to_string().into_bytes()).unwrap_or_default())?;
+        match self.client.request_text(request).await {
+            Ok(text) => serde_json::from_str(&text).context("read the server's response"),
+            Err(kube::Error::Api(status))
+                if status.code == 404 && path.starts_with(&format!("/apis/{GROUP}/")) =>
+            {
+                Err(anyhow!("this API server has no history: it needs Balsa 0.2 or later"))
+            }
+            Err(kube::Error::Api(status)) => {
+                Err(Refusal { code: status.code, message: status.message }.into())
+            }
+            Err(error) => Err(error).context("reach the API server"),
+        }
+    }
+
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        self.send(Method::GET, path, None).await
+    }
+
+    /// Follows pages until it has `limit` changes that pass `keep`. The token of the result is not empty if there may be more.
+    pub async fn changes(
+        &self,
+        namespace: &str,
+        query: &Query,
+        limit: usize,
+        keep: impl Fn(&Change) -> bool,
+    ) -> Result<ChangeList> {
+        let (mut all, mut page_items) = (ChangeList::default(), limit.clamp(16, PAGE_ITEMS));
+        loop {
+            let paging = [("limit", page_items.to_string()), ("continue", all.continue_token)];
+            let page: ChangeList =
+                self.get(&changes_path(namespace, &[&query[..], &paging].concat())).await?;
+            (all.continue_token, all.reaches_back_to) = (page.continue_token, page.reaches_back_to);
+            all.items.extend(page.items.into_iter().filter(&keep));
+            if let Some(next) = all.items.get(limit) {
+                all.continue_token = format!("{}.{}", next.revision, u32::MAX);
+                all.items.truncate(limit);
+            }
+            if all.continue_token.is_empty() || all.items.len() == limit {
+                return Ok(all);
+            }
+            page_items = PAGE_ITEMS.min(page_items * 4);
+        }
+    }
+
+    pub async fn history(
+        &self,
+        object: &Subject,
+        mut query: Query,
+        limit: usize,
+        keep: impl Fn(&Change) -> bool,
+    ) -> Result<ChangeList> {
+        query.extend(naming(object));
+        let is_namespace = qualified(object) == "namespaces";
+        self.changes(if is_namespace { &object.name } else { &object.namespace }, &query, limit, keep).await
+    }
+}
+
+/// Turns a response with one of the codes into `None`.
+pub fn unless<T>(codes: &[u16], result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error)
+            if error.downcast_ref::<Refusal>().is_some_and(|refusal| codes.contains(&refusal.code)) =>
+        {
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
+}
+
+/// `pods` or `deployments.apps`.
+pub fn qualified(object: &Subject) -> String {
+    format!("{}.{}", object.resource, object.group).trim_end_matches('.').to_owned()
+}
+
+pub fn naming(object: &Subject) -> Query {
+    vec![("resource", qualified(object)), ("name", object.name.clone())]
+}
+
+pub fn changes_path(namespace: &str, query: &Query) -> String {
+    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
+    format!("{}?{query}", path(&format!("{GROUP}/v1"), namespace, "changes", ""))
+}
+
+pub fn policy_path() -> String {
+    path(&format!("{GROUP}/v1"), "", "policies", "default")
+}
+
+/// The namespace and the name may be empty.
+pub fn path(api_version: &str, namespace: &str, resource: &str, name: &str) -> String {
+    let root = if api_version.contains('/') { "apis" } else { "api" };
+    let scope = if namespace.is_empty() { "" } else { "namespaces" };
+    let segments = [root].into_iter().chain(api_version.split('/')).chain([scope, namespace, resource, name]);
+    segments
+        .filter(|part| !part.is_empty())
+        .map(|part| format!("/{}", utf8_percent_encode(part, RESERVED)))
+        .collect()
+}

@@ -1,0 +1,98 @@
+//! Resolves `deploy/web` and kubectl's other spellings through the server's discovery.
+
+use anyhow::{Context, Result, bail};
+use balsa_machinery::history::Subject;
+use serde_json::Value;
+
+use crate::cluster::{self, Cluster};
+
+#[derive(clap::Args)]
+pub struct ObjectArgs {
+    /// The object, as in kubectl: deploy/web, or deployment web
+    #[arg(value_name = "TYPE/NAME", required = true, num_args = 1..=2)]
+    words: Vec<String>,
+}
+
+/// In the server's order of preference.
+pub struct Resources(Vec<Resource>);
+
+struct Resource {
+    group: String,
+    version: String,
+    listed: Value,
+}
+
+impl ObjectArgs {
+    pub fn resolve(&self, resources: &Resources, namespace: &str) -> Result<Subject> {
+        match self.words.join("/").split('/').collect::<Vec<_>>()[..] {
+            [kind, name] if !name.is_empty() => resources.subject(kind, namespace, name),
+            _ => bail!("name one object, like deploy/web"),
+        }
+    }
+}
+
+impl Resources {
+    pub async fn discover(cluster: &Cluster) -> Result<Self> {
+        let (core, named) = futures::try_join!(cluster.get::<Value>("/api"), cluster.get::<Value>("/apis"))?;
+        let mut all = Vec::new();
+        for group in items(&core["items"]).chain(items(&named["items"])) {
+            for version in items(&group["versions"]) {
+                all.extend(items(&version["resources"]).map(|listed| Resource {
+                    group: text(&group["metadata"]["name"]).to_owned(),
+                    version: text(&version["version"]).to_owned(),
+                    listed: listed.clone(),
+                }));
+            }
+        }
+        Ok(Self(all))
+    }
+
+    fn find(&self, written: &str) -> Result<&Resource> {
+        let (word, group) = written.split_once('.').unwrap_or((written, ""));
+        let is_word = |name: &Value| !word.is_empty() && text(name).eq_ignore_ascii_case(word);
+        let candidates = self.0.iter().filter(|one| {
+            group.is_empty() || group == one.group || group == format!("{}.{}", one.version, one.group)
+        });
+        let is_named = |listed: &Value| {
+            [&listed["resource"], &listed["singularResource"], &listed["responseKind"]["kind"]]
+                .into_iter()
+                .any(is_word)
+        };
+        let by_name = candidates.clone().find(|one| is_named(&one.listed));
+        by_name
+            .or_else(|| candidates.clone().find(|one| items(&one.listed["shortNames"]).any(is_word)))
+            .with_context(|| {
+                format!("the server has no resource type {written:?}: see kubectl api-resources")
+            })
+    }
+
+    pub fn subject(&self, written: &str, namespace: &str, name: &str) -> Result<Subject> {
+        let Resource { group, listed, .. } = self.find(written)?;
+        Ok(Subject {
+            group: group.clone(),
+            resource: text(&listed["resource"]).to_owned(),
+            kind: text(&listed["responseKind"]["kind"]).to_owned(),
+            namespace: if listed["scope"] == "Namespaced" { namespace.to_owned() } else { String::new() },
+            name: name.to_owned(),
+        })
+    }
+
+    pub fn path(&self, object: &Subject) -> Result<String> {
+        let Resource { group, version, .. } = self.find(&cluster::qualified(object))?;
+        let api_version = format!("{group}/{version}");
+        Ok(cluster::path(
+            api_version.trim_start_matches('/'),
+            &object.namespace,
+            &object.resource,
+            &object.name,
+        ))
+    }
+}
+
+pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

@@ -1,0 +1,126 @@
+//! Writes the archive's records into the batches of apply. It never reads one, so the result does not depend on how entries are batched.
+
+use balsa_wire::archive::change::Kind;
+use balsa_wire::archive::envelope::Erase;
+use balsa_wire::archive::{ConfigureRequest, Keep, Moment, Origin, Policy};
+use prost::Message;
+
+use super::record::{self, Entry, Undo};
+use super::undo::Packer;
+use super::{policy, timeline};
+use crate::backend::{Backend, BackendError, Column};
+use crate::error::Error;
+use crate::mvcc::read::ReadError;
+use crate::mvcc::write::{Changed, Writer};
+use crate::mvcc::{Mvcc, codec};
+use crate::revision::Revision;
+
+#[derive(Debug)]
+pub struct Recorder {
+    mvcc: Mvcc,
+    policy: Policy,
+    /// The offset of the next entry.
+    offset: u64,
+    /// The latest time so far.
+    unix_ms: i64,
+    packer: Packer,
+}
+
+impl Recorder {
+    pub fn load(backend: &dyn Backend, mvcc: Mvcc) -> Result<Self, BackendError> {
+        let (policy, last) = backend.read(|view| {
+            let policy = policy::load(view)?;
+            let last = timeline::last(view, &policy)?;
+            Ok((policy, last))
+        })?;
+        let unix_ms = last.unix_ms.max(policy::horizon(&policy).unix_ms);
+        mvcc.publish_archive_policy(&policy);
+        Ok(Self { mvcc, policy, offset: last.offset + last.bytes, unix_ms, packer: Packer::default() })
+    }
+
+    /// Records the changes of one command.
+    pub fn record(
+        &mut self,
+        writer: &mut Writer,
+        changes: &[Changed],
+        origin: &Origin,
+        unix_ms: i64,
+    ) -> Result<(), ReadError> {
+        for change in changes {
+            let key = &change.kv.key;
+            let undo = match (policy::kept(&self.policy, key).0, &change.replaced) {
+                (Keep::Nothing, _) => continue,
+                (Keep::Origins, _) | (Keep::Versions, None) => Undo::default(),
+                (Keep::Versions, Some(replaced)) => {
+                    let value = writer.replaced_value(&self.mvcc, key, replaced)?;
+                    self.packer.pack(replaced, &value, &change.kv.value)
+                }
+            };
+            // A cause is older than its effect, so every chain of causes ends.
+            let cause = if (0..change.revision.main).contains(&origin.cause) { origin.cause } else { 0 };
+            self.unix_ms = self.unix_ms.max(unix_ms);
+            let mut entry = Entry {
+                key: key.clone(),
+                kind: kind_of(change).into(),
+                unix_ms: self.unix_ms,
+                origin: Some(Origin { cause, ..origin.clone() }),
+                ..Entry::default()
+            };
+            let (entry_key, undo_key) =
+                (record::entry_key(change.revision), record::undo_key(key, change.revision));
+            entry.bytes =
+                (entry_key.len() + entry.encoded_len() + undo_key.len() + undo.encoded_len()) as u64;
+            entry.offset = self.offset;
+            self.offset += entry.bytes;
+            writer.batch().put(Column::Meta, entry_key, entry.encode_to_vec());
+            writer.batch().put(Column::Meta, undo_key, undo.encode_to_vec());
+        }
+        Ok(())
+    }
+
+    pub fn configure(
+        &mut self,
+        writer: &mut Writer,
+        request: &ConfigureRequest,
+        unix_ms: i64,
+    ) -> Result<(), Error> {
+        self.policy =
+            policy::configured(&self.policy, request, Moment { revision: writer.revision(), unix_ms })?;
+        self.save(writer);
+        Ok(())
+    }
+
+    /// Only hides the changes. Each member removes their records in the background.
+    pub fn trim(&mut self, writer: &mut Writer, horizon: Moment) {
+        if (policy::horizon(&self.policy).revision..=writer.revision()).contains(&horizon.revision) {
+            self.policy.horizon = Some(horizon);
+            self.save(writer);
+        }
+    }
+
+    fn save(&mut self, writer: &mut Writer) {
+        self.unix_ms = self.unix_ms.max(policy::horizon(&self.policy).unix_ms);
+        writer.batch().put(Column::Meta, record::POLICY, self.policy.encode_to_vec());
+        self.mvcc.publish_archive_policy(&self.policy);
+    }
+
+    /// The positions must be the oldest of their key, since older records depend on newer ones.
+    pub fn erase(&self, writer: &mut Writer, erase: &Erase) {
+        for at in erase.positions.iter().copied().map(record::revision) {
+            writer.batch().delete(Column::Meta, record::entry_key(at));
+            writer.batch().delete(Column::Meta, record::undo_key(&erase.key, at));
+        }
+        // The newest entry may be gone. This one has no key, and lets a restart find the same time and offset.
+        let marker = Entry { unix_ms: self.unix_ms, offset: self.offset, ..Entry::default() };
+        let at = record::entry_key(Revision::new(writer.revision(), u32::MAX - 1));
+        writer.batch().put(Column::Meta, at, marker.encode_to_vec());
+    }
+}
+
+fn kind_of(change: &Changed) -> Kind {
+    match (change.kind, &change.replaced) {
+        (codec::Kind::Delete, _) => Kind::Deleted,
+        (codec::Kind::Put, None) => Kind::Created,
+        (codec::Kind::Put, Some(_)) => Kind::Updated,
+    }
+}

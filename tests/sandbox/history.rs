@@ -1,0 +1,28 @@
+//! The history subcommands, with kubectl and the real controllers. Each script of `history/` runs in its own sandbox.
+
+use std::fs;
+
+use anyhow::Result;
+
+use crate::user::User;
+
+fn run(script: &str, flags: &str) -> Result<()> {
+    let user = User::new()?;
+    fs::write(user.path("script"), [include_str!("history/prelude.sh"), script].concat())?;
+    user.run(&format!("balsa sandbox {flags} -- bash script")).map(drop)
+}
+
+#[test]
+fn versions_outlive_compaction_and_can_be_brought_back() -> Result<()> {
+    run(include_str!("history/versions.sh"), "--apiserver-arg etcd-compaction-interval=1s")
+}
+
+#[test]
+fn the_past_needs_both_rights() -> Result<()> {
+    run(include_str!("history/rights.sh"), "--controllers namespace")
+}
+
+#[test]
+fn why_names_the_first_cause() -> Result<()> {
+    run(include_str!("history/why.sh"), "--controllers '*,-node-lifecycle-controller'")
+}
