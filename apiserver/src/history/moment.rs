@@ -19,6 +19,11 @@ impl FromStr for Moment {
     type Err = ApiError;
 
     fn from_str(text: &str) -> Result<Self, ApiError> {
+        if text.parse().is_ok_and(|time: Timestamp| time > Timestamp::now() + HISTORY_CLOCK_SKEW) {
+            return Err(ApiError::bad_request(format!(
+                "{text} is in the future: check the day and the time zone"
+            )));
+        }
         let revision = text.parse().ok().filter(|revision| *revision > 0).map(Self::Revision);
         revision.or_else(|| text.parse().ok().map(Self::Time)).ok_or_else(|| {
             ApiError::bad_request(format!(
@@ -41,17 +46,16 @@ impl Moment {
                 "{what} is too old: history reaches back to {time} (revision {revision})"
             ))
         };
-        let future = |what: String| ApiError::bad_request(format!("{what} is in the future"));
+
         match self {
             Self::Revision(revision) if revision < horizon.revision => {
                 Err(too_old(format!("revision {revision}")).into())
             }
             Self::Revision(revision) if revision > status.revision => {
-                Err(future(format!("revision {revision}")))
+                Err(ApiError::bad_request(format!("revision {revision} is in the future")))
             }
             Self::Revision(revision) => Ok(revision),
             Self::Time(time) if time < time_of(horizon) => Err(too_old(time.to_string()).into()),
-            Self::Time(time) if time > Timestamp::now() + HISTORY_CLOCK_SKEW => Err(future(time.to_string())),
             Self::Time(time) => Ok(store.archive_status(Some(time.as_millisecond())).await?.revision),
         }
     }

@@ -65,12 +65,6 @@ fn parse(text: &str, now: &Zoned) -> Result<Moment, String> {
         let age = duration::parse(text.trim_end_matches("ago").trim()).ok().filter(|_| !text.contains(':'));
         age.and_then(|age| now.timestamp().checked_sub(age).ok()).ok_or_else(unreadable)?
     };
-    if time > now.timestamp() {
-        return Err(format!(
-            "that is in the future, since it is {} now: add a date or \"yesterday\"",
-            now.strftime("%F %T %Z")
-        ));
-    }
     Ok(Moment::Time(time))
 }
 
@@ -110,7 +104,6 @@ mod tests {
             ("2026-10-01T08:00:00-04:00", "2026-10-01T12:00:00Z"),
             ("2026-10-01T08:00:00Z", "2026-10-01T08:00:00Z"),
             ("02:30", "the clocks changed"),
-            ("16:00", "that is in the future"),
             ("25:00:00", "write a time"),
             ("14:05+03:00", "write a time"),
             ("0905", "write a time"),

@@ -17,6 +17,7 @@ says 'ADDED.*"red"' kubectl get --raw "/at/$red/api/v1/namespaces/default/config
 refuses 'read-only' balsa at "$red" -- kubectl delete cm other
 refuses 'too old: history reaches back' balsa at 2 days ago -- true
 refuses 'future' balsa at 99999999 -- kubectl get cm
+refuses 'future' balsa changes --since 2999-01-01
 refuses 'neither a revision nor a time' kubectl get --raw /at/soon/api/v1/pods
 refuses 'no resource type "nope"' balsa history nope/c
 
