@@ -29,7 +29,7 @@ pub struct Authorizer {
     pub trust_certificates: bool,
 }
 
-/// What a write says about its sender.
+/// Identifies the sender of a write.
 pub(crate) struct Sender {
     pub credentials: Credentials,
     /// The origin that the client claims, as the API server does for its users.

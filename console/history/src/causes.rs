@@ -32,7 +32,7 @@ pub struct Link {
     pub change: Change,
     /// The writer of the link before named no cause, and this is the last change of its object's owner.
     pub is_inferred: bool,
-    /// What the object's status says about the change.
+    /// The object's status gives this reason for the change.
     pub evidence: Option<String>,
 }
 
