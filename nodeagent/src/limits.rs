@@ -237,6 +237,15 @@ pub const LOG_ROTATION: Duration = Duration::from_secs(10);
 pub const LOG_LINE_BYTES: usize = 1 << 20;
 /// Chunks between the log reader and the client; a client that does not read stops the reader.
 pub const LOG_CHUNKS: usize = 16;
+/// One blocking call reads this much of a whole log.
+pub(crate) const LOG_BATCH_BYTES: usize = 64 << 10;
+/// The logs of deleted pods and of old attempts stay within this size and age.
+pub(crate) const KEPT_LOG_BYTES: u64 = 1 << 30;
+pub(crate) const KEPT_LOG_AGE: Duration = Duration::from_hours(24);
+/// Each kept file is charged this much more, which bounds their number at 16,384.
+pub(crate) const KEPT_LOG_OVERHEAD_BYTES: u64 = 64 << 10;
+/// Kept logs are trimmed at every sixth look for rotation, so once a minute.
+pub(crate) const KEPT_LOG_TRIM_LOOKS: u64 = 6;
 /// Connections with a client certificate on the agent's own port. Each `kubectl logs` or `exec` holds one.
 pub const SERVER_CONNECTIONS: usize = 4096;
 /// The time for a request head.

@@ -99,6 +99,12 @@ impl Evictor {
         let message = format!("Attempting to reclaim {}", shortage.reading.signal.resource());
         self.shared.node_event(Level::Warning, "EvictionThresholdMet", message);
         if let Signal::Bytes(disk) | Signal::Inodes(disk) = shortage.reading.signal {
+            let paths = self.shared.paths.clone();
+            if blocking::run(move || crate::pod::kept_logs::clear(&paths)).await
+                && self.measure().await.is_none()
+            {
+                return Ok(());
+            }
             self.reclaim(disk).await;
             let Some(left) = self.measure().await else { return Ok(()) };
             shortage = left;

@@ -1,6 +1,6 @@
 //! Derives facts, plans, statuses and runtime settings from a Pod.
 //!
-//! Nothing here calls the container runtime or the API server: `worker` does. Only `paths`, `log_links`, `hosts` and `dns` use files.
+//! Nothing here calls the container runtime or the API server: `worker` does. Only `paths`, `kept_logs`, `log_links`, `hosts` and `dns` use files.
 
 pub mod ending;
 pub mod facts;
@@ -20,6 +20,7 @@ pub mod dns;
 pub mod downward;
 pub mod expand;
 pub mod hosts;
+pub(crate) mod kept_logs;
 pub mod label;
 pub(crate) mod log_links;
 pub mod paths;

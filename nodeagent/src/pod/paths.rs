@@ -137,15 +137,16 @@ impl Paths {
     }
 
     /// By the uid alone, which ends the names of log folders, when nothing else is known of the pod any more.
-    #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
     pub fn remove_logs(&self, uid: &str) {
         super::log_links::remove(self, uid);
+        self.logs_by_uid(uid).for_each(|logs| removed(&logs));
+    }
+
+    /// Blocks.
+    pub(crate) fn logs_by_uid(&self, uid: &str) -> impl Iterator<Item = PathBuf> {
         let suffix = format!("_{uid}");
-        for entry in std::fs::read_dir(&self.pod_logs_dir).into_iter().flatten().flatten() {
-            if is_name(uid) && entry.file_name().to_string_lossy().ends_with(&suffix) {
-                removed(&entry.path());
-            }
-        }
+        entries(&self.pod_logs_dir)
+            .filter(move |logs| is_name(uid) && logs.to_string_lossy().ends_with(&suffix))
     }
 
     pub fn seccomp_profile(&self, name: &str) -> PathBuf {
@@ -153,7 +154,13 @@ impl Paths {
     }
 }
 
-fn is_name(uid: &str) -> bool {
+/// It is empty for a folder that cannot be listed.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+pub(crate) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+pub(crate) fn is_name(uid: &str) -> bool {
     !matches!(uid, "" | "." | "..") && !uid.contains('/')
 }
 

@@ -113,7 +113,7 @@ async fn runs(context: &Context, source: &Source) -> bool {
 }
 
 /// From raw lines to what is shown.
-struct Filter<'a> {
+pub(super) struct Filter<'a> {
     options: &'a Options,
     left_bytes: usize,
     /// The last shown line was a part, so that the next one continues it.
@@ -121,12 +121,12 @@ struct Filter<'a> {
 }
 
 impl<'a> Filter<'a> {
-    fn new(options: &'a Options) -> Self {
+    pub(super) fn new(options: &'a Options) -> Self {
         Self { options, left_bytes: options.limit_bytes.unwrap_or(usize::MAX), in_line: false }
     }
 
     /// False when the limit of bytes is reached.
-    fn take(&mut self, raw: &[u8], out: &mut Vec<u8>) -> bool {
+    pub(super) fn take(&mut self, raw: &[u8], out: &mut Vec<u8>) -> bool {
         let Some(line) = log_line::parse(raw) else { return true };
         if self.options.stream.as_ref().is_some_and(|stream| stream != line.stream) {
             return true;

@@ -27,6 +27,7 @@ mod system_logs;
 pub mod tls;
 pub(crate) mod tls_policy;
 mod websocket;
+mod whole_log;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

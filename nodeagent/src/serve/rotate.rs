@@ -1,5 +1,5 @@
 //! Log rotation: a log beyond its size is renamed and the runtime told to open a new one; old ones are compressed, then
-//! dropped. Only logs of this node's pods: others may use the runtime, too. The logs of removed containers go as well.
+//! dropped. Only logs of this node's pods: others may use the runtime, too. The logs of removed containers move to `kept_logs`.
 //! The runtime is asked only about a pod with a large log.
 
 use std::collections::BTreeSet;
@@ -14,9 +14,10 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::limits;
-use crate::pod::paths::Paths;
+use crate::pod::kept_logs;
+use crate::pod::paths::{Paths, entries};
 use crate::runtime::Runtime;
+use crate::{blocking, limits};
 
 #[derive(Debug, Clone, Copy)]
 pub struct Policy {
@@ -28,7 +29,13 @@ pub struct Policy {
 pub async fn run(runtime: Arc<dyn Runtime>, paths: Paths, policy: Policy, shutdown: CancellationToken) {
     let mut tick = tokio::time::interval(limits::LOG_ROTATION);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut looks = 0_u64;
     while shutdown.run_until_cancelled(tick.tick()).await.is_some() {
+        if looks.is_multiple_of(limits::KEPT_LOG_TRIM_LOOKS) {
+            let paths = paths.clone();
+            blocking::run(move || kept_logs::trim(&paths, Timestamp::now())).await;
+        }
+        looks += 1;
         look(runtime.as_ref(), &paths, policy).await;
     }
 }
@@ -57,7 +64,7 @@ fn sweep(paths: &Paths, policy: Policy) -> Vec<(String, PathBuf)> {
     for pod in entries(&paths.pod_logs_dir) {
         let uid = pod.to_str().and_then(|name| name.rsplit('_').next());
         let Some(uid) = uid.filter(|uid| paths.holds(uid)) else { continue };
-        let logs = entries(&pod).filter_map(|container| remove_old_attempts(&container));
+        let logs = entries(&pod).filter_map(|container| remove_old_attempts(paths, &container));
         due.extend(logs.filter(is_due).map(|log| (uid.to_owned(), log)));
     }
     due
@@ -65,13 +72,13 @@ fn sweep(paths: &Paths, policy: Policy) -> Vec<(String, PathBuf)> {
 
 /// Keeps as many attempts as the pod's worker keeps containers. Returns the log of the newest.
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
-fn remove_old_attempts(container: &Path) -> Option<PathBuf> {
+fn remove_old_attempts(paths: &Paths, container: &Path) -> Option<PathBuf> {
     let attempt = |file: &Path| file.file_name()?.to_str()?.split_once(".log")?.0.parse::<u32>().ok();
     let files: Vec<_> = entries(container).filter_map(|file| Some((attempt(&file)?, file))).collect();
     let attempts: BTreeSet<u32> = files.iter().map(|(attempt, _)| *attempt).collect();
     let oldest_kept = attempts.iter().nth_back(limits::DEAD_CONTAINERS_KEPT);
     for (_, file) in files.iter().filter(|(attempt, _)| Some(attempt) < oldest_kept) {
-        std::fs::remove_file(file).ok();
+        kept_logs::keep_file(paths, file);
     }
     let log = container.join(format!("{}.log", attempts.last()?));
     if !log.exists() {
@@ -81,11 +88,6 @@ fn remove_old_attempts(container: &Path) -> Option<PathBuf> {
         std::fs::hard_link(&renamed, &log).and_then(|()| std::fs::remove_file(renamed)).ok()?;
     }
     Some(log)
-}
-
-#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
-fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 /// The id of the running container that writes this log.

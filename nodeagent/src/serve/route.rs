@@ -22,6 +22,7 @@ use tokio_util::io::ReaderStream;
 use super::auth::{self, User};
 use super::system_logs::{self, Entry};
 use super::websocket::Protocol;
+use super::whole_log::WholeLog;
 use super::{Context, Restrictions, logs, stream};
 use crate::observe::probe_metrics;
 use crate::pod::facts::{self, Pods};
@@ -156,6 +157,10 @@ pub(super) async fn answer_within(
         ["logs", path @ ..] if is_get => system_log(path.join("/"), &asked).await,
         ["containerLogs", namespace, pod, container] if is_get => {
             let logs = container_logs(&context, (namespace, pod, container), &asked).await;
+            Ok(logs.unwrap_or_else(|(status, text)| failure(status, &text)))
+        }
+        ["wholeLogs", namespace, pod, uid, container] if is_get => {
+            let logs = whole_log(&context, [namespace, pod, uid, container], &asked).await;
             Ok(logs.unwrap_or_else(|(status, text)| failure(status, &text)))
         }
         ["exec", namespace, pod, container] | ["exec", namespace, pod, _, container] => {
@@ -330,8 +335,32 @@ async fn container_logs(context: &Arc<Context>, name: Name<'_>, asked: &Asked) -
     let (sender, receiver) = logs::channel();
     let source = logs::Source { path, container_id: chosen.id };
     tokio::spawn(logs::copy(context.clone(), source, options, sender));
-    let frames = ReceiverStream::new(receiver).map(|chunk| Ok(Frame::data(chunk)));
-    Ok(typed("text/plain", BodyExt::boxed(StreamBody::new(frames))))
+    Ok(log_text(receiver))
+}
+
+async fn whole_log(context: &Context, name: [&str; 4], asked: &Asked) -> Answer {
+    let invalid = |text: String| (StatusCode::BAD_REQUEST, text);
+    let options = logs::Options::parse(&asked.query, Timestamp::now()).map_err(invalid)?;
+    if options.previous {
+        return Err(invalid("a log of the past has all attempts: leave out `previous`".to_owned()));
+    }
+    let until = asked.all("untilTime").first().map(|time| time.parse::<Timestamp>()).transpose();
+    let until = until.map_err(|error| invalid(format!("invalid untilTime: {error}")))?;
+    let (paths, name) = (context.paths.clone(), name.map(str::to_owned));
+    let log =
+        crate::blocking::run(move || WholeLog::find(&paths, name.each_ref().map(String::as_str), until))
+            .await;
+    let log = log.ok_or_else(|| {
+        not_found("the container printed nothing, or its node no longer has the log".to_owned())
+    })?;
+    let (sender, receiver) = logs::channel();
+    tokio::spawn(log.copy(options, sender));
+    Ok(log_text(receiver))
+}
+
+fn log_text(chunks: tokio::sync::mpsc::Receiver<Bytes>) -> Response<Body> {
+    let frames = ReceiverStream::new(chunks).map(|chunk| Ok(Frame::data(chunk)));
+    typed("text/plain", BodyExt::boxed(StreamBody::new(frames)))
 }
 
 /// The one that the status shows as `lastState`: in a crash loop that is the newest, else the one before it.

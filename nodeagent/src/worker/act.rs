@@ -23,7 +23,7 @@ use crate::pod::container_config::{self, BoundMount, ContainerInput};
 use crate::pod::observed::{Observed, Sandbox};
 use crate::pod::plan::{ENDING, Hold, KillReason, RuntimeOp, SANDBOX, VOLUMES};
 use crate::pod::sandbox_config::{self, SandboxInput};
-use crate::pod::{facts, log_links, resources, restart};
+use crate::pod::{facts, kept_logs, log_links, resources, restart};
 use crate::volume;
 
 /// How the operations of one plan went.
@@ -495,7 +495,7 @@ impl Worker {
             let removed = self.shared.runtime.remove_sandbox(&sandbox.id).await;
             removed.map_err(|error| format!("remove sandbox: {error}"))?;
         }
-        self.with_files(|shared, pod| crate::pod::paths::removed(&shared.paths.logs(pod))).await;
+        self.with_files(|shared, pod| kept_logs::keep_pod(&shared.paths, &shared.paths.logs(pod))).await;
         storage::remove(&self.shared, uid).await
     }
 }

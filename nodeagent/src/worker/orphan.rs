@@ -7,7 +7,7 @@ use tracing::{Instrument, error_span, info, warn};
 
 use super::storage;
 use super::task::Shared;
-use crate::pod::label;
+use crate::pod::{kept_logs, label};
 use crate::runtime::{Result, Runtime};
 use crate::{blocking, limits};
 
@@ -24,7 +24,8 @@ async fn end_whole(shared: Arc<Shared>, uid: String) {
         return tokio::time::sleep(limits::SANDBOX_BACKOFF.longest).await;
     }
     let (paths, owned) = (shared.paths.clone(), uid.clone());
-    blocking::run(move || paths.remove_logs(&owned)).await;
+    blocking::run(move || paths.logs_by_uid(&owned).for_each(|logs| kept_logs::keep_pod(&paths, &logs)))
+        .await;
     if let Err(error) = storage::remove(&shared, &uid).await {
         warn!(%error, "volumes of an orphaned pod not removed; tried again later");
     }
