@@ -318,6 +318,8 @@ pub(crate) const HISTORY_PAGE_ITEMS: u32 = 1000;
 pub(crate) const HISTORY_LIST_BYTES: usize = 32 << 20;
 /// A client's "now" may be this far ahead.
 pub(crate) const HISTORY_CLOCK_SKEW: Duration = Duration::from_secs(60);
+/// The list of the store's members waits this long for the status of each.
+pub(crate) const MEMBER_STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often the server checks that the archive is on: after it was, and after it was not.
 pub(crate) const HISTORY_POLICY_CHECK: Duration = Duration::from_secs(300);
 pub(crate) const HISTORY_POLICY_RETRY: Duration = Duration::from_secs(30);

@@ -25,7 +25,7 @@ pub(super) async fn list(api: &Api, request: &Request) -> Result<ChangeList, Api
         return Err(ApiError::bad_request("changes have no selectors: give `resource` and `name`"));
     }
     let span = span(api, &request.query).await?;
-    if ["resource", "name"].iter().any(|name| request.query.find(name).is_some()) {
+    if request.query.find("name").is_some() {
         of_object(api, request, span).await
     } else {
         of_many(api, request, span).await
@@ -139,12 +139,15 @@ async fn uncompacted(api: &Api, span: &pb::ChangesRequest) -> Result<pb::Changes
 async fn of_many(api: &Api, request: &Request, mut span: pb::ChangesRequest) -> Result<ChangeList, ApiError> {
     let is_single = request.query.find("revision").is_some();
     let namespace = if is_single { "" } else { request.info.namespace.as_str() };
-    span.key_part = format!("/{namespace}").into();
+    let only = request.query.find("resource").map(|name| stored_kind(api, name)).transpose()?;
+    let prefix = only.as_ref().and_then(|kind| kind.prefix());
+    span.key_part = format!("{}/{namespace}", prefix.unwrap_or_default()).into();
     let page = api.store.changes(span).await?;
     let (subjects, mut list, mut first_revisions) = (Subjects::new(api), empty_list(&page), HashMap::new());
     for stored in &page.changes {
         let target = subjects
             .target(&stored.key)
+            .filter(|target| prefix.is_none() || target.kind.prefix() == prefix)
             .filter(|target| namespace.is_empty() || rights::scope(target) == namespace);
         let Some(target) = target else { continue };
         let is_named = is_single || target.kind.is("", "namespaces");

@@ -4,6 +4,8 @@
 //! `docs/reference/history.md` describes the routes.
 
 mod changes;
+pub(crate) mod logs;
+mod members;
 mod moment;
 pub(crate) mod past;
 pub(crate) mod policy;
@@ -37,6 +39,7 @@ pub(crate) async fn serve(api: &Api, request: &Request) -> Result<Answer, ApiErr
     let json = match (info.resource.as_str(), info.verb.as_str()) {
         ("changes", "list") => serde_json::to_vec(&changes::list(api, request).await?),
         ("changes", "deletecollection") => serde_json::to_vec(&changes::forget(api, request).await?),
+        ("members", "list") if !info.is_below_namespace => serde_json::to_vec(&members::list(api).await?),
         (_, "get") if is_policy => serde_json::to_vec(&policy::get(api).await?),
         (_, "patch") if is_policy => serde_json::to_vec(&policy::patch(api, &request.body).await?),
         (resource, _) if is_policy || resource == "changes" => return Err(ApiError::method_not_allowed()),

@@ -47,7 +47,11 @@ pub(crate) fn is_archived(api: &Api, info: &RequestInfo) -> Result<bool, ApiErro
     if !is_stored && info.resource.starts_with("selfsubject") {
         return Ok(false);
     }
-    if is_stored && is_read && matches!(info.subresource.as_str(), "" | "status") {
+    let is_log = info.verb == "get"
+        && info.api_group.is_empty()
+        && info.resource == "pods"
+        && info.subresource == "log";
+    if is_log || (is_stored && is_read && matches!(info.subresource.as_str(), "" | "status")) {
         Ok(true)
     } else {
         Err(read_only())

@@ -25,7 +25,7 @@ use serde_json::Value;
 use crate::audit::AuditContext;
 use crate::body::{self, Answer};
 use crate::pipeline::{Api, Target};
-use crate::query::{Query, decode};
+use crate::query::{Query, decode, encode};
 use crate::request::{RequestInfo, User};
 use crate::sharing::Consumer;
 use links::Links;
@@ -81,6 +81,29 @@ async fn open(
         _ => return Err(ApiError::unknown_resource()),
     };
     upstream::forward(&api.kubelets, &upstream, request).await
+}
+
+/// Forwards a request for all attempts of a container, of a pod that may be deleted.
+pub(crate) async fn whole_log(
+    api: &Api,
+    place: &Target,
+    (pod, uid): (&Value, &str),
+    request: Request<Incoming>,
+) -> Result<Answer, ApiError> {
+    let route = format!("/wholeLogs/{}/{}/{}", place.namespace, place.name, encode(uid));
+    match target::log_below(
+        api,
+        place,
+        pod,
+        &route,
+        &Query::parse(request.uri().query().unwrap_or_default()),
+    )? {
+        Some(upstream) if websocket::is_asked(request.headers()) => {
+            websocket::logs(&api.kubelets, upstream, request).await
+        }
+        Some(upstream) => upstream::forward(&api.kubelets, &upstream, request).await,
+        None => Ok(body::text(StatusCode::OK, "")),
+    }
 }
 
 async fn proxied(

@@ -48,13 +48,24 @@ impl Upstream {
 /// None while the pod has no node.
 pub async fn log(api: &Api, target: &Target, query: &Query) -> Result<Option<Upstream>, ApiError> {
     let pod = api.read(target).await?.value();
-    let container = container_of(target, &pod, query.text("container"))?;
-    let Some(node) = node_of(&pod) else { return Ok(None) };
+    log_below(api, target, &pod, &format!("/containerLogs/{}/{}", target.namespace, target.name), query)
+}
+
+/// `route` is the node's path up to the container's name.
+pub(super) fn log_below(
+    api: &Api,
+    target: &Target,
+    pod: &Value,
+    route: &str,
+    query: &Query,
+) -> Result<Option<Upstream>, ApiError> {
+    let container = container_of(target, pod, query.text("container"))?;
+    let Some(node) = node_of(pod) else { return Ok(None) };
     let options = query
         .pairs()
         .filter(|(name, _)| !matches!(*name, "container" | "insecureSkipTLSVerifyBackend" | "pretty"))
         .map(|(name, value)| format!("{name}={}", encode(value)));
-    let path = format!("/containerLogs/{}/{}/{container}", target.namespace, target.name);
+    let path = format!("{route}/{container}");
     kubelet(api, node, with_query(path, options.collect())).map(Some)
 }
 

@@ -186,6 +186,9 @@ impl Front {
         if backend.is_none() && resource::is_connect(&info.subresource) {
             authn::forget_token(request.headers_mut());
             let kind = resource::kind_of(&registry, info)?.clone();
+            if let Some(moment) = moment {
+                return Box::pin(history::logs::serve(&self.api, (kind, info), request, &user, moment)).await;
+            }
             return Box::pin(proxy::connect(&self.api, kind, request, info, &query, user)).await;
         }
         if let Some(found) = self.api.flow.class_of(&user, info) {

@@ -76,6 +76,11 @@ impl Members {
         Members { members, next: AtomicUsize::new(0), pace }
     }
 
+    /// One for each endpoint, whether it is up or not.
+    pub(super) fn channels(&self) -> Vec<Channel> {
+        self.members.borrow().iter().map(|member| member.state.lock().line.channel.clone()).collect()
+    }
+
     /// Reads and watches leave the connections that are given up. Writes wait there for their answer.
     pub(super) fn replace(&self, endpoints: Vec<Target>, reconnect: Reconnect) {
         let mut old = self.members.borrow().clone();

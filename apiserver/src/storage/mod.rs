@@ -14,6 +14,7 @@ mod follow;
 mod gets;
 mod lease;
 mod members;
+mod overview;
 mod presence;
 mod txn;
 mod version;
