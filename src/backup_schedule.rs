@@ -100,7 +100,7 @@ async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>)
     }
     // A member without a majority may be stale, and its backups would displace better ones.
     let (member, _) = StoreClient::new(layout, &state).connect().await?;
-    let (name, backup) = take(layout, member, &destination, recipients).await?;
+    let (name, backup) = take(layout, member, &destination, recipients, state.backup.content).await?;
     tracing::info!(location = backup.location, revision = backup.revision, "a backup was taken");
     *good = Some(name.clone());
     let files: Vec<String> = destination.list().await?.into_iter().map(|entry| entry.name).collect();

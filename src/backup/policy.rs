@@ -10,7 +10,7 @@ use super::retention::Retention;
 use crate::age::Recipient;
 use crate::layout::Layout;
 use crate::machine::State;
-use crate::machine::backup_policy::{Location, Policy, Recipients};
+use crate::machine::backup_policy::{Content, Location, Policy, Recipients};
 
 const DEFAULT_COUNT: usize = 28;
 /// Keeps the header far below the size that a reader accepts.
@@ -27,6 +27,7 @@ impl Policy {
             backup_keep_for: self.backup_keep_for.or(saved.backup_keep_for),
             location: self.location.or(&saved.location),
             recipients: self.recipients.or(&saved.recipients),
+            content: self.content.or(saved.content),
         };
         // Machines of all roles may share one configuration file. The schedule warns on the others.
         if new != *saved && state.identity.role.is_control_plane() {
@@ -50,6 +51,12 @@ impl Policy {
     pub fn retention(&self) -> Retention {
         let count = self.backup_keep.map_or(DEFAULT_COUNT, NonZeroUsize::get);
         Retention { count, age: self.backup_keep_for.filter(|age| !age.is_zero()) }
+    }
+}
+
+impl Content {
+    pub fn or(self, saved: Self) -> Self {
+        Self { backup_history: self.backup_history.or(saved.backup_history) }
     }
 }
 

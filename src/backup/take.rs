@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use balsa_store::snapshot_file::history;
 use balsa_wire::etcd::etcdserverpb::SnapshotRequest;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::io::AsyncWriteExt;
@@ -20,6 +21,7 @@ use crate::age::{Recipient, Secret};
 use crate::layout::Layout;
 use crate::lock::FilesLock;
 use crate::machine::State;
+use crate::machine::backup_policy::Content;
 use crate::machine::digest::Digest;
 use crate::machine::record::LastBackup;
 use crate::machine::store_client::plain;
@@ -30,13 +32,14 @@ pub async fn take(
     member: Channel,
     destination: &Destination,
     recipients: Vec<Recipient>,
+    content: Content,
 ) -> Result<(Name, LastBackup)> {
     let state = State::load(layout)?;
     let name = Name { is_encrypted: !recipients.is_empty(), ..Name::now(&state.cluster.id) };
     let manifest = Manifest::of(&state, name.time);
     let keys = FilesLock::acquire(layout).and_then(|_lock| read_keys(layout))?;
     let scratch = layout.data_dir.clone();
-    let snapshot = snapshot(member, &scratch).await.context("take a snapshot of the store")?;
+    let snapshot = snapshot(member, &scratch, content).await.context("take a snapshot of the store")?;
     // Otherwise the snapshot could hold a Secret whose key the backup lacks.
     ensure!(keys == read_keys(layout)?, "the cluster's keys changed during the backup: take it again");
     let packed = tokio::task::spawn_blocking(move || {
@@ -96,12 +99,20 @@ pub async fn read_back(
     Ok(LastBackup { time: name.time, location, revision: checked.status.revision, bytes: checked.bytes })
 }
 
-pub async fn snapshot(member: Channel, scratch: &Path) -> Result<Spool> {
+pub async fn snapshot(member: Channel, scratch: &Path, content: Content) -> Result<Spool> {
     let spool = Spool::new(scratch)?;
     let mut file = tokio::fs::File::create(spool.path()).await?;
     let mut client = MaintenanceClient::new(member);
-    let mut chunks =
-        timeout(SNAPSHOT_SILENCE, client.snapshot(SnapshotRequest {})).await?.map_err(plain)?.into_inner();
+    let (mut request, with_history) =
+        (tonic::Request::new(SnapshotRequest {}), content.backup_history == Some(true));
+    if with_history {
+        request.metadata_mut().insert(history::METADATA, 1.into());
+    }
+    let response = timeout(SNAPSHOT_SILENCE, client.snapshot(request)).await?.map_err(plain)?;
+    if with_history && !response.metadata().contains_key(history::METADATA) {
+        eprintln!("warning: this member of the store has no history, so neither has the backup");
+    }
+    let mut chunks = response.into_inner();
     while let Some(chunk) = timeout(SNAPSHOT_SILENCE, chunks.message()).await?.map_err(plain)? {
         file.write_all(&chunk.blob).await?;
     }

@@ -12,7 +12,7 @@ use super::destination::Destination;
 use super::limits::STORE_STATUS;
 use super::take::take;
 use crate::layout::Layout;
-use crate::machine::backup_policy::{Location, Recipients};
+use crate::machine::backup_policy::{Content, Location, Recipients};
 use crate::machine::{Admin, State, StoreClient};
 use crate::presence;
 use crate::table::size;
@@ -28,6 +28,9 @@ pub struct Args {
 
     #[command(flatten)]
     recipients: Recipients,
+
+    #[command(flatten)]
+    content: Content,
 
     #[command(subcommand)]
     verb: Option<Verb>,
@@ -56,8 +59,12 @@ pub async fn run(args: Args) -> Result<()> {
         args.verb.is_none() || args.recipients.backup_recipient.is_none(),
         "--backup-recipient is for taking a backup: leave it out; balsa backup check takes --identity"
     );
+    ensure!(
+        args.verb.is_none() || args.content.backup_history.is_none(),
+        "--backup-history is for taking a backup: leave it out"
+    );
     match args.verb {
-        None => take_now(&layout, &args.location, &args.recipients).await,
+        None => take_now(&layout, &args.location, &args.recipients, args.content).await,
         Some(Verb::List) => list(&location.destination(&layout)?).await,
         Some(Verb::Check { file: Some(file), identity }) => {
             let (destination, name) = Destination::of_file(&file, location.backup_s3_endpoint.as_deref())?;
@@ -76,7 +83,12 @@ pub async fn run(args: Args) -> Result<()> {
     }
 }
 
-async fn take_now(layout: &Layout, location: &Location, recipients: &Recipients) -> Result<()> {
+async fn take_now(
+    layout: &Layout,
+    location: &Location,
+    recipients: &Recipients,
+    content: Content,
+) -> Result<()> {
     let Admin { store, state, .. } = Admin::open(&layout.data_dir)?;
     let destination = location.or(&Location::for_writing(&state)).destination(layout)?;
     let recipients = recipients.or(&state.backup.recipients).parse()?;
@@ -97,7 +109,8 @@ async fn take_now(layout: &Layout, location: &Location, recipients: &Recipients)
             store.channel(url)?
         }
     };
-    let (_, backup) = take(layout, member, &destination, recipients).await?;
+    let (_, backup) =
+        take(layout, member, &destination, recipients, content.or(state.backup.content)).await?;
     println!("saved and checked {} (revision {}, {})", backup.location, backup.revision, size(backup.bytes));
     Ok(())
 }

@@ -33,6 +33,19 @@ pub struct Policy {
     #[command(flatten)]
     #[serde(flatten)]
     pub recipients: Recipients,
+
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub content: Content,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(default)]
+pub struct Content {
+    /// Include the cluster's history in backups. Default: the last value that this machine started with, or false.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = clap::builder::BoolishValueParser::new())]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_history: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]

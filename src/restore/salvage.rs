@@ -39,7 +39,8 @@ pub fn save_snapshot(layout: &Layout) -> Result<()> {
     sandbox.run(async move || {
         let member = Endpoint::from_shared(clients.to_string())?.connect_lazy();
         let start = |ready, stop| balsa_store::run(config, ready, stop);
-        let snapshot = with_server("the store", start, take::snapshot(member, &dir)).await?;
+        let snapshot =
+            with_server("the store", start, take::snapshot(member, &dir, Default::default())).await?;
         let draft = dir.join("snapshot.db");
         let mut file = File::options().write(true).create_new(true).mode(0o600).open(&draft)?;
         io::copy(&mut File::open(snapshot.path())?, &mut file)?;

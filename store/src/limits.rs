@@ -273,6 +273,8 @@ pub(crate) const ARCHIVE_DEFAULT_AGE: Duration = Duration::from_secs(7 * 24 * 36
 pub(crate) const ARCHIVE_DEFAULT_BYTES: u64 = 2 << 30;
 /// About 300 rules. Every write is matched against them.
 pub(crate) const ARCHIVE_POLICY_BYTES: usize = 16 << 10;
+/// The archive keeps the last elections. Apply reads this too.
+pub(crate) const ARCHIVE_ELECTIONS: usize = 100;
 /// A reader applies fewer differences than this to restore a version.
 pub(crate) const ARCHIVE_WHOLE_VALUE_EVERY: i64 = 32;
 /// A response, an erase command and a step of the sweep end at either of these.

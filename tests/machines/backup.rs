@@ -69,7 +69,9 @@ fn one_file_restores_a_cluster_on_a_fresh_machine() -> Result<()> {
         run_pods(&m1, "before", &[&w1])?;
         let before = w1.containers()?;
         let folder = site.scratch().display();
-        let file = back_up(&m1, &format!("--backup-dir={folder}"))?;
+        m1.kubectl("create configmap past --from-literal=colour=red")?;
+        m1.kubectl(r#"patch configmap past -p {"data":{"colour":"blue"}}"#)?;
+        let file = back_up(&m1, &format!("--backup-history --backup-dir={folder}"))?;
         m1.sh(&format!("tar -xf {file} -C{folder} snapshot.db"))?;
         let snapshot = format!("{folder}/snapshot.db");
         m1.power_off()?;
@@ -91,6 +93,12 @@ fn one_file_restores_a_cluster_on_a_fresh_machine() -> Result<()> {
 
         restore(&m2, &file)?;
         let revision = write(&m2, "first")?;
+        m2.kubectl("delete configmap past")?;
+        let (balsa, kubeconfig) = (harness::program()?, m2.data_dir().join("kubeconfig"));
+        let history =
+            m2.sh(&format!("{} history cm/past --kubeconfig {}", balsa.display(), kubeconfig.display()))?;
+        says(&history, r#""red" → "blue""#)?;
+        says(&history, "deleted by kubernetes-admin")?;
         m2.stop()?;
         restore(&m2, &file)?;
         assert!(write(&m2, "second")? > revision);

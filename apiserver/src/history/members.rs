@@ -1,8 +1,11 @@
-//! Lists the store's members for clients that have only a kubeconfig.
+//! Lists the store's members and elections for clients that have only a kubeconfig.
 
 use balsa_schema::error::ApiError;
+use balsa_wire::archive::Election;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use crate::limits::MEMBER_STATUS_TIMEOUT;
 use crate::pipeline::Api;
 use crate::storage::ArchiveError;
 
@@ -17,5 +20,11 @@ pub(super) async fn list(api: &Api) -> Result<Value, ApiError> {
         });
         json!({ "id": format!("{:x}", member.id), "name": member.name, "isLearner": member.is_learner, "status": status })
     });
-    Ok(json!({ "items": items.collect::<Vec<_>>() }))
+    // Reading the archive needs a majority, and the members are of most interest without one.
+    let status = tokio::time::timeout(MEMBER_STATUS_TIMEOUT, api.store.archive_status(None)).await;
+    let elections = status.ok().and_then(|status| status.ok()?.policy).map(|policy| {
+let shown = |one: &Election| json!({ "term": one.term, "leader": format!("{:x}", one.leader), "time": Timestamp::from_millisecond(one.unix_ms).ok() });
+policy.elections.iter().rev().map(shown).collect::<Vec<_>>()
+});
+    Ok(json!({ "items": items.collect::<Vec<_>>(), "elections": elections }))
 }

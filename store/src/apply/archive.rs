@@ -38,6 +38,7 @@ pub fn open<'a>(core: &mut Core, recorder: &mut Recorder, command: &'a Command) 
         }
         Some(Content::Trim(horizon)) => permitted.map(|()| recorder.trim(writer, horizon)),
         Some(Content::Erase(erase)) => permitted.map(|()| recorder.erase(writer, &erase)),
+        Some(Content::Elected(election)) => permitted.map(|()| recorder.elected(writer, election)),
         None => Err(Error::NotCapable),
     };
     Opened::Applied(result.map(|()| Reply::Done))

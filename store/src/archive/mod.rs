@@ -19,6 +19,8 @@ pub(crate) mod recorder;
 pub(crate) mod timeline;
 mod undo;
 
+pub(crate) use record::subject;
+
 use crate::backend::BackendError;
 
 #[derive(Debug, thiserror::Error)]

@@ -50,6 +50,7 @@ pub fn configured(old: &Policy, request: &ConfigureRequest, now: Moment) -> Resu
         max_age_seconds: limit(request.max_age_seconds, old.max_age_seconds, ARCHIVE_DEFAULT_AGE.as_secs()),
         max_bytes: limit(request.max_bytes, old.max_bytes, ARCHIVE_DEFAULT_BYTES),
         horizon: old.horizon.or(Some(now)),
+        elections: Vec::new(),
     };
     for given in &request.rules {
         let (keep, since) = kept(old, &given.prefix);
@@ -65,5 +66,6 @@ pub fn configured(old: &Policy, request: &ConfigureRequest, now: Moment) -> Resu
             return Err(Error::RequestTooLarge);
         }
     }
-    Ok(policy)
+    // They do not count against the size of the rules.
+    Ok(Policy { elections: old.elections.clone(), ..policy })
 }

@@ -79,6 +79,15 @@ pub fn user_key(at: &[u8]) -> Result<Vec<u8>, BackendError> {
     parsed.map(|(key, _)| key).ok_or_else(|| corrupt(Column::Meta, at))
 }
 
+/// The user's key that a record is about, or an empty one. Returns `None` if it is no record of the archive.
+pub fn subject(at: &[u8], value: &[u8]) -> Option<Vec<u8>> {
+    match at {
+        POLICY => Some(Vec::new()),
+        _ if at.starts_with(ENTRIES) => Some(Entry::decode(value).ok()?.key.into()),
+        _ => user_key(at).ok(),
+    }
+}
+
 /// A cursor over the entries after a revision.
 pub fn entries_after(view: &dyn View, revision: i64) -> Box<dyn Cursor + '_> {
     view.cursor(Column::Meta, &entry_key(Revision::last_of(revision)), &entry_key(NEWEST))

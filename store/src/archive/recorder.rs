@@ -2,7 +2,7 @@
 
 use balsa_wire::archive::change::Kind;
 use balsa_wire::archive::envelope::Erase;
-use balsa_wire::archive::{ConfigureRequest, Keep, Moment, Origin, Policy};
+use balsa_wire::archive::{ConfigureRequest, Election, Keep, Moment, Origin, Policy};
 use prost::Message;
 
 use super::record::{self, Entry, Undo};
@@ -10,6 +10,7 @@ use super::undo::Packer;
 use super::{policy, timeline};
 use crate::backend::{Backend, BackendError, Column};
 use crate::error::Error;
+use crate::limits::ARCHIVE_ELECTIONS;
 use crate::mvcc::read::ReadError;
 use crate::mvcc::write::{Changed, Writer};
 use crate::mvcc::{Mvcc, codec};
@@ -96,6 +97,13 @@ impl Recorder {
             self.policy.horizon = Some(horizon);
             self.save(writer);
         }
+    }
+
+    pub fn elected(&mut self, writer: &mut Writer, election: Election) {
+        let elections = &mut self.policy.elections;
+        elections.push(election);
+        elections.drain(..elections.len().saturating_sub(ARCHIVE_ELECTIONS));
+        self.save(writer);
     }
 
     fn save(&mut self, writer: &mut Writer) {

@@ -4,5 +4,6 @@ pub(crate) mod archive_trimmer;
 pub mod auto_compaction;
 pub mod corruption;
 pub mod defragment;
+pub(crate) mod election_recorder;
 pub mod hash;
 pub mod quota;

@@ -29,11 +29,11 @@ use crate::http::CorsPolicy;
 use crate::leader_leases::LeaderLeases;
 use crate::lease_revoker::Revoker;
 use crate::limits::{ADVISED_QUOTA_BYTES, MAX_REQUEST_BYTES};
-use crate::maintenance::archive_trimmer;
 use crate::maintenance::auto_compaction;
 use crate::maintenance::corruption::CorruptionChecker;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
+use crate::maintenance::{archive_trimmer, election_recorder};
 use crate::membership::probe::Probe;
 use crate::membership::{LeaderMembers, Rules, Steward};
 use crate::metrics::Metrics;
@@ -167,6 +167,7 @@ impl Member {
         let context = MemberContext { cluster_id, member_id, consensus, mvcc, quota_bytes };
         start_maintenance(maintenance, &context, &tracker, &core);
         tracker.spawn(archive_trimmer::run(context.clone(), core.clone()));
+        tracker.spawn(election_recorder::run(context.clone(), core.clone()));
         let rules = Rules { strict: config.strict_reconfig_check, max_learners: config.max_learners };
         let authorizer = Authorizer {
             context: context.clone(),

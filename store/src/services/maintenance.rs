@@ -27,6 +27,8 @@ use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::hash;
 use crate::net::credentials::Credentials;
 use crate::overview::{self, Overview};
+use crate::snapshot_file::export::Content;
+use crate::snapshot_file::history;
 
 pub struct MaintenanceService {
     context: MemberContext,
@@ -120,9 +122,20 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(hash::answer(&self.context, request.into_inner().revision).await?))
     }
 
-    async fn snapshot(&self, _: Request<SnapshotRequest>) -> Answer<Self::SnapshotStream> {
-        let snapshots = snapshot::stream(self.context.clone(), self.snapshots.clone(), self.shutdown.clone());
-        Ok(Response::new(Box::pin(snapshots)))
+    async fn snapshot(&self, request: Request<SnapshotRequest>) -> Answer<Self::SnapshotStream> {
+        let history = request.metadata().get(history::METADATA);
+        let content = if history.is_some() { Content::StateAndHistory } else { Content::State };
+        let snapshots = snapshot::stream_with(
+            self.context.clone(),
+            self.snapshots.clone(),
+            content,
+            self.shutdown.clone(),
+        );
+        let mut response = Response::<Self::SnapshotStream>::new(Box::pin(snapshots));
+        if let Some(value) = history {
+            response.metadata_mut().insert(history::METADATA, value.clone());
+        }
+        Ok(response)
     }
 
     /// The storage has one version, which no older release reads: nothing can be downgraded to, no job ever runs, and none

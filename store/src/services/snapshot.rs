@@ -22,6 +22,7 @@ use crate::context::{MemberContext, STORAGE_VERSION};
 use crate::error::Error;
 use crate::host::{self, Pace};
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
+use crate::snapshot_file::export::Content;
 use crate::snapshot_file::spool::Spool;
 use crate::snapshot_file::{FileError, export};
 
@@ -33,9 +34,18 @@ pub fn stream(
     files: SnapshotRoot,
     shutdown: CancellationToken,
 ) -> impl Stream<Item = Result<SnapshotResponse, Status>> + Send + 'static {
+    stream_with(context, files, Content::State, shutdown)
+}
+
+pub(crate) fn stream_with(
+    context: MemberContext,
+    files: SnapshotRoot,
+    content: Content,
+    shutdown: CancellationToken,
+) -> impl Stream<Item = Result<SnapshotResponse, Status>> + Send + 'static {
     let (chunks, receiver) = mpsc::channel(SNAPSHOT_CHUNKS_IN_FLIGHT);
     host::spawn_blocking_future(async move {
-        match build_and_send(&context, &files, &shutdown, &chunks).await {
+        match build_and_send(&context, &files, content, &shutdown, &chunks).await {
             Ok(()) | Err(FileError::Unwanted) => {}
             Err(error) => {
                 tracing::error!(error = &error as &dyn std::error::Error, "a snapshot file was not made");
@@ -50,12 +60,13 @@ pub fn stream(
 async fn build_and_send(
     context: &MemberContext,
     files: &SnapshotRoot,
+    content: Content,
     shutdown: &CancellationToken,
     chunks: &Chunks,
 ) -> Result<(), FileError> {
     let began = Instant::now();
     let wanted = || !chunks.is_closed() && !shutdown.is_cancelled();
-    let (mut file, total_bytes) = build(context, files, wanted)?;
+    let (mut file, total_bytes) = build(context, files, content, wanted)?;
     send(&mut file, total_bytes, shutdown, chunks).await?;
     context.consensus.metrics().snapshot_file_seconds.observe(began.elapsed().as_secs_f64());
     Ok(())
@@ -65,6 +76,7 @@ async fn build_and_send(
 fn build(
     context: &MemberContext,
     files: &SnapshotRoot,
+    content: Content,
     wanted: impl Fn() -> bool,
 ) -> Result<(Spool, u64), FileError> {
     let mut file = Spool::new(files.temporary_file().map_err(FileError::Write)?);
@@ -75,7 +87,12 @@ fn build(
         wanted()
     };
     context.mvcc.version().backend.view(&mut |view| {
-        outcome = export::export(view, BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file), step);
+        outcome = export::export_with(
+            view,
+            BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file),
+            content,
+            step,
+        );
     })?;
     outcome.map(|total_bytes| (file, total_bytes))
 }

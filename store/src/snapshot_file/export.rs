@@ -24,6 +24,21 @@ const CHANGES_PER_LOOK: usize = 1024;
 
 /// Writes the file to the beginning of `out`; how many bytes it has. Gives up once `wanted` says no.
 pub fn export<W: Write + Seek>(view: &dyn View, out: W, wanted: impl Fn() -> bool) -> Result<u64, FileError> {
+    export_with(view, out, Content::State, wanted)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Content {
+    State,
+    StateAndHistory,
+}
+
+pub(crate) fn export_with<W: Write + Seek>(
+    view: &dyn View,
+    out: W,
+    content: Content,
+    wanted: impl Fn() -> bool,
+) -> Result<u64, FileError> {
     let mut file = BoltWriter::begin(out).map_err(FileError::Write)?;
     let table = load::load_members(view)?;
     // Buckets come in the order of their names.
@@ -31,12 +46,15 @@ pub fn export<W: Write + Seek>(view: &dyn View, out: W, wanted: impl Fn() -> boo
     start(&mut file, records::CLUSTER)?;
     put(&mut file, records::CLUSTER_VERSION_KEY.as_bytes(), STORAGE_VERSION.as_bytes())?;
     start(&mut file, records::KEY)?;
-    changes(view, &mut file, wanted)?;
+    changes(view, &mut file, &wanted)?;
     start(&mut file, records::LEASE)?;
     leases(view, &mut file)?;
     members(&mut file, &table)?;
     start(&mut file, records::META)?;
     meta(view, &mut file, &table)?;
+    if content == Content::StateAndHistory {
+        super::history::export(view, &mut file, wanted)?;
+    }
     file.finish().map_err(FileError::Write)
 }
 

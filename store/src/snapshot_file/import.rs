@@ -7,7 +7,9 @@ use prost::Message;
 
 use super::reader::Bucket;
 use super::{BoltFile, FileError, copied, records};
+use crate::archive;
 use crate::backend::{Backend, Column, WriteBatch};
+use crate::cluster::level;
 use crate::mvcc::codec::{self, Kind, Meta, Record};
 use crate::mvcc::load;
 use crate::revision::Revision;
@@ -55,8 +57,27 @@ pub fn import_without(
     for bucket in buckets.iter().filter(|bucket| copied::has(&bucket.name)) {
         file.visit(bucket, |key, value| copy(&mut target, &bucket.name, key, value))?;
     }
+    if let Some(bucket) =
+        buckets.iter().find(|bucket| bucket.name == super::history::bucket(imported.revision))
+    {
+        file.visit(bucket, |key, value| archived(&mut target, key, value, is_left_out))?;
+        // A binary that knows no archive would write without recording, and so spoil it.
+        target.put(Column::Meta, load::LEVEL_IN_FORCE.to_vec(), codec::i64_value(level::ARCHIVE.into()))?;
+    }
     target.flush()?;
     Ok(imported)
+}
+
+fn archived(
+    target: &mut Target<'_>,
+    key: &[u8],
+    value: &[u8],
+    is_left_out: KeyFilter<'_>,
+) -> Result<(), FileError> {
+    match archive::subject(key, value).ok_or_else(|| damaged("~archive", key))? {
+        subject if !subject.is_empty() && is_left_out(&subject) => Ok(()),
+        _ => target.put(Column::Meta, key.to_vec(), value.to_vec()),
+    }
 }
 
 /// A bucket that is not there has no records.

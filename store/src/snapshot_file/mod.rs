@@ -13,6 +13,7 @@
 pub mod copied;
 pub mod export;
 pub mod hash;
+pub mod history;
 pub mod import;
 pub mod page;
 pub mod reader;
