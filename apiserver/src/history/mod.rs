@@ -4,6 +4,7 @@
 //! `docs/reference/history.md` describes the routes.
 
 mod changes;
+pub(crate) mod definitions;
 pub(crate) mod logs;
 mod members;
 mod moment;

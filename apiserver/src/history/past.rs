@@ -1,4 +1,4 @@
-//! Serves `/at/MOMENT/…`: get, list and watch over the archive, with today's definitions and permissions.
+//! Serves `/at/MOMENT/…`: get, list and watch over the archive, with today's permissions.
 
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ use crate::http::{lists, reading, render, unsent, watching};
 use crate::limits::{HISTORY_LIST_BYTES, HISTORY_PAGE_ITEMS};
 use crate::negotiate::accepts_gzip;
 use crate::pipeline::{Api, Target};
+use crate::registry::Registry;
 use crate::request::RequestInfo;
 use crate::sharing::{Consumer, Share};
 use crate::storage::prefix_end;
@@ -36,14 +37,14 @@ pub(crate) fn split(path: &str) -> (Option<&str>, &str) {
     parts.map_or((None, path), |(moment, path)| (Some(moment), path))
 }
 
-/// Refuses what the past cannot answer. Returns false for discovery and for questions about one's own rights, which are today's.
-pub(crate) fn is_archived(api: &Api, info: &RequestInfo) -> Result<bool, ApiError> {
+/// Refuses what the past cannot answer. Returns false for discovery and for questions about one's own rights, which the ordinary routes answer.
+pub(crate) fn is_archived(registry: &Registry, info: &RequestInfo) -> Result<bool, ApiError> {
     let is_read = matches!(info.verb.as_str(), "get" | "list" | "watch");
     if !info.is_resource_request {
         let is_discovery = ["/api", "/openapi/", "/version"].iter().any(|start| info.path.starts_with(start));
         return if is_read && is_discovery { Ok(false) } else { Err(read_only()) };
     }
-    let is_stored = kind_of(&api.registry.load(), info)?.prefix().is_some();
+    let is_stored = kind_of(registry, info)?.prefix().is_some();
     if !is_stored && info.resource.starts_with("selfsubject") {
         return Ok(false);
     }

@@ -45,6 +45,7 @@ pub struct Front {
     grpc: grpc::Entry,
     arriving: body::Arriving,
     scraper: metrics_api::Scraper,
+    past_registry: history::definitions::PastRegistry,
     shutdown: CancellationToken,
     advertised: String,
     extension: Option<Arc<dyn Extension>>,
@@ -59,6 +60,7 @@ impl Front {
             api,
             arriving: body::Arriving::default(),
             scraper: metrics_api::Scraper::new(),
+            past_registry: Default::default(),
             shutdown,
             advertised,
             extension: None,
@@ -167,14 +169,17 @@ impl Front {
         if moment.is_some() && is_grpc(&request) {
             return Err(past::read_only());
         }
-        if moment.is_some() && !past::is_archived(&self.api, info)? {
+        let registry = match moment {
+            Some(moment) => Box::pin(self.past_registry.load(&self.api, info, &user, moment)).await?,
+            None => self.api.registry.load(),
+        };
+        if moment.is_some() && !past::is_archived(&registry, info)? {
             moment = None;
         }
         if is_grpc(&request) {
             request.extensions_mut().insert(access);
             return Ok(Box::pin(self.grpc.answer(request, user, &self.arriving)).await);
         }
-        let registry = self.api.registry.load();
         if let Some(audit) = audit.get() {
             // What is tunnelled ends its events.
             request.extensions_mut().insert(audit.clone());
@@ -300,6 +305,7 @@ impl Front {
             && registry.aggregated.answers(&info.path).is_none()
             && !metrics_api::serves(&registry, info)
             && !history::serves(info)
+            && past::split(request.uri().path()).0.is_none()
             && self.peer(&registry, info, headers).is_none()
         {
             resource::served_kind(api, info)?;

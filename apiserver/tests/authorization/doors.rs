@@ -38,6 +38,8 @@ pub struct Ask {
     pub selects: &'static str,
     /// A patch is an apply.
     pub is_apply: bool,
+    /// A past revision.
+    pub at: Option<u64>,
 }
 
 impl std::fmt::Debug for Ask {
@@ -51,7 +53,18 @@ impl Ask {
     pub fn new(right: &Right, namespace: &'static str, name: &'static str) -> Ask {
         let Right { kind, subresource, verb } = *right;
         let selects = if matches!(verb, "list" | "watch") { name } else { "" };
-        Ask { kind, subresource, verb, namespace, name, below: "", is_named: false, selects, is_apply: false }
+        Ask {
+            kind,
+            subresource,
+            verb,
+            namespace,
+            name,
+            below: "",
+            is_named: false,
+            selects,
+            is_apply: false,
+            at: None,
+        }
     }
 
     fn is_collection(&self) -> bool {
@@ -76,7 +89,8 @@ impl Ask {
             "delete" | "deletecollection" => Method::DELETE,
             _ => Method::GET,
         };
-        let mut path = group_path(self.kind);
+        let mut path =
+            self.at.map(|revision| format!("/at/{revision}")).unwrap_or_default() + &group_path(self.kind);
         if self.verb == "watch" && self.is_named {
             path.push_str("/watch");
         }

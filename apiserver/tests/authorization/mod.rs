@@ -6,6 +6,7 @@
 //! Verbs that are not served are tried as well; they must not fall back to another resource.
 
 mod doors;
+mod past;
 mod pod_addresses;
 mod world;
 

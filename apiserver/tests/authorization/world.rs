@@ -145,6 +145,16 @@ impl World {
         world
     }
 
+    /// Binds a ClusterRole to all users, in all namespaces.
+    pub async fn grant_to_all(&mut self, role: &str) {
+        let mut puts = subjects("all", GROUP, role, "");
+        puts[0].1["subjects"][0]["kind"] = json!("Group");
+        self.put(puts).await;
+        let state = self.state(kinds::lookup(RBAC, "v1", "clusterrolebindings").expect("a kind")).await;
+        self.states.insert("clusterrolebindings", state);
+        self.admin().get("/api/v1/namespaces").await.ok();
+    }
+
     pub fn admin(&self) -> Client {
         self.cluster.admin()
     }

@@ -43,3 +43,14 @@ says 'password: "b25l".*restored' balsa undo secret/s --yes
 
 kubectl create role $'red\e[31m' --verb get --resource pods
 omits $'\e' balsa changes
+
+# The past has the definitions of its time.
+kubectl create -f - <<<'!!map {apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: relics.example.com},
+  spec: {group: example.com, scope: Namespaced, names: {plural: relics, kind: Relic},
+    versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}'
+kubectl wait --for condition=Established crd/relics.example.com
+kubectl create -f - <<<'!!map {apiVersion: example.com/v1, kind: Relic, metadata: {name: vase}}'
+defined=$(revision relic vase)
+kubectl delete crd relics.example.com
+says vase balsa at "$defined" -- kubectl get relics
+omits relics balsa at now -- kubectl api-resources
