@@ -26,3 +26,13 @@ fn the_past_needs_both_rights() -> Result<()> {
 fn why_names_the_first_cause() -> Result<()> {
     run(include_str!("history/why.sh"), "--controllers '*,-node-lifecycle-controller'")
 }
+
+#[test]
+fn why_follows_cron_jobs_and_autoscalers() -> Result<()> {
+    run(include_str!("history/timers.sh"), "--controllers '*'")
+}
+
+#[test]
+fn why_ends_at_a_dead_node() -> Result<()> {
+    run(include_str!("history/dead_node.sh"), "--controllers serviceaccount")
+}

@@ -19,9 +19,28 @@ pub(crate) fn of(actor: &'static str, world: &World, key: &ObjectKey) -> Cause {
         "job" | "ttl-after-finished" => revision(world.jobs.find(key)),
         "cronjob" => revision(world.cron_jobs.find(key)),
         "horizontal-pod-autoscaler" => revision(world.autoscalers.find(key)),
-        "namespace" => revision(world.namespaces.find(key)),
-        "ephemeral-volume" => revision(world.pods.find(key)),
-        "node-lifecycle" => revision(world.nodes.find(key)),
+        "namespace" | "serviceaccount" | "root-ca-certificate-publisher" => {
+            revision(world.namespaces.find(key))
+        }
+        "endpoints" | "endpointslice" | "service-lb" => revision(world.services.find(key)),
+        "endpointslice-mirroring" => revision(world.endpoints.find(key)),
+        "service-cidr" => revision(world.service_cidrs.find(key)),
+        "disruption" => revision(world.disruption_budgets.find(key)),
+        "resourcequota" => revision(world.resource_quotas.find(key)),
+        "clusterrole-aggregation" => revision(world.cluster_roles.find(key)),
+        name if name.starts_with("certificatesigningrequest-") => revision(world.signing_requests.find(key)),
+        // A claim's key has a namespace, and a volume's has none.
+        "persistentvolume-binder" => {
+            revision(world.volume_claims.find(key)).or_else(|| revision(world.volumes.find(key)))
+        }
+        "persistentvolumeclaim-protection" | "persistentvolume-expander" => {
+            revision(world.volume_claims.find(key))
+        }
+        "persistentvolume-protection" => revision(world.volumes.find(key)),
+        "ephemeral-volume" | "device-taint-eviction" => revision(world.pods.find(key)),
+        "node-lifecycle" | "node-ipam" | "ttl" | "cloud-node" | "cloud-node-lifecycle" => {
+            revision(world.nodes.find(key))
+        }
         "taint-eviction" => {
             revision(world.pods.find(key).and_then(|pod| world.nodes.get("", node_name(&pod))))
         }

@@ -483,7 +483,7 @@ impl Worker {
         if let Some(target) = target {
             match self.memory.is_removed && !facts::is_static(&self.pod) {
                 true => self.shared.statuses.forget(&target.uid).await,
-                false => self.shared.statuses.finish(target, &status).await,
+                false => self.shared.statuses.acting_on(&self.pod).finish(target, &status).await,
             }
         }
         info!("pod ended");

@@ -8,8 +8,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_client::ObjectKey;
-use k8s_openapi::api::core::v1::PodStatus;
+use balsa_client::{Cause, ObjectKey};
+use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -22,10 +22,11 @@ use crate::limits;
 #[derive(Clone)]
 pub struct StatusWriter {
     queue: mpsc::Sender<Message>,
+    cause: Cause,
 }
 
 enum Message {
-    Set { target: Target, status: Value, is_last: bool },
+    Set { target: Target, status: Value, is_last: bool, cause: Cause },
     Repeat { uid: String },
     Forget { uid: String },
 }
@@ -51,6 +52,7 @@ pub struct WriterTask {
 
 struct Entry {
     target: Target,
+    cause: Cause,
     wanted: Value,
     written: Option<Value>,
     is_last: bool,
@@ -82,17 +84,22 @@ pub fn status_writer(link: Arc<dyn ApiLink>) -> (StatusWriter, WriterTask) {
         writes: JoinSet::new(),
         pauses: JoinSet::new(),
     };
-    (StatusWriter { queue: sender }, task)
+    (StatusWriter { queue: sender, cause: Cause { actor: "node-agent", revision: None } }, task)
 }
 
 impl StatusWriter {
+    /// History names this version of the pod as the cause of the returned writer's statuses.
+    pub(crate) fn acting_on(&self, pod: &Pod) -> Self {
+        Self { cause: Cause::new(self.cause.actor, &pod.metadata), ..self.clone() }
+    }
+
     pub async fn set(&self, target: Target, status: &PodStatus) {
-        self.send(Message::Set { target, status: to_patch(status), is_last: false }).await;
+        self.send(Message::Set { target, status: to_patch(status), is_last: false, cause: self.cause }).await;
     }
 
     /// The pod's containers and volumes are gone: write, then delete the pod.
     pub async fn finish(&self, target: Target, status: &PodStatus) {
-        self.send(Message::Set { target, status: to_patch(status), is_last: true }).await;
+        self.send(Message::Set { target, status: to_patch(status), is_last: true, cause: self.cause }).await;
     }
 
     /// Another writer has changed the status: the next one is written even if it equals the last one.
@@ -155,16 +162,18 @@ impl WriterTask {
 
     fn take(&mut self, message: Message) {
         match message {
-            Message::Set { target, status, is_last } => {
+            Message::Set { target, status, is_last, cause } => {
                 let uid = target.uid.clone();
                 let entry = self.pods.entry(uid.clone()).or_insert_with(|| Entry {
                     target: target.clone(),
+                    cause,
                     wanted: Value::Null,
                     written: None,
                     is_last: false,
                     pause: limits::STATUS_BACKOFF.first,
                 });
                 entry.target = target;
+                entry.cause = cause;
                 entry.wanted = status;
                 entry.is_last |= is_last;
                 self.due.push(uid);
@@ -194,7 +203,7 @@ impl WriterTask {
             self.in_flight.insert(uid.clone());
             let (link, target, is_last) = (self.link.clone(), entry.target.clone(), entry.is_last);
             let (wanted, skip) = (entry.wanted.clone(), is_known);
-            self.writes.spawn(async move {
+            self.writes.spawn(entry.cause.scope(async move {
                 let mut result = Written::Done;
                 if !skip {
                     result = write(link.as_ref(), &target, &wanted, is_last).await;
@@ -203,7 +212,7 @@ impl WriterTask {
                     result = delete(link.as_ref(), &target).await;
                 }
                 Outcome { uid, attempted: wanted, result }
-            });
+            }));
         }
         waiting.dedup();
         self.due = waiting;

@@ -463,7 +463,7 @@ impl Worker {
             if status::is_overruled(&status, self.pod.status.as_ref()) {
                 self.shared.statuses.repeat(&target.uid).await;
             }
-            self.shared.statuses.set(target, &status).await;
+            self.shared.statuses.acting_on(&self.pod).set(target, &status).await;
         }
         crate::metrics::count_terminations(&self.status, &status);
         self.status = status;
