@@ -2,10 +2,12 @@
 
 use std::sync::LazyLock;
 
+use balsa_wire::archive::ChangesResponse;
 use balsa_wire::etcd::etcdserverpb::WatchResponse;
 use bytes::Bytes;
 use clap::ValueEnum;
 use clap::builder::PossibleValue;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 
 use super::grpc;
@@ -16,6 +18,7 @@ use super::sabotage::{STEPS_BACK, Sabotage, Tampering, picks_events, shift_progr
 pub enum Bug {
     Sabotage(Sabotage),
     ProgressLate,
+    ArchiveGap,
 }
 
 impl Bug {
@@ -24,6 +27,7 @@ impl Bug {
         match self {
             Self::Sabotage(sabotage) => sabotage.caught_by(),
             Self::ProgressLate => &["watch_bookmarkable"],
+            Self::ArchiveGap => &[super::sightings::STATE_MACHINE_SAFETY],
         }
     }
 
@@ -49,7 +53,13 @@ impl Bug {
                     vec![response]
                 })
             }
-            (Self::ProgressLate, _) => data.clone(),
+            (Self::ArchiveGap, ("/balsa.archive.v1.Archive/Changes", false)) if random.random_bool(0.1) => {
+                grpc::rewrite(data, |mut page: ChangesResponse| {
+                    page.changes.pop();
+                    vec![page]
+                })
+            }
+            (Self::ProgressLate | Self::ArchiveGap, _) => data.clone(),
         }
     }
 }
@@ -57,7 +67,12 @@ impl Bug {
 impl ValueEnum for Bug {
     fn value_variants<'a>() -> &'a [Self] {
         static ALL: LazyLock<Vec<Bug>> = LazyLock::new(|| {
-            Sabotage::value_variants().iter().copied().map(Bug::Sabotage).chain([Bug::ProgressLate]).collect()
+            Sabotage::value_variants()
+                .iter()
+                .copied()
+                .map(Bug::Sabotage)
+                .chain([Bug::ProgressLate, Bug::ArchiveGap])
+                .collect()
         });
         &ALL
     }
@@ -68,6 +83,9 @@ impl ValueEnum for Bug {
             Self::ProgressLate => {
                 let help = "A progress notification has a lower revision than events already delivered";
                 Some(PossibleValue::new("progress-late").help(help))
+            }
+            Self::ArchiveGap => {
+                Some(PossibleValue::new("archive-gap").help("A member's archive lacks a change"))
             }
         }
     }

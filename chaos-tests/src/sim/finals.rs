@@ -12,12 +12,13 @@ use parking_lot::Mutex;
 use tonic::Status;
 
 use super::clients::Desk;
+use super::sightings::Sightings;
 use super::trace::{CLIENTS, Place, name};
 
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Sets `done` once all are recorded.
-pub async fn read(desk: Desk, done: Arc<Mutex<bool>>) {
+pub async fn read(desk: Desk, sightings: Sightings, done: Arc<Mutex<bool>>) {
     let mut revision = 0;
     for place in desk.places.clone() {
         let state = loop {
@@ -29,6 +30,10 @@ pub async fn read(desk: Desk, done: Arc<Mutex<bool>>) {
         };
         revision = state.revision;
         desk.record(Record::Final(state));
+    }
+    while let Err(status) = super::archives::show(&desk, &sightings, revision).await {
+        desk.trace.event(CLIENTS, || format!("archives: {status}"));
+        tokio::time::sleep(RETRY_AFTER).await;
     }
     *done.lock() = true;
 }

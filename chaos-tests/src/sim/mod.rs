@@ -12,6 +12,7 @@
 //! Read [`world`] first, then [`run`]. A second mode plays the [`controllers`].
 
 mod appends;
+mod archives;
 pub mod bug;
 mod call;
 mod clients;

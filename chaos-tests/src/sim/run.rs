@@ -198,6 +198,7 @@ fn phases(world: &mut World, schedule: &[Entry]) -> Vec<Finding> {
         let desk = world.desk.clone();
         async move { clients::start(&desk) }
     });
+    world.spawn(super::archives::turn_on(world.desk.clone()));
     let mut faults = schedule.iter().peekable();
     while world.now_ms < LOAD_UNTIL_MS {
         world.step();
@@ -247,7 +248,7 @@ fn recover(world: &mut World, places: &[Place]) {
     world.trace.event(super::trace::WORLD, || format!("all members serve again after {took_ms} ms"));
     until(world, DRAIN_MAX_MS, |world| world.desk.clients.is_empty());
     let done: Arc<Mutex<bool>> = Arc::default();
-    world.spawn(super::finals::read(world.desk.clone(), done.clone()));
+    world.spawn(super::finals::read(world.desk.clone(), world.sightings.clone(), done.clone()));
     if !until(world, FINALS_MAX_MS, |_| *done.lock()) {
         world.incident(None, "the members do not show what they hold".to_owned());
     }
