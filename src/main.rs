@@ -108,6 +108,8 @@ enum Verb {
     History(balsa_history::Command),
     /// Run kubectl or another client against the cluster as it was, or against a backup. It is read-only.
     At(sandbox::at::Args),
+    /// Open a web page that shows the cluster and its past, with the rights of your kubeconfig.
+    Console(balsa_console::Args),
     /// Run a private control plane for tests, without root and without a node.
     Sandbox(sandbox::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
@@ -244,6 +246,7 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         }
         Verb::Sandbox(args) => return sandbox::run(args).await,
         Verb::At(args) => return sandbox::at::run(args).await,
+        Verb::Console(args) => balsa_console::run(args).await,
         Verb::History(command) => balsa_history::run(command).await,
         Verb::Status(args) => status::run(&args).await,
         Verb::SupportBundle(args) => support_bundle::run(&args).await,

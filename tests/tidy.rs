@@ -38,7 +38,8 @@ network: base client machinery
 ingress: base client machinery
 nodeagent: base client machinery network wire
 history: base machinery
-balsa: history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
+console: base history machinery
+balsa: console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
 chaos-engine: base
 lab: base chaos-engine client wire
 suites: base lab machinery

@@ -72,8 +72,15 @@ fn limits_hold(cluster: &Cluster, root: &str) -> Result<()> {
 }
 
 fn a_full_disk_passes(cluster: &mut Cluster) -> Result<()> {
+    let kept = cluster.data_dir().join("node/kept-logs/default_gone_1");
+    std::fs::create_dir_all(&kept)?;
     eventually("the filler runs", PATIENCE, || kubectl(cluster, "exec filler -- touch /v/go"))?;
     shows_start(cluster, "pod/filler", END, "Evicted True The node was low on resource: ephemeral-storage")?;
+    ensure!(!kept.exists(), "the kept logs have outlived disk pressure");
+    super::history::run(
+        cluster,
+        "says 'by system:node:node-1 .node-agent.*Evicted: The node was low' balsa why pod/filler",
+    )?;
     shows_start(cluster, "node/node-1", "{.status.conditions[?(@.type=='DiskPressure')].status}", "False")?;
     let state = "{.status.phase} {.status.containerStatuses[0].restartCount}";
     shows_start(cluster, "pod/whole", state, "Running 0")?;

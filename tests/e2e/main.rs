@@ -14,6 +14,7 @@ mod faults;
 mod flood;
 mod getting_started;
 mod hello;
+mod history;
 mod ingress;
 mod kube_rs;
 mod kubectl;
@@ -112,6 +113,8 @@ fn main() -> ExitCode {
         shared.trial("containers_get_what_their_pods_say", pods::containers_get_what_their_pods_say),
         shared.trial("node_restarts_all_containers_by_rule", pods::rules_restart_all_containers),
         shared.trial("node_shows_pods_to_monitoring", usage::monitoring_sees_pods),
+        shared.trial("logs_outlive_their_pods", history::logs_outlive_their_pods),
+        shared.trial("console_works_in_a_browser", history::console_works_in_a_browser),
         shared.trial("components_describe_themselves", debug_pages::components_describe_themselves),
         shared.trial("probes_and_hooks_decide", probes::probes_and_hooks_decide),
         shared.trial("policies_are_enforced", policy::policies_are_enforced),

@@ -103,10 +103,7 @@ impl Search<'_> {
                 return Ok(Next::Root);
             }
         }
-        let group = text(&reference["apiVersion"]).split_once('/').unwrap_or_default().0;
-        let kind = format!("{}.{group}", text(&reference["kind"]));
-        let Ok(owner) = self.resources.subject(&kind, &effect.object.namespace, text(&reference["name"]))
-        else {
+        let Ok(owner) = self.resources.owner(reference, &effect.object.namespace) else {
             return Ok(Next::Hidden);
         };
         let is_of_owner =
@@ -160,4 +157,19 @@ fn evidence(change: &Change) -> Option<String> {
         _ => return None,
     };
     Some(format!("{}: {}", text(&source["reason"]), text(&source["message"])))
+}
+
+/// It goes by the user alone, so that no client can hide behind a claimed cause. Service accounts outside of `kube-system`
+/// count, since they deploy for people.
+pub fn is_by_person(change: &Change) -> bool {
+    const COMPONENTS: [&str; 6] = [
+        "system:apiserver",
+        "system:kube-",
+        "system:cloud-controller-manager",
+        "system:node:",
+        "system:serviceaccount:kube-system:",
+        "balsa:",
+    ];
+    !change.origin.impersonator.is_empty()
+        || !COMPONENTS.iter().any(|prefix| change.origin.user.starts_with(prefix))
 }

@@ -1,17 +1,24 @@
 //! Connects as kubectl would, and sends requests.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use balsa_machinery::history::{Change, ChangeList, GROUP, Subject};
+use futures::AsyncBufRead;
 use http::Method;
+use jiff::Timestamp;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::moment::{Moment, span};
+
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 const PAGE_ITEMS: usize = 500;
+/// It is longer than the API server's own deadline, whose message says more.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(70);
 
 #[derive(Clone, Default, clap::Args)]
 pub struct ClusterFlags {
@@ -29,9 +36,12 @@ pub struct ClusterFlags {
     pub(crate) impersonate: Option<String>,
 }
 
+#[derive(Clone)]
 pub struct Cluster {
     client: kube::Client,
     pub namespace: String,
+    /// Objects are read as they were at this moment.
+    pub at: Option<Moment>,
     /// It has only the chosen context, with the flags applied.
     pub kubeconfig: Kubeconfig,
 }
@@ -54,11 +64,18 @@ impl std::error::Error for Refusal {}
 pub type Query = Vec<(&'static str, String)>;
 
 impl ClusterFlags {
-    pub(crate) async fn connect(&self) -> Result<Cluster> {
+    pub async fn connect(&self) -> Result<Cluster> {
         let kubeconfig = self.read().context("read the kubeconfig (set KUBECONFIG, or give --kubeconfig)")?;
-        let config =
+        let mut config =
             kube::Config::from_custom_kubeconfig(kubeconfig.clone(), &KubeConfigOptions::default()).await?;
-        Ok(Cluster { namespace: config.default_namespace.clone(), client: config.try_into()?, kubeconfig })
+        // Its retries would hide an unavailable API, such as that of metrics, for minutes.
+        config.default_retry = false;
+        Ok(Cluster {
+            namespace: config.default_namespace.clone(),
+            at: None,
+            client: config.try_into()?,
+            kubeconfig,
+        })
     }
 
     fn read(&self) -> Result<Kubeconfig> {
@@ -81,6 +98,11 @@ impl ClusterFlags {
 }
 
 impl Cluster {
+    /// The same connection, for another namespace and moment.
+    pub fn view(&self, namespace: &str, at: Option<Moment>) -> Self {
+        Self { namespace: namespace.to_owned(), at, ..self.clone() }
+    }
+
     pub async fn send<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -91,27 +113,55 @@ impl Cluster {
             "/api" | "/apis" => "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList",
             _ => "application/json",
         };
-        let request = http::Request::builder()
-            .header(
-                "content-type",
-                if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" },
-            )
-            .header("accept", accept)
+        let media = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
+        let request =
+            self.request(path).method(method).header("content-type", media).header("accept", accept);
+        self.json(request.body(body.map(|body| body.to_string().into_bytes()).unwrap_or_default())?).await
+    }
+
+    /// Reads a list with the columns that kubectl shows, and with only the metadata of each object.
+    pub async fn table(&self, path: &str) -> Result<Value> {
+        self.json(
+            self.request(path)
+                .header("accept", "application/json;as=Table;g=meta.k8s.io;v=v1")
+                .body(Vec::new())?,
+        )
+        .await
+    }
+
+    pub(crate) async fn stream(&self, path: &str) -> Result<impl AsyncBufRead + use<>> {
+        let response = tokio::time::timeout(
+            RESPONSE_TIMEOUT,
+            self.client.request_stream(self.request(path).body(Vec::new())?),
+        );
+        response.await.context("wait for the node")?.map_err(|error| failure(error, path))
+    }
+
+    fn request(&self, path: &str) -> http::request::Builder {
+        let prefix =
+            self.at.filter(|_| !is_history(path)).map(|moment| format!("/at/{moment}")).unwrap_or_default();
+        http::Request::builder()
+            .uri(prefix + path)
             .header("user-agent", concat!("balsa/", env!("CARGO_PKG_VERSION")))
-            .method(method)
-            .uri(path)
-            .body(body.map(|body| body.to_string().into_bytes()).unwrap_or_default())?;
-        match self.client.request_text(request).await {
-            Ok(text) => serde_json::from_str(&text).context("read the server's response"),
-            Err(kube::Error::Api(status))
-                if status.code == 404 && path.starts_with(&format!("/apis/{GROUP}/")) =>
-            {
-                Err(anyhow!("this API server has no history: it needs Balsa 0.2 or later"))
+    }
+
+    async fn json<T: DeserializeOwned>(&self, request: http::Request<Vec<u8>>) -> Result<T> {
+        let path = request.uri().path().to_owned();
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, self.client.request_text(request));
+        let text =
+            response.await.context("wait for the API server")?.map_err(|error| failure(error, &path))?;
+        serde_json::from_str(&text).context("read the server's response")
+    }
+
+    /// The time of a revision is that of the namespace's last change up to it.
+    pub async fn time_of(&self, moment: Option<Moment>) -> Result<Option<Timestamp>> {
+        match moment {
+            None => Ok(None),
+            Some(Moment::Time(time)) => Ok(Some(time)),
+            Some(Moment::Revision(_)) => {
+                let list = self.changes(&self.namespace, &span(None, moment), 1, |_| true).await?;
+                Ok(list.items.first().and_then(|change| change.time).or(list.reaches_back_to))
             }
-            Err(kube::Error::Api(status)) => {
-                Err(Refusal { code: status.code, message: status.message }.into())
-            }
-            Err(error) => Err(error).context("reach the API server"),
         }
     }
 
@@ -127,8 +177,20 @@ impl Cluster {
         limit: usize,
         keep: impl Fn(&Change) -> bool,
     ) -> Result<ChangeList> {
+        self.changes_within(usize::MAX, namespace, query, limit, keep).await
+    }
+
+    /// Gives up after so many pages.
+    pub async fn changes_within(
+        &self,
+        pages: usize,
+        namespace: &str,
+        query: &Query,
+        limit: usize,
+        keep: impl Fn(&Change) -> bool,
+    ) -> Result<ChangeList> {
         let (mut all, mut page_items) = (ChangeList::default(), limit.clamp(16, PAGE_ITEMS));
-        loop {
+        for _ in 0..pages {
             let paging = [("limit", page_items.to_string()), ("continue", all.continue_token)];
             let page: ChangeList =
                 self.get(&changes_path(namespace, &[&query[..], &paging].concat())).await?;
@@ -139,10 +201,11 @@ impl Cluster {
                 all.items.truncate(limit);
             }
             if all.continue_token.is_empty() || all.items.len() == limit {
-                return Ok(all);
+                break;
             }
             page_items = PAGE_ITEMS.min(page_items * 4);
         }
+        Ok(all)
     }
 
     pub async fn history(
@@ -158,14 +221,35 @@ impl Cluster {
     }
 }
 
+fn is_history(path: &str) -> bool {
+    path.starts_with(&format!("/apis/{GROUP}/"))
+}
+
+fn failure(error: kube::Error, path: &str) -> anyhow::Error {
+    match error {
+        kube::Error::Api(status) if status.code == 404 && is_history(path) => Refusal {
+            code: 404,
+            message: "this API server has no history: it needs Balsa 0.2 or later".to_owned(),
+        }
+        .into(),
+        kube::Error::Api(status) => Refusal { code: status.code, message: status.message }.into(),
+        error => anyhow::Error::from(error).context("reach the API server"),
+    }
+}
+
+/// The status code, if the error is a response of the server.
+pub fn code_of(error: &anyhow::Error) -> Option<u16> {
+    error.downcast_ref::<Refusal>().map(|refusal| refusal.code)
+}
+
+pub fn is_unreachable(error: &anyhow::Error) -> bool {
+    error.is::<kube::Error>() || error.is::<tokio::time::error::Elapsed>()
+}
+
 /// Turns a response with one of the codes into `None`.
 pub fn unless<T>(codes: &[u16], result: Result<T>) -> Result<Option<T>> {
     match result {
-        Err(error)
-            if error.downcast_ref::<Refusal>().is_some_and(|refusal| codes.contains(&refusal.code)) =>
-        {
-            Ok(None)
-        }
+        Err(error) if code_of(&error).is_some_and(|code| codes.contains(&code)) => Ok(None),
         result => result.map(Some),
     }
 }
@@ -180,8 +264,11 @@ pub fn naming(object: &Subject) -> Query {
 }
 
 pub fn changes_path(namespace: &str, query: &Query) -> String {
-    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
-    format!("{}?{query}", path(&format!("{GROUP}/v1"), namespace, "changes", ""))
+    with_query(&path(&format!("{GROUP}/v1"), namespace, "changes", ""), query)
+}
+
+pub fn with_query(path: &str, query: &Query) -> String {
+    format!("{path}?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish())
 }
 
 pub fn policy_path() -> String {

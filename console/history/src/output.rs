@@ -1,11 +1,13 @@
 //! Words changes for people. Control characters from the cluster never reach the terminal.
 
 use std::io::{ErrorKind, Write};
+use std::sync::LazyLock;
 
 use anyhow::Result;
 use balsa_machinery::history::{Change, ChangeList, ChangeType, Origin, Subject};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use regex::Regex;
 use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -22,6 +24,10 @@ pub struct Output {
 }
 
 impl Output {
+    pub fn is_json(self) -> bool {
+        self.output == Format::Json
+    }
+
     pub fn print(self, json: &impl Serialize, lines: impl IntoIterator<Item = String>) -> Result<()> {
         let text = match self.output {
             Format::Json => serde_json::to_string_pretty(json)? + "\n",
@@ -38,6 +44,13 @@ pub fn harmless(line: &str) -> String {
     line.chars()
         .map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() })
         .collect()
+}
+
+/// Drops colour codes and keeps tabs, which are both common in logs.
+pub fn log_text(line: &str) -> String {
+    static COLOUR: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new("\x1b\\[[0-9;]*m").expect("a valid pattern"));
+    COLOUR.replace_all(line, "").split('\t').map(harmless).collect::<Vec<_>>().join("\t")
 }
 
 pub fn local(time: Timestamp) -> String {
@@ -61,8 +74,8 @@ pub fn begins_deletion(change: &Change) -> bool {
         && change.before.as_ref().is_some_and(|before| !is_marked(before))
 }
 
-pub fn headline(change: &Change, namespace: &str) -> String {
-    let verb = match (change.change_type, change.origin.subresource.as_str()) {
+pub fn verb(change: &Change) -> &'static str {
+    match (change.change_type, change.origin.subresource.as_str()) {
         (_, "eviction") if change.object.kind == "Pod" => "evicted",
         (ChangeType::Created, _) => "created",
         (ChangeType::Deleted, _) => "deleted",
@@ -71,7 +84,11 @@ pub fn headline(change: &Change, namespace: &str) -> String {
         (ChangeType::Updated, "binding") => "scheduled",
         (ChangeType::Updated, "status") => "status updated",
         (ChangeType::Updated, _) => "updated",
-    };
+    }
+}
+
+pub fn headline(change: &Change, namespace: &str) -> String {
+    let verb = verb(change);
     let time = change.time.map(|time| local(time) + "  ").unwrap_or_default();
     format!(
         "{time}rev {}  {} {verb} by {}",
@@ -82,7 +99,7 @@ pub fn headline(change: &Change, namespace: &str) -> String {
 }
 
 /// The authenticated user always comes first, since any client can claim to be a controller.
-fn writer(origin: &Origin) -> String {
+pub fn writer(origin: &Origin) -> String {
     let user = match (origin.impersonator.as_str(), origin.user.as_str()) {
         (_, "") => "an unknown user".to_owned(),
         ("", user) => user.to_owned(),
@@ -93,6 +110,9 @@ fn writer(origin: &Origin) -> String {
     } else {
         &origin.actor
     };
+    if user.strip_prefix("system:serviceaccount:kube-system:") == Some(tool) {
+        return format!("the {tool}");
+    }
     if tool.is_empty() { user } else { format!("{user} ({tool})") }
 }
 

@@ -1,8 +1,12 @@
 //! Resolves `deploy/web` and kubectl's other spellings through the server's discovery.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result, bail};
 use balsa_machinery::history::Subject;
-use serde_json::Value;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::core::Selector;
+use serde_json::{Value, json};
 
 use crate::cluster::{self, Cluster};
 
@@ -23,6 +27,14 @@ struct Resource {
 }
 
 impl ObjectArgs {
+    /// A name without a type means a pod, as in `kubectl logs`.
+    pub(crate) fn or_pod(mut self) -> Self {
+        if matches!(&self.words[..], [name] if !name.contains('/')) {
+            self.words.insert(0, "pods".to_owned());
+        }
+        self
+    }
+
     pub fn resolve(&self, resources: &Resources, namespace: &str) -> Result<Subject> {
         match self.words.join("/").split('/').collect::<Vec<_>>()[..] {
             [kind, name] if !name.is_empty() => resources.subject(kind, namespace, name),
@@ -45,6 +57,27 @@ impl Resources {
             }
         }
         Ok(Self(all))
+    }
+
+    /// Names like `deployments.apps`, of the resources that can be listed.
+    pub fn listable(&self) -> BTreeSet<String> {
+        let listable = self.0.iter().filter(|one| items(&one.listed["verbs"]).any(|verb| verb == "list"));
+        listable
+            .map(|one| {
+                format!("{}.{}", text(&one.listed["resource"]), one.group).trim_end_matches('.').to_owned()
+            })
+            .collect()
+    }
+
+    pub fn can_scale(&self, object: &Subject) -> bool {
+        self.find(&cluster::qualified(object))
+            .is_ok_and(|one| items(&one.listed["subresources"]).any(|sub| sub["subresource"] == "scale"))
+    }
+
+    /// Resolves an owner reference of an object in `namespace`.
+    pub fn owner(&self, reference: &Value, namespace: &str) -> Result<Subject> {
+        let group = text(&reference["apiVersion"]).split_once('/').unwrap_or_default().0;
+        self.subject(&format!("{}.{group}", text(&reference["kind"])), namespace, text(&reference["name"]))
     }
 
     fn find(&self, written: &str) -> Result<&Resource> {
@@ -87,6 +120,16 @@ impl Resources {
             &object.name,
         ))
     }
+}
+
+/// The label selector of a workload or a Service, as a query has it. An empty one counts as none.
+pub fn selector(object: &Value) -> Option<String> {
+    let written = &object["spec"]["selector"];
+    let is_plain = written.as_object()?.values().all(Value::is_string);
+    let parsed: LabelSelector =
+        serde_json::from_value(if is_plain { json!({ "matchLabels": written }) } else { written.clone() })
+            .ok()?;
+    Some(Selector::try_from(parsed).ok()?.to_string()).filter(|selector| !selector.is_empty())
 }
 
 pub fn items(list: &Value) -> impl Iterator<Item = &Value> {

@@ -6,6 +6,7 @@ use std::num::NonZeroUsize;
 use anyhow::Result;
 use balsa_machinery::history::{Change, ChangeType, Subject};
 
+use crate::causes::is_by_person;
 use crate::cluster::ClusterFlags;
 use crate::moment::{Moment, span};
 use crate::output::{self, Output};
@@ -45,21 +46,6 @@ pub async fn run(args: Args) -> Result<()> {
         folded(&changes, namespace)
     };
     args.output.print(&list, lines.into_iter().chain([output::footer(&list)]))
-}
-
-/// It goes by the user alone, so that no client can hide behind a claimed cause. Service accounts outside of `kube-system`
-/// count, since they deploy for people.
-fn is_by_person(change: &Change) -> bool {
-    const COMPONENTS: [&str; 6] = [
-        "system:apiserver",
-        "system:kube-",
-        "system:cloud-controller-manager",
-        "system:node:",
-        "system:serviceaccount:kube-system:",
-        "balsa:",
-    ];
-    !change.origin.impersonator.is_empty()
-        || !COMPONENTS.iter().any(|prefix| change.origin.user.starts_with(prefix))
 }
 
 /// `changes` are in the order of time.

@@ -4,6 +4,7 @@ pub mod at;
 mod changes;
 mod confirm;
 mod history;
+mod logs;
 mod policy;
 mod undo;
 mod why;
@@ -21,6 +22,8 @@ pub enum Command {
     Why(why::Args),
     /// Bring back an earlier version of an object, or a deleted one. Shows the difference first.
     Undo(undo::Args),
+    /// Print the logs of a workload's pods, merged by time. Dead and deleted pods are included.
+    Logs(logs::Args),
 }
 
 /// The future is boxed so that this crate compiles it.
@@ -29,6 +32,7 @@ pub fn run(command: Command) -> LocalBoxFuture<'static, Result<()>> {
         Command::History(args) => Box::pin(history::run(args)),
         Command::Changes(args) => Box::pin(changes::run(args)),
         Command::Why(args) => Box::pin(why::run(args)),
+        Command::Logs(args) => Box::pin(logs::run(args)),
         Command::Undo(args) => Box::pin(undo::run(args)),
     }
 }

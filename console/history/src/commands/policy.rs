@@ -23,7 +23,7 @@ pub struct Args {
     /// Remove the oldest changes when the archive is larger than this, such as 4Gi
     #[arg(long, value_name = "SIZE", value_parser = size)]
     max_size: Option<u64>,
-    /// What to keep of a resource: versions, origins (only who and when) or nothing. `*` stands for all without a rule
+    /// Keep a resource's versions, origins (only who and when) or nothing. `*` stands for all without a rule
     #[arg(long, value_name = "TYPE=WHAT", value_delimiter = ',', value_parser = rule)]
     keep: Vec<(String, Keep)>,
     #[command(flatten)]
