@@ -45,6 +45,7 @@ pub struct Side {
     pki: Pki,
     port: u16,
     dir: PathBuf,
+    store_command: Command,
     store: Process,
     server: Process,
 }
@@ -72,7 +73,7 @@ impl Side {
         store.args(["--listen-client-urls", &endpoint, "--advertise-client-urls", &endpoint]);
         store.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         let started = Instant::now();
-        let store = Process::start(&mut store, &dir.join("store.log"))?;
+        let (store, store_command) = (Process::start(&mut store, &dir.join("store.log"))?, store);
         // After a refused connection, a gRPC client waits for a second.
         wait::poll(POLL_INTERVAL, "the store listens", PATIENCE, || {
             Ok(TcpStream::connect(("127.0.0.1", port + 1))?)
@@ -102,7 +103,16 @@ impl Side {
             })
         })
         .with_context(|| server.log_tail(10))?;
-        Ok(Self { access, start_time: started.elapsed(), pki, port, dir: dir.to_owned(), store, server })
+        Ok(Self {
+            access,
+            start_time: started.elapsed(),
+            pki,
+            port,
+            dir: dir.to_owned(),
+            store_command,
+            store,
+            server,
+        })
     }
 
     /// Writes a kubeconfig for the user `system:NAME`.
@@ -124,6 +134,17 @@ impl Side {
         command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
         command.arg("--kube-api-qps=-1");
         Process::start(&mut command, &self.dir.join(format!("{name}.log")))
+    }
+
+    /// Returns the time from the new start until the store is healthy.
+    pub fn restart_store(&mut self) -> Result<Duration> {
+        self.store.stop()?;
+        let (started, health) = (Instant::now(), format!("http://127.0.0.1:{}/health", self.port + 1));
+        self.store = Process::start(&mut self.store_command, &self.dir.join("store.log"))?;
+        wait::poll(POLL_INTERVAL, "the store is healthy", PATIENCE, || {
+            process::run(Command::new("curl").args(["-sSf", "--noproxy", "*", &health]))
+        })?;
+        Ok(started.elapsed())
     }
 
     pub fn pids(&self) -> [u32; 2] {

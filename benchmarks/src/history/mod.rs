@@ -1,45 +1,86 @@
 //! Measures what the archive costs a write, and how fast it answers. All changes are status updates of 1,000 pods.
 
-use std::time::Instant;
+mod console;
+
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use balsa_lab::usage;
+use balsa_lab::{eventually, process, usage};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::connection::{Access, Connection, Write};
 use crate::sample;
-use crate::servers::{Program, Side, data_dir};
+use crate::servers::{Program, Side, balsa, data_dir};
 use crate::spread::Spread;
 
+const PATIENCE: Duration = Duration::from_secs(60);
 const PODS: usize = 1000;
 const CLIENTS: usize = 20;
 const ROUNDS: usize = 7;
 const CHANGES_PER_ROUND: usize = 8000;
 const POD_PATH: &str = "/api/v1/namespaces/default/pods";
 const POLICY_PATH: &str = "/apis/history.balsa.local/v1/policies/default";
-const HISTORY_PATH: &str =
-    "/apis/history.balsa.local/v1/namespaces/default/changes?resource=pods&name=web-7&limit=50";
 
 #[derive(clap::Args)]
 pub struct Options {
     /// Changes to archive before the reads are measured
     #[arg(long, default_value_t = 100_000)]
     changes: usize,
+    /// Pods to create before the console is measured
+    #[arg(long, default_value_t = 150_000, value_parser = clap::value_parser!(u32).range(20_000..))]
+    pods: u32,
 }
 
 pub fn run(options: &Options) -> Result<()> {
     let (runtime, dir) = (Runtime::new().context("start a runtime")?, data_dir()?);
-    let side = Side::start(Program::Balsa, dir.path(), &runtime)?;
+    let mut side = Side::start(Program::Balsa, dir.path(), &runtime)?;
     println!("Machine: {}.\n\n| median (min to max) | result | aim |\n|---|---|---|", usage::describe());
     runtime.block_on(async {
         let mut connection = Connection::open(&side.access).await?;
         let account = json!({ "metadata": { "name": "default" } });
         Write::create("/api/v1/namespaces/default/serviceaccounts", &account).send(&mut connection).await?;
         write(&side.access, PODS, |number| Write::create(POD_PATH, &pod(number))).await?;
-        compare_writes(&side.access, &mut connection).await?;
-        measure_reads(&side.access, options.changes).await
-    })
+        compare_writes(&side.access, &mut connection).await
+    })?;
+    measure_store(&mut side, &runtime, "before")?;
+    let past = runtime.block_on(fill(&side.access, options.changes))?;
+    let (kubeconfig, after) =
+        (side.kubeconfig("admin", &["system:masters"])?, format!("after {} changes", options.changes));
+    measure_store(&mut side, &runtime, &after)?;
+    for name in ["history", "why"] {
+        print_times(&format!("`balsa {name}` of a pod {after}"), 100, || {
+            process::run(balsa(name)?.arg("pod/web-7").env("KUBECONFIG", &kubeconfig))
+        })?;
+    }
+    print_times(&format!("the oldest list of 1,000 pods {after}"), 300, || {
+        runtime.block_on(get(&side.access, &past)).map(drop)
+    })?;
+    let pods = options.pods as usize;
+    runtime
+        .block_on(write(&side.access, pods - PODS, |number| Write::create(POD_PATH, &pod(PODS + number))))?;
+    console::measure(&kubeconfig, pods)
+}
+
+fn measure_store(side: &mut Side, runtime: &Runtime, when: &str) -> Result<()> {
+    let memory = usage::anonymous_mib(side.pids()[0]);
+    let restart = side.restart_store()?.as_millis();
+    println!("| the store {when}: anonymous memory, MiB; restart, ms | {memory:.0}; {restart} | no growth |");
+    eventually("the API server reconnects", PATIENCE, || runtime.block_on(get(&side.access, POLICY_PATH)))
+        .map(drop)
+}
+
+fn print_times(name: &str, aim: u32, run: impl Fn() -> Result<()>) -> Result<()> {
+    let time = |_| {
+        let started = Instant::now();
+        run().map(|()| started.elapsed().as_secs_f64() * 1e3)
+    };
+    println!("| {name}, ms | {} | ≤ {aim} |", (0..ROUNDS).map(time).collect::<Result<Spread>>()?);
+    Ok(())
+}
+
+async fn get(access: &Access, path: &str) -> Result<Value> {
+    Connection::open(access).await?.get(path).await
 }
 
 async fn compare_writes(access: &Access, connection: &mut Connection) -> Result<()> {
@@ -57,31 +98,17 @@ async fn compare_writes(access: &Access, connection: &mut Connection) -> Result<
     Ok(())
 }
 
-async fn measure_reads(access: &Access, changes: usize) -> Result<()> {
-    let get = async |path: &str| Connection::open(access).await?.get(path).await;
-    let size = async || get(POLICY_PATH).await?["bytes"].as_f64().context("read the archive's size");
-    let (before, list) = (size().await?, get(&format!("{POD_PATH}?limit=1")).await?);
+/// Returns the path of the list before the changes.
+async fn fill(access: &Access, changes: usize) -> Result<String> {
+    let size = async || get(access, POLICY_PATH).await?["bytes"].as_f64().context("read the archive's size");
+    let (before, list) = (size().await?, get(access, &format!("{POD_PATH}?limit=1")).await?);
     let past = format!("/at/{}{POD_PATH}", list["metadata"]["resourceVersion"].as_str().unwrap_or_default());
     write(access, changes, status).await?;
     println!(
         "| bytes per change, before RocksDB compresses them | {:.0} | ≤ 300 |",
         (size().await? - before) / changes as f64
     );
-    for (name, path, aim) in
-        [("50 versions of a pod", HISTORY_PATH, 100), ("the oldest list of 1,000 pods", &past, 300)]
-    {
-        let mut times = Vec::new();
-        for _ in 0..ROUNDS {
-            let started = Instant::now();
-            get(path).await?;
-            times.push(started.elapsed().as_secs_f64() * 1e3);
-        }
-        println!(
-            "| {name} after {changes} changes, ms | {} | ≤ {aim} |",
-            times.into_iter().collect::<Spread>()
-        );
-    }
-    Ok(())
+    Ok(past)
 }
 
 /// Returns the writes per second.
