@@ -378,6 +378,9 @@ impl Front {
                 let answer = async { openapi::respond(&registry.openapi, path, query, headers) };
                 self.api.flow.capacity().large_work.run_if(true, user, answer).await
             }
+            path if past::split(request.uri().path()).0.is_some() => {
+                discovered(registry, None, path, headers)
+            }
             path if path.starts_with("/api") => {
                 discovered(&self.api.registry.load(), self.peers.as_deref(), path, headers)
             }

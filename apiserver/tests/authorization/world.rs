@@ -125,8 +125,9 @@ impl World {
         let store = KvClient::new(endpoint.connect_lazy()).max_decoding_message_size(usize::MAX);
         let doors = Doors::new(&cluster);
         let mut world = World { cluster, store, doors, states: BTreeMap::new() };
-        let stored = kinds::all().iter().filter(|kind| kind.conversion.is_none());
-        let mut puts: Vec<_> = stored.flat_map(|kind| fixtures(kind)).collect();
+        // Several kinds can share one stored form.
+        let stored: BTreeMap<_, _> = kinds::all().iter().flat_map(|kind| fixtures(kind.stored())).collect();
+        let mut puts = Vec::from_iter(stored);
         puts.extend(subjects("everything", IN_DEV, "cluster-admin", "dev"));
         puts.extend(subjects("everything", EVERYWHERE, "cluster-admin", ""));
         for (index, right) in rights.iter().enumerate() {
