@@ -90,7 +90,8 @@ impl Logs {
         let last = self.positions.get(&id).copied();
         let mut query = vec![("follow", "true".to_owned())];
         query.extend(last.or(self.filter.since).map(|time| ("sinceTime", time.to_string())));
-        let lines = stream::once(async move { lines::read(&cluster, &container, query).await }).try_flatten();
+        let lines = stream::once(async move { lines::read_with_previous(&cluster, &container, query).await })
+            .try_flatten();
         let new = lines
             .try_filter(move |line| future::ready(Some(line.time) > last))
             .map_err(move |error| error.context(pod.clone()));

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::pods::Container;
-use crate::cluster::{self, Cluster, Query};
+use crate::cluster::{self, Cluster, Query, unless};
 
 /// A longer line is split.
 const LINE_BYTES: u64 = 1 << 20;
@@ -38,6 +38,23 @@ pub async fn read(
     let path = cluster::path("v1", &cluster.namespace, "pods", &container.pod) + "/log";
     let blank = Line { pod: container.pod.clone(), container: container.name.clone(), ..Line::default() };
     Ok(split(cluster.stream(&cluster::with_query(&path, &query)).await?, blank))
+}
+
+/// Begins with the container's previous attempt, if the node still has it.
+pub async fn read_with_previous(
+    cluster: &Cluster,
+    container: &Container,
+    query: Query,
+) -> Result<LocalBoxStream<'static, Result<Line>>> {
+    let previous = if container.has_previous {
+        unless(
+            &[400],
+            read(cluster, container, [query.clone(), vec![("previous", "true".to_owned())]].concat()).await,
+        )?
+    } else {
+        None
+    };
+    Ok(stream::iter(previous).flatten().chain(read(cluster, container, query).await?).boxed_local())
 }
 
 fn split(body: impl AsyncBufRead + 'static, blank: Line) -> LocalBoxStream<'static, Result<Line>> {

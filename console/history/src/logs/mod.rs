@@ -130,14 +130,5 @@ async fn read_written(
         return Ok(lines);
     }
     let query: Query = since.into_iter().chain(tail.filter(|_| filter.until.is_none())).collect();
-    let previous = if container.has_previous {
-        unless(
-            &[400],
-            lines::read(cluster, container, [query.clone(), vec![("previous", "true".to_owned())]].concat())
-                .await,
-        )?
-    } else {
-        None
-    };
-    Ok(stream::iter(previous).flatten().chain(lines::read(cluster, container, query).await?).boxed_local())
+    lines::read_with_previous(cluster, container, query).await
 }
