@@ -47,6 +47,7 @@ pub struct Side {
     dir: PathBuf,
     store_command: Command,
     store: Process,
+    server_command: Command,
     server: Process,
 }
 
@@ -90,19 +91,11 @@ impl Side {
         server.arg("--tls-cert-file").arg(serving.certificate).arg("--tls-private-key-file").arg(serving.key);
         server.arg("--service-account-key-file").arg(dir.join("pki/sa.pub"));
         server.arg("--service-account-signing-key-file").arg(dir.join("pki/sa.key"));
-        let server = Process::start(&mut server, &dir.join("server.log"))?;
+        let (server, server_command) = (Process::start(&mut server, &dir.join("server.log"))?, server);
 
         let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
         let access = Access::new(port, pki.ca_pem(), &admin)?;
-        wait::poll(POLL_INTERVAL, "the API server is ready", PATIENCE, || {
-            runtime.block_on(async {
-                let mut connection = Connection::open(&access).await?;
-                let answer = connection.ask("GET", "/readyz", "", "").await?;
-                ensure!(answer.code == 200, "it answers {}", answer.code);
-                Ok(())
-            })
-        })
-        .with_context(|| server.log_tail(10))?;
+        wait_until_ready(&server, &access, runtime)?;
         Ok(Self {
             access,
             start_time: started.elapsed(),
@@ -111,6 +104,7 @@ impl Side {
             dir: dir.to_owned(),
             store_command,
             store,
+            server_command,
             server,
         })
     }
@@ -136,10 +130,26 @@ impl Side {
         Process::start(&mut command, &self.dir.join(format!("{name}.log")))
     }
 
+    /// Stops the API server for the time of `work`.
+    pub fn without_server(
+        &mut self,
+        runtime: &Runtime,
+        work: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
+        self.server.stop()?;
+        work(self)?;
+        self.server = Process::start(&mut self.server_command, &self.dir.join("server.log"))?;
+        wait_until_ready(&self.server, &self.access, runtime)
+    }
+
+    pub fn store_url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.port + 1)
+    }
+
     /// Returns the time from the new start until the store is healthy.
     pub fn restart_store(&mut self) -> Result<Duration> {
         self.store.stop()?;
-        let (started, health) = (Instant::now(), format!("http://127.0.0.1:{}/health", self.port + 1));
+        let (started, health) = (Instant::now(), self.store_url() + "/health");
         self.store = Process::start(&mut self.store_command, &self.dir.join("store.log"))?;
         wait::poll(POLL_INTERVAL, "the store is healthy", PATIENCE, || {
             process::run(Command::new("curl").args(["-sSf", "--noproxy", "*", &health]))
@@ -159,6 +169,18 @@ impl Side {
     pub fn memory_mib(&self, of_process: fn(u32) -> f64) -> Spread {
         std::iter::once(self.pids().into_iter().map(of_process).sum()).collect()
     }
+}
+
+fn wait_until_ready(server: &Process, access: &Access, runtime: &Runtime) -> Result<()> {
+    wait::poll(POLL_INTERVAL, "the API server is ready", PATIENCE, || {
+        runtime.block_on(async {
+            let mut connection = Connection::open(access).await?;
+            let answer = connection.ask("GET", "/readyz", "", "").await?;
+            ensure!(answer.code == 200, "it answers {}", answer.code);
+            Ok(())
+        })
+    })
+    .with_context(|| server.log_tail(10))
 }
 
 /// A subcommand of the binary under test.

@@ -1,11 +1,12 @@
 //! Measures what the archive costs a write, and how fast it answers. All changes are status updates of 1,000 pods.
 
 mod console;
+mod replay;
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result};
-use balsa_lab::{eventually, process, usage};
+use balsa_lab::{process, usage};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -14,18 +15,19 @@ use crate::sample;
 use crate::servers::{Program, Side, balsa, data_dir};
 use crate::spread::Spread;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const PODS: usize = 1000;
 const CLIENTS: usize = 20;
 const ROUNDS: usize = 7;
 const CHANGES_PER_ROUND: usize = 8000;
+/// Every 32nd version is stored whole.
+const SIZED_CHANGES: usize = 32 * PODS;
 const POD_PATH: &str = "/api/v1/namespaces/default/pods";
 const POLICY_PATH: &str = "/apis/history.balsa.local/v1/policies/default";
 
 #[derive(clap::Args)]
 pub struct Options {
     /// Changes to archive before the reads are measured
-    #[arg(long, default_value_t = 100_000)]
+    #[arg(long, default_value_t = 10_000_000)]
     changes: usize,
     /// Pods to create before the console is measured
     #[arg(long, default_value_t = 150_000, value_parser = clap::value_parser!(u32).range(20_000..))]
@@ -43,11 +45,10 @@ pub fn run(options: &Options) -> Result<()> {
         write(&side.access, PODS, |number| Write::create(POD_PATH, &pod(number))).await?;
         compare_writes(&side.access, &mut connection).await
     })?;
-    measure_store(&mut side, &runtime, "before")?;
-    let past = runtime.block_on(fill(&side.access, options.changes))?;
+    let past = runtime.block_on(measure_size(&side.access))?;
+    side.without_server(&runtime, |side| grow_archive(side, &runtime, options.changes))?;
     let (kubeconfig, after) =
         (side.kubeconfig("admin", &["system:masters"])?, format!("after {} changes", options.changes));
-    measure_store(&mut side, &runtime, &after)?;
     for name in ["history", "why"] {
         print_times(&format!("`balsa {name}` of a pod {after}"), 100, || {
             process::run(balsa(name)?.arg("pod/web-7").env("KUBECONFIG", &kubeconfig))
@@ -62,12 +63,16 @@ pub fn run(options: &Options) -> Result<()> {
     console::measure(&kubeconfig, pods)
 }
 
-fn measure_store(side: &mut Side, runtime: &Runtime, when: &str) -> Result<()> {
-    let memory = usage::anonymous_mib(side.pids()[0]);
-    let restart = side.restart_store()?.as_millis();
-    println!("| the store {when}: anonymous memory, MiB; restart, ms | {memory:.0}; {restart} | no growth |");
-    eventually("the API server reconnects", PATIENCE, || runtime.block_on(get(&side.access, POLICY_PATH)))
-        .map(drop)
+/// It first measures at a tenth of the changes, when the store's caches are full.
+fn grow_archive(side: &mut Side, runtime: &Runtime, changes: usize) -> Result<()> {
+    for (from, to) in [(0, changes / 10), (changes / 10, changes)] {
+        runtime.block_on(replay::write(side.store_url(), to - from))?;
+        let memory = usage::anonymous_mib(side.pids()[0]);
+        println!("| the store's anonymous memory after {to} changes, MiB | {memory:.0} | no growth |");
+        let restarts = (0..ROUNDS).map(|_| Ok(side.restart_store()?.as_secs_f64() * 1e3));
+        println!("| … its restart, ms | {} | no growth |", restarts.collect::<Result<Spread>>()?);
+    }
+    Ok(())
 }
 
 fn print_times(name: &str, aim: u32, run: impl Fn() -> Result<()>) -> Result<()> {
@@ -99,14 +104,14 @@ async fn compare_writes(access: &Access, connection: &mut Connection) -> Result<
 }
 
 /// Returns the path of the list before the changes.
-async fn fill(access: &Access, changes: usize) -> Result<String> {
+async fn measure_size(access: &Access) -> Result<String> {
     let size = async || get(access, POLICY_PATH).await?["bytes"].as_f64().context("read the archive's size");
     let (before, list) = (size().await?, get(access, &format!("{POD_PATH}?limit=1")).await?);
     let past = format!("/at/{}{POD_PATH}", list["metadata"]["resourceVersion"].as_str().unwrap_or_default());
-    write(access, changes, status).await?;
+    write(access, SIZED_CHANGES, status).await?;
     println!(
         "| bytes per change, before RocksDB compresses them | {:.0} | ≤ 300 |",
-        (size().await? - before) / changes as f64
+        (size().await? - before) / SIZED_CHANGES as f64
     );
     Ok(past)
 }
