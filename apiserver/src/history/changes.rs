@@ -53,6 +53,7 @@ fn named(api: &Api, request: &Request) -> Result<Target, ApiError> {
 async fn span(api: &Api, query: &Query) -> Result<pb::ChangesRequest, ApiError> {
     let limit = query.number::<u32>("limit")?.filter(|limit| (1..HISTORY_PAGE_ITEMS).contains(limit));
     let mut span = pb::ChangesRequest { limit: limit.unwrap_or(HISTORY_PAGE_ITEMS), ..Default::default() };
+    span.except_action = query.text("exceptSubresource").to_owned();
     match query.find("since").map(str::parse).transpose()? {
         Some(Moment::Revision(revision)) => span.after_revision = revision,
         Some(Moment::Time(time)) => span.since_unix_ms = time.as_millisecond(),

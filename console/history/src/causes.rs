@@ -4,11 +4,11 @@
 //! next link is the last change up to it that gave the controller something to do. Revisions fall along a chain, so it ends.
 
 use anyhow::Result;
-use balsa_machinery::history::{Change, ChangeType, Subject};
+use balsa_machinery::history::{Change, ChangeList, ChangeType, Subject};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::cluster::{Cluster, unless};
+use crate::cluster::{Cluster, Query, unless, without_status};
 use crate::difference;
 use crate::output::begins_deletion;
 use crate::resources::{Resources, items, text};
@@ -117,9 +117,25 @@ impl Search<'_> {
         until: u64,
         matters: impl Fn(&Change) -> bool,
     ) -> Result<Option<Change>> {
-        let found = self.cluster.history(object, vec![("until", until.to_string())], 1, matters).await;
+        let found = last_decision(self.cluster, object, vec![("until", until.to_string())], matters).await;
         Ok(unless(&HIDDEN, found)?.and_then(|mut list| list.items.pop()))
     }
+}
+
+/// Finds the last change that `matters`. Of the status updates, which may be thousands, only those of a pod with a `status.reason` are read.
+pub async fn last_decision(
+    cluster: &Cluster,
+    object: &Subject,
+    mut query: Query,
+    matters: impl Fn(&Change) -> bool,
+) -> Result<ChangeList> {
+    let has_reason = |change: &Change| content(change)["status"]["reason"].is_string();
+    if object.kind != "Pod"
+        || !cluster.history(object, query.clone(), 1, |_| true).await?.items.iter().any(has_reason)
+    {
+        query.push(without_status());
+    }
+    cluster.history(object, query, 1, matters).await
 }
 
 fn content(change: &Change) -> &Value {

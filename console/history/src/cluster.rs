@@ -263,6 +263,11 @@ pub fn naming(object: &Subject) -> Query {
     vec![("resource", qualified(object)), ("name", object.name.clone())]
 }
 
+/// Lets the server leave out updates of the status.
+pub fn without_status() -> (&'static str, String) {
+    ("exceptSubresource", "status".to_owned())
+}
+
 pub fn changes_path(namespace: &str, query: &Query) -> String {
     with_query(&path(&format!("{GROUP}/v1"), namespace, "changes", ""), query)
 }

@@ -5,7 +5,7 @@ use balsa_machinery::history::{Change, Subject};
 use http::Method;
 use serde_json::Value;
 
-use crate::causes::is_decision;
+use crate::causes::{is_decision, last_decision};
 use crate::cluster::{Cluster, unless};
 use crate::moment::Moment;
 use crate::resources::Resources;
@@ -76,7 +76,7 @@ async fn before_last_edit(cluster: &Cluster, object: &Subject) -> Result<Moment>
         };
         is_decision(change) || (is_direct && difference::of(change).iter().any(is_label))
     };
-    let list = cluster.history(object, Vec::new(), 1, is_edit).await?;
+    let list = last_decision(cluster, object, Vec::new(), is_edit).await?;
     list.items.first().map(|edit| Moment::Revision(edit.revision - 1)).with_context(|| output::footer(&list))
 }
 

@@ -1,8 +1,8 @@
 //! Shows an object's versions with their authors and differences, newest first.
 
 use anyhow::Result;
+use balsa_history::cluster::without_status;
 use balsa_history::{difference, output, span};
-use balsa_machinery::history::Change;
 use maud::{Markup, html};
 
 use crate::limits::VERSIONS;
@@ -11,11 +11,9 @@ use crate::widgets::{self, empty, headline};
 
 pub async fn render(view: &View) -> Result<Markup> {
     let (object, shows_status) = (view.subject()?, view.address.find("status").is_some());
-    let is_shown = |change: &Change| shows_status || change.origin.subresource != "status";
-    let list = view
-        .cluster
-        .history(&object, span(None, view.moment("from")?.or(view.cluster.at)), VERSIONS, is_shown)
-        .await?;
+    let mut query = span(None, view.moment("from")?.or(view.cluster.at));
+    query.extend((!shows_status).then(without_status));
+    let list = view.cluster.history(&object, query, VERSIONS, |_| true).await?;
     let older = list.items.last().filter(|_| !list.continue_token.is_empty());
     Ok(html! {
         section {

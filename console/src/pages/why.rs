@@ -1,7 +1,7 @@
 //! Shows the chain of causes of a change, and what an object waits for.
 
 use anyhow::Result;
-use balsa_history::causes::{Search, is_decision};
+use balsa_history::causes::{Search, is_decision, last_decision};
 use balsa_history::{difference, output, span, waiting};
 use balsa_machinery::history::Subject;
 use maud::{Markup, html};
@@ -28,8 +28,10 @@ pub async fn waits(view: &View, object: &Subject) -> Result<Markup> {
 async fn chain(view: &View, object: &Subject) -> Result<Markup> {
     let chosen = view.moment("revision")?;
     let until = span(None, chosen.or(view.moment("until")?).or(view.cluster.at));
-    let mut last =
-        view.cluster.history(object, until, 1, |change| chosen.is_some() || is_decision(change)).await?;
+    let mut last = match chosen {
+        Some(_) => view.cluster.history(object, until, 1, |_| true).await?,
+        None => last_decision(&view.cluster, object, until, is_decision).await?,
+    };
     let Some(change) = last.items.pop() else { return Ok(empty(&output::footer(&last))) };
     let chain = Search { cluster: &view.cluster, resources: &view.resources }.chain(change).await?;
     Ok(html! {

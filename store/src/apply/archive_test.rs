@@ -20,6 +20,7 @@ use crate::archive::{ArchiveError, changes, envelope, policy, range_at, timeline
 use crate::backend::{ARCHIVE_START, Backend, Column, MemoryBackend, RocksBackend, View};
 use crate::cluster::level::ARCHIVE;
 use crate::host;
+use crate::limits::ARCHIVE_SCAN_RECORDS;
 use crate::mvcc::Mvcc;
 use crate::revision::Revision;
 
@@ -221,6 +222,36 @@ proptest! {
         check(&other, &served);
         prop_assert_eq!(other.changes(""), member.changes(""));
     }
+}
+
+#[test]
+fn changes_of_one_action_are_skipped_in_bounded_pages() {
+    let mut member = Member::keeping(Keep::Versions);
+    for (value, reports) in [("first", ARCHIVE_SCAN_RECORDS), ("second", 2), ("third", 1)] {
+        member.put(KEYS[0], value);
+        let put = Op::Put(PutRequest { key: KEYS[0].into(), value: "progress".into(), ..Default::default() });
+        let report = envelope::attributed(put, Origin { action: "status".into(), ..Default::default() });
+        (0..reports).for_each(|_| member.apply(report.clone()));
+    }
+    let page = |key: &'static str, from| {
+        let request = ChangesRequest {
+            key: key.into(),
+            from,
+            with_values: true,
+            except_action: "status".into(),
+            ..Default::default()
+        };
+        member.read(|view| changes::read(view, &request)).unwrap()
+    };
+    let values = |changes: Vec<Change>| {
+        Vec::from_iter(
+            changes.into_iter().flat_map(|change| [change.after, change.before]).flatten().map(|kv| kv.value),
+        )
+    };
+    let newest = page(KEYS[0], None);
+    assert_eq!(values(newest.changes), ["third", "progress", "second", "progress"]);
+    assert_eq!(values(page(KEYS[0], newest.next).changes), ["first"]);
+    assert_eq!(page("", None).changes.len(), 2);
 }
 
 #[test]

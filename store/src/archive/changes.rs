@@ -46,7 +46,9 @@ fn of_all(
         (scanned, bytes) = (scanned + 1, bytes + entry.key.len());
         let (keep, since) = policy::kept(policy, &entry.key);
         let has_part = part.is_empty() || entry.key.windows(part.len()).any(|window| window == part);
-        if has_part && !entry.key.is_empty() && keep != Keep::Nothing && at.main > since.revision {
+        let is_wanted =
+            has_part && !entry.origin.as_ref().is_some_and(|origin| skips(request, &origin.action));
+        if is_wanted && !entry.key.is_empty() && keep != Keep::Nothing && at.main > since.revision {
             page.changes.push(change(at, entry));
         }
         cursor.prev()?;
@@ -72,28 +74,43 @@ fn of_key(
     );
     let mut cursor = view.cursor(Column::Meta, &record::undo_key(key, after), &end);
     cursor.seek_for_prev(&record::undo_key(key, from))?;
-    let (mut restorer, mut bytes) = (Restorer::new(view, &end), 0);
+    let (mut restorer, mut bytes, mut skipped) = (Restorer::new(view, &end), 0, 0);
+    // The version after the current change, if the next change was read.
+    let mut known = None;
     while let Some((at, undo)) = record::current::<Undo>(&*cursor)? {
+        if skips(request, &undo.action) && skipped < ARCHIVE_SCAN_RECORDS {
+            (known, skipped) = (None, skipped + 1);
+            cursor.prev()?;
+            continue;
+        }
         let mut change = change(at, record::entry(view, at)?);
         if change.unix_ms < request.since_unix_ms {
             break;
         }
-        if page.changes.len() >= page_records(request.limit) || bytes >= ARCHIVE_PAGE_BYTES {
+        if page.changes.len() >= page_records(request.limit)
+            || bytes >= ARCHIVE_PAGE_BYTES
+            || skipped >= ARCHIVE_SCAN_RECORDS
+        {
             page.next = change.position;
             break;
         }
         if request.with_values && keep == Keep::Versions {
-            change.after = match page.changes.last() {
-                Some(newer) => newer.before.clone(),
+            change.after = match known.take() {
+                Some(version) => version,
                 None => restorer.version_at(key, at, (change.kind() != Kind::Deleted).then_some(at))?,
             };
             change.before = restorer.before(key, &undo, change.after.as_ref())?;
+            known = Some(change.before.clone());
         }
         bytes += change.encoded_len();
         page.changes.push(change);
         cursor.prev()?;
     }
     Ok(page)
+}
+
+fn skips(request: &ChangesRequest, action: &str) -> bool {
+    !action.is_empty() && action == request.except_action
 }
 
 /// One page of the key's oldest records in a span of revisions. It includes those that the policy hides.

@@ -41,7 +41,7 @@ pub struct Entry {
     pub bytes: u64,
 }
 
-/// The version that a change replaced. It is empty if the key did not exist, or if only origins are kept.
+/// The version that a change replaced. It has only `action` if the key did not exist, or if only origins are kept.
 #[derive(Clone, PartialEq, Message)]
 pub struct Undo {
     #[prost(int64, tag = "1")]
@@ -58,6 +58,9 @@ pub struct Undo {
     /// One zstd frame.
     #[prost(bytes = "vec", tag = "6")]
     pub packed: Vec<u8>,
+    /// It repeats the origin's, so that a search can skip a key's changes without reading their entries.
+    #[prost(string, tag = "7")]
+    pub action: String,
 }
 
 pub fn entry_key(at: Revision) -> Vec<u8> {

@@ -57,6 +57,7 @@ impl Recorder {
                     self.packer.pack(replaced, &value, &change.kv.value)
                 }
             };
+            let undo = Undo { action: origin.action.clone(), ..undo };
             // A cause is older than its effect, so every chain of causes ends.
             let cause = if (0..change.revision.main).contains(&origin.cause) { origin.cause } else { 0 };
             self.unix_ms = self.unix_ms.max(unix_ms);

@@ -35,7 +35,15 @@ impl Packer {
             .compress_using_dict(&mut packed, value, if is_difference { new_value } else { b"" }, ZSTD_LEVEL)
             .expect("the buffer has room for the worst case");
         let Live { modified, create_revision, version, lease } = *replaced;
-        Undo { mod_revision: modified.main, create_revision, version, lease, is_difference, packed }
+        Undo {
+            mod_revision: modified.main,
+            create_revision,
+            version,
+            lease,
+            is_difference,
+            packed,
+            ..Undo::default()
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::confirm::Confirmation;
 use super::policy;
-use crate::cluster::{ClusterFlags, changes_path, naming};
+use crate::cluster::{ClusterFlags, changes_path, naming, without_status};
 use crate::difference;
 use crate::moment::{Moment, span};
 use crate::output::{self, Output};
@@ -76,9 +76,9 @@ pub async fn run(args: Args) -> Result<()> {
                 .object
                 .context("name one object, like deploy/web")?
                 .resolve(&resources, &cluster.namespace)?;
-            let is_shown = |change: &Change| !args.no_status || change.origin.subresource != "status";
-            let list =
-                cluster.history(&object, span(args.since, args.until), args.limit.get(), is_shown).await?;
+            let mut query = span(args.since, args.until);
+            query.extend(args.no_status.then(without_status));
+            let list = cluster.history(&object, query, args.limit.get(), |_| true).await?;
             let lines = list.items.iter().rev().flat_map(|change| lines(change, &cluster.namespace));
             args.output.print(&list, lines.chain([output::footer(&list)]))
         }

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use serde_json::json;
 
-use crate::causes::{Chain, Search, is_decision};
+use crate::causes::{Chain, Search, is_decision, last_decision};
 use crate::cluster::ClusterFlags;
 use crate::moment::{Moment, span};
 use crate::output::{self, Output};
@@ -27,7 +27,7 @@ pub async fn run(args: Args) -> Result<()> {
     let cluster = &args.cluster.connect().await?;
     let resources = &Resources::discover(cluster).await?;
     let object = args.object.resolve(resources, &cluster.namespace)?;
-    let mut last = cluster.history(&object, span(None, args.until), 1, is_decision).await?;
+    let mut last = last_decision(cluster, &object, span(None, args.until), is_decision).await?;
     let chain = match last.items.pop() {
         Some(change) => Search { cluster, resources }.chain(change).await?,
         None => Chain::default(),
