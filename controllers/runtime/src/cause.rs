@@ -1,7 +1,7 @@
 //! Names the object that a controller acts on, which the API server records with its writes (ADR 0045).
 //!
 //! It is read from the World and not from the event that queued the key, because events are merged, and timers and new leaders
-//! have none. A controller that is not listed here reports only its name.
+//! have none. A controller that is not listed here plans for many objects at once, or acts because one is gone. It reports only its name.
 
 use balsa_client::{Cause, ObjectKey, Resource};
 
@@ -38,12 +38,30 @@ pub(crate) fn of(actor: &'static str, world: &World, key: &ObjectKey) -> Cause {
         }
         "persistentvolume-protection" => revision(world.volumes.find(key)),
         "ephemeral-volume" | "device-taint-eviction" => revision(world.pods.find(key)),
-        "node-lifecycle" | "node-ipam" | "ttl" | "cloud-node" | "cloud-node-lifecycle" => {
-            revision(world.nodes.find(key))
-        }
+        "node-lifecycle"
+        | "node-ipam"
+        | "ttl"
+        | "cloud-node"
+        | "cloud-node-lifecycle"
+        | "pod-garbage-collector" => revision(world.nodes.find(key)),
         "taint-eviction" => {
             revision(world.pods.find(key).and_then(|pod| world.nodes.get("", node_name(&pod))))
         }
+        "token-cleaner" | "legacy-serviceaccount-token-cleaner" => revision(world.secrets.find(key)),
+        "serviceaccount-token" => revision(
+            key.name.split_once('/').and_then(|(secret, _)| world.secrets.get(&key.namespace, secret)),
+        ),
+        "bootstrap-signer" => revision(world.config_maps.find(key)),
+        "podcertificaterequest-cleaner" => revision(world.pod_certificate_requests.find(key)),
+        "storageversion-garbage-collector" => revision(world.storage_versions.find(key)),
+        "resourcepoolstatusrequest" => revision(world.pool_status_requests.find(key)),
+        "validatingadmissionpolicy-status" => revision(world.admission_policies.find(key)),
+        "volumeattributesclass-protection" => revision(world.attributes_classes.find(key)),
+        "podgroup-protection" => revision(world.pod_groups.find(key)),
+        "resourceclaim" => match key.name.split_once('/') {
+            Some(("pod", name)) => revision(world.pods.get(&key.namespace, name)),
+            claim => revision(claim.and_then(|(_, name)| world.resource_claims.get(&key.namespace, name))),
+        },
         _ => None,
     };
     Cause { actor, revision }
