@@ -100,7 +100,8 @@ impl Evictor {
         self.shared.node_event(Level::Warning, "EvictionThresholdMet", message);
         if let Signal::Bytes(disk) | Signal::Inodes(disk) = shortage.reading.signal {
             let paths = self.shared.paths.clone();
-            if blocking::run(move || crate::pod::kept_logs::clear(&paths)).await
+            if self.is_same_device(disk, Disk::Node).await
+                && blocking::run(move || crate::pod::kept_logs::clear(&paths)).await
                 && self.measure().await.is_none()
             {
                 return Ok(());
@@ -139,15 +140,19 @@ impl Evictor {
         for pod in pods.values().filter(|pod| facts::is_terminal(pod)) {
             reclaim::ended_pod(&self.shared, facts::uid(pod)).await;
         }
-        let (shared, image_fs) = (self.shared.clone(), self.image_fs.clone());
-        let holds_images = blocking::run(move || {
-            let meter = Meter { shared: &shared, stats: &[], image_fs: image_fs.as_deref() };
-            meter.device(disk) == meter.device(Disk::Image)
-        });
-        if holds_images.await {
+        if self.is_same_device(disk, Disk::Image).await {
             self.images.free(u64::MAX).await;
         }
         sleep(limits::RECLAIM_SETTLE).await;
+    }
+
+    async fn is_same_device(&self, one: Disk, other: Disk) -> bool {
+        let (shared, image_fs) = (self.shared.clone(), self.image_fs.clone());
+        blocking::run(move || {
+            let meter = Meter { shared: &shared, stats: &[], image_fs: image_fs.as_deref() };
+            meter.device(one) == meter.device(other)
+        })
+        .await
     }
 
     async fn evict(&mut self, pod: &Pod, shortage: Shortage, excess: &str) {
