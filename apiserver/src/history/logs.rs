@@ -6,7 +6,7 @@ use balsa_kinds::kinds::Kind;
 use balsa_kinds::walk::text;
 use balsa_schema::error::ApiError;
 use balsa_wire::archive::RangeAtRequest;
-use http::Request;
+use http::{Request, StatusCode};
 use hyper::body::Incoming;
 
 use super::moment::Moment;
@@ -45,5 +45,12 @@ pub(crate) async fn serve(
     // A tenant could put the uid of an earlier tenant's pod into the annotation.
     let mirrored = pod["metadata"]["annotations"][MIRROR].as_str().filter(|_| first == 1);
     let uid = mirrored.unwrap_or(text(&pod, "/metadata/uid"));
-    Ok(body::holding(proxy::whole_log(api, &target, (&pod, uid), request).await?, connection))
+    let answer = proxy::whole_log(api, &target, (&pod, uid), request).await?;
+    if answer.status() == StatusCode::NOT_FOUND {
+        let node = text(&pod, "/spec/nodeName");
+        return Err(ApiError::bad_request(format!(
+            "node {node} keeps no past logs: that needs Balsa's node agent, 0.2 or later"
+        )));
+    }
+    Ok(body::holding(answer, connection))
 }

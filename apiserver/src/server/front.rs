@@ -152,7 +152,8 @@ impl Front {
     ) -> Result<Answer, ApiError> {
         let timeout =
             self.api.timing.timeout_of(if audited::lasts_long(info) { "" } else { query.text("timeout") });
-        let admitted = self.admit(&request, &access, info, audit).await;
+        let is_past = moment.is_some();
+        let admitted = self.admit(&request, &access, (info, is_past), audit).await;
         let (user, timeout) = match admitted.and_then(|user| Ok((user, timeout?))) {
             Ok(admitted) => admitted,
             Err(error) => {
@@ -166,14 +167,14 @@ impl Front {
             Span::current().record("trace_id", format_args!("{:032x}", span.context.trace_id));
             serving::begin_span(span);
         }
-        if moment.is_some() && is_grpc(&request) {
+        if is_past && is_grpc(&request) {
             return Err(past::read_only());
         }
         let registry = match moment {
             Some(moment) => Box::pin(self.past_registry.load(&self.api, info, &user, moment)).await?,
             None => self.api.registry.load(),
         };
-        if moment.is_some() && !past::is_archived(&registry, info)? {
+        if is_past && !past::is_archived(&registry, info)? {
             moment = None;
         }
         if is_grpc(&request) {
@@ -225,7 +226,7 @@ impl Front {
         }
         if !info.is_resource_request {
             return match self.api.flow.enter_class(class, &asked).await {
-                Ok(_place) => Box::pin(self.plain(&registry, request, info, &query, &user)).await,
+                Ok(_place) => Box::pin(self.plain((&registry, is_past), request, info, &query, &user)).await,
                 Err(refusal) => Ok(too_many(refusal)),
             };
         }
@@ -287,7 +288,7 @@ impl Front {
         &self,
         request: &Request<Incoming>,
         access: &Access,
-        info: &RequestInfo,
+        (info, is_past): (&RequestInfo, bool),
         audit: &Begun,
     ) -> Result<User, ApiError> {
         let (api, headers) = (&self.api, request.headers());
@@ -305,7 +306,7 @@ impl Front {
             && registry.aggregated.answers(&info.path).is_none()
             && !metrics_api::serves(&registry, info)
             && !history::serves(info)
-            && past::split(request.uri().path()).0.is_none()
+            && !is_past
             && self.peer(&registry, info, headers).is_none()
         {
             resource::served_kind(api, info)?;
@@ -329,7 +330,7 @@ impl Front {
 
     async fn plain(
         &self,
-        registry: &Registry,
+        (registry, is_past): (&Registry, bool),
         request: Request<Incoming>,
         info: &RequestInfo,
         query: &Query,
@@ -378,9 +379,7 @@ impl Front {
                 let answer = async { openapi::respond(&registry.openapi, path, query, headers) };
                 self.api.flow.capacity().large_work.run_if(true, user, answer).await
             }
-            path if past::split(request.uri().path()).0.is_some() => {
-                discovered(registry, None, path, headers)
-            }
+            path if is_past => discovered(registry, None, path, headers),
             path if path.starts_with("/api") => {
                 discovered(&self.api.registry.load(), self.peers.as_deref(), path, headers)
             }

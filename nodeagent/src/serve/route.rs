@@ -351,7 +351,7 @@ async fn whole_log(context: &Context, name: [&str; 4], asked: &Asked) -> Answer 
         crate::blocking::run(move || WholeLog::find(&paths, name.each_ref().map(String::as_str), until))
             .await;
     let log = log.ok_or_else(|| {
-        not_found("the container printed nothing, or its node no longer has the log".to_owned())
+        invalid("the container printed nothing, or its node no longer has the log".to_owned())
     })?;
     let (sender, receiver) = logs::channel();
     tokio::spawn(log.copy(options, sender));
