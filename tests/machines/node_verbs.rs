@@ -1,4 +1,4 @@
-//! `balsa status` and `balsa node` on living and dead machines, with and without a majority.
+//! `balsa status`, `balsa node` and `balsa logs` on living and dead machines, with and without a majority.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -19,6 +19,28 @@ fn a_worker_is_drained_and_removed() -> Result<()> {
         a_budget_holds_up_the_removal(&m1, &w1)?;
         ensure!(!m1.balsa("node list --timeout=1m")?.contains("w1"), "w1 is still listed");
         Ok(())
+    })
+}
+
+#[test]
+fn logs_come_from_all_nodes_and_a_dead_one_is_named() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "")?;
+        let w1 = site.join("w1", &m1, "")?;
+        let logs = "logs deploy/hello --kubeconfig=/var/lib/balsa/kubeconfig";
+        m1.kubectl("cordon m1")?;
+        m1.run_hello()?;
+        m1.kubectl("uncordon m1")?;
+        m1.balsa("node drain w1")?;
+        until("the old and the new pods have a line each", || {
+            let lines = m1.balsa(logs)?;
+            ensure!(lines.matches("serving hello-").count() == 6, "{lines}");
+            Ok(())
+        })?;
+        w1.stop()?;
+        let partial = m1.balsa_fails(logs)?;
+        ensure!(partial.matches("serving hello-").count() == 3, "{partial}");
+        says(&partial, &w1.address().to_string())
     })
 }
 

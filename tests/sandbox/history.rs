@@ -23,6 +23,11 @@ fn the_past_needs_both_rights() -> Result<()> {
 }
 
 #[test]
+fn each_page_and_command_needs_exactly_its_rights() -> Result<()> {
+    run(include_str!("history/narrow_rights.sh"), "")
+}
+
+#[test]
 fn why_names_the_first_cause() -> Result<()> {
     run(include_str!("history/why.sh"), "--controllers '*,-node-lifecycle-controller'")
 }

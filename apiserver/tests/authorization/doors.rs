@@ -21,6 +21,8 @@ use crate::{APPLY, MERGE};
 pub enum Door {
     Rest,
     Grpc,
+    /// It asks for the versions of the object, whatever the verb is.
+    History,
 }
 
 #[derive(Clone)]
@@ -192,6 +194,16 @@ impl Doors {
             Door::Rest => {
                 let (method, path) = ask.rest()?;
                 Some(self.rest(method, &path, user, ask).await)
+            }
+            Door::History => {
+                let Ask { kind, name, .. } = ask;
+                let scope =
+                    if kind.namespaced { format!("/namespaces/{}", ask.namespace) } else { String::new() };
+                let path = format!(
+                    "/apis/history.balsa.local/v1{scope}/changes?resource={}.{}&name={name}",
+                    kind.plural, kind.group
+                );
+                Some(self.rest(Method::GET, &path, user, ask).await)
             }
             Door::Grpc if ask.verb == "deletecollection" => None,
             Door::Grpc => Some(self.grpc(user, ask).await.unwrap_or_else(|status| failed(&status))),

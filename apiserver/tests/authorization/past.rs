@@ -1,4 +1,4 @@
-//! Walks over the same rights in the past, logs included. Each read needs today's right and the permission for history.
+//! Walks over the same rights in the past, versions and logs included. Each read needs today's right and the permission for history.
 
 use super::Right;
 use super::doors::{Ask, Door};
@@ -20,6 +20,14 @@ async fn the_past_needs_todays_right_and_the_permission_for_history() {
                 && matches!(right.subresource, "" | "status" | "log");
             let ask = Ask { at, ..right.ask() };
             for (user, has_right) in [(world::all_but(index), false), (world::only(index), true)] {
+                let versions = world.ask(Door::History, &user, &ask).await.expect("a response");
+                let may_get = has_right == (right.verb == "get" && right.subresource.is_empty());
+                let is_shown = versions.code == 200 && versions.text.contains(world::LABEL);
+                if !(if may_get && has_permission { is_shown } else { versions.is_unauthorized() }) {
+                    faults.push(format!(
+                        "versions for {right} as {user}, permission {has_permission}: {versions}"
+                    ));
+                }
                 let Some(outcome) = world.ask(Door::Rest, &user, &ask).await else { continue };
                 let is_right = match (has_right, is_read, has_permission) {
                     (false, ..) | (true, true, false) => outcome.is_unauthorized(),
