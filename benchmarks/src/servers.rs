@@ -152,7 +152,7 @@ impl Side {
         let (started, health) = (Instant::now(), self.store_url() + "/health");
         self.store = Process::start(&mut self.store_command, &self.dir.join("store.log"))?;
         wait::poll(POLL_INTERVAL, "the store is healthy", PATIENCE, || {
-            process::run(Command::new("curl").args(["-sSf", "--noproxy", "*", &health]))
+            process::output(Command::new("curl").args(["-sSf", "--noproxy", "*", &health]))
         })?;
         Ok(started.elapsed())
     }

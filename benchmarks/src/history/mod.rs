@@ -51,7 +51,7 @@ pub fn run(options: &Options) -> Result<()> {
         (side.kubeconfig("admin", &["system:masters"])?, format!("after {} changes", options.changes));
     for name in ["history", "why"] {
         print_times(&format!("`balsa {name}` of a pod {after}"), 100, || {
-            process::run(balsa(name)?.arg("pod/web-7").env("KUBECONFIG", &kubeconfig))
+            process::output(balsa(name)?.arg("pod/web-7").env("KUBECONFIG", &kubeconfig)).map(drop)
         })?;
     }
     print_times(&format!("the oldest list of 1,000 pods {after}"), 300, || {
