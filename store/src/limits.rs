@@ -282,6 +282,9 @@ pub(crate) const ARCHIVE_PAGE_RECORDS: usize = 1000;
 pub(crate) const ARCHIVE_PAGE_BYTES: usize = 4 << 20;
 /// A read looks at this many keys or entries, even if none matches.
 pub(crate) const ARCHIVE_SCAN_RECORDS: usize = 20_000;
+/// A flush adds under 1 MiB to the archive, spread over all its keys. With RocksDB's defaults, a few of them rewrite 256 MiB.
+pub(crate) const ARCHIVE_BASE_LEVEL_BYTES: u64 = 16 << 20;
+pub(crate) const ARCHIVE_LEVEL_RATIO: f64 = 5.0;
 /// The archive exceeds its size limit by what is written in this time.
 pub(crate) const ARCHIVE_TRIM_INTERVAL: Duration = Duration::from_secs(10);
 /// An encoded origin is stored with each change of its transaction.

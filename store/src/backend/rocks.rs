@@ -344,7 +344,13 @@ fn family_options(column: Column, cache: &Cache) -> Options {
             options.set_write_buffer_size(limits::STATE_KV_WRITE_BUFFER_BYTES);
         }
         Column::Log => options.set_write_buffer_size(limits::STATE_LOG_WRITE_BUFFER_BYTES),
-        Column::Meta | Column::Lease => options.set_write_buffer_size(limits::STATE_SMALL_WRITE_BUFFER_BYTES),
+        Column::Meta => {
+            options.set_write_buffer_size(limits::STATE_SMALL_WRITE_BUFFER_BYTES);
+            options.set_max_bytes_for_level_base(limits::ARCHIVE_BASE_LEVEL_BYTES);
+            options.set_target_file_size_base(limits::ARCHIVE_BASE_LEVEL_BYTES / 2);
+            options.set_max_bytes_for_level_multiplier(limits::ARCHIVE_LEVEL_RATIO);
+        }
+        Column::Lease => options.set_write_buffer_size(limits::STATE_SMALL_WRITE_BUFFER_BYTES),
     }
     options.set_block_based_table_factory(&table);
     options.set_compression_type(DBCompressionType::Lz4);
