@@ -43,7 +43,7 @@ pub fn run(options: &Options) -> Result<()> {
         let account = json!({ "metadata": { "name": "default" } });
         Write::create("/api/v1/namespaces/default/serviceaccounts", &account).send(&mut connection).await?;
         write(&side.access, PODS, |number| Write::create(POD_PATH, &pod(number))).await?;
-        compare_writes(&side.access, &mut connection).await
+        compare_writes(&side.access, "at first").await
     })?;
     let past = runtime.block_on(measure_size(&side.access))?;
     side.without_server(&runtime, |side| grow_archive(side, &runtime, options.changes))?;
@@ -57,6 +57,8 @@ pub fn run(options: &Options) -> Result<()> {
     print_times(&format!("the oldest list of 1,000 pods {after}"), 300, || {
         runtime.block_on(get(&side.access, &past)).map(drop)
     })?;
+    // This hides the past, so it comes after the reads.
+    runtime.block_on(compare_writes(&side.access, &after))?;
     let pods = options.pods as usize;
     runtime
         .block_on(write(&side.access, pods - PODS, |number| Write::create(POD_PATH, &pod(PODS + number))))?;
@@ -88,7 +90,8 @@ async fn get(access: &Access, path: &str) -> Result<Value> {
     Connection::open(access).await?.get(path).await
 }
 
-async fn compare_writes(access: &Access, connection: &mut Connection) -> Result<()> {
+async fn compare_writes(access: &Access, when: &str) -> Result<()> {
+    let connection = &mut Connection::open(access).await?;
     let (mut without, mut with) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         for (keep, rates) in [("nothing", &mut without), ("versions", &mut with)] {
@@ -98,7 +101,7 @@ async fn compare_writes(access: &Access, connection: &mut Connection) -> Result<
         }
     }
     let ratios: Spread = with.iter().zip(without).map(|(with, without)| with / without).collect();
-    println!("| writes per second with history | {} | |", with.into_iter().collect::<Spread>());
+    println!("| writes per second with history, {when} | {} | |", with.into_iter().collect::<Spread>());
     println!("| … to those without | {ratios} | ≥ 0.93 |");
     Ok(())
 }

@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint};
 use super::PODS;
 
 const PUTS_PER_TXN: usize = 100;
-/// The versions between two compactions must fit into the quota.
+/// The versions between two compactions must fit into the quota. Each is awaited, or they would fall behind.
 const ROUNDS_PER_COMPACTION: usize = 20;
 
 /// Ends with a compaction.
@@ -29,7 +29,7 @@ pub async fn write(endpoint: String, changes: usize) -> Result<()> {
             revision = response.header.context("read the revision")?.revision;
         }
         if left.is_multiple_of(ROUNDS_PER_COMPACTION) {
-            kv.compact(CompactionRequest { revision, physical: left == 0 }).await?;
+            kv.compact(CompactionRequest { revision, physical: true }).await?;
         }
     }
     Ok(())
