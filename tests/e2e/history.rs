@@ -3,8 +3,11 @@
 use anyhow::Result;
 use balsa_lab::{Cluster, binary, process};
 
-const PRELUDE: &str =
-    concat!(include_str!("../sandbox/history/prelude.sh"), include_str!("history/workload.sh"));
+const PRELUDE: &str = concat!(
+    include_str!("../assertions.sh"),
+    include_str!("../sandbox/history/prelude.sh"),
+    include_str!("history/workload.sh")
+);
 
 pub fn logs_outlive_their_pods(cluster: &mut Cluster) -> Result<()> {
     run(cluster, include_str!("history/logs.sh"))

@@ -8,7 +8,10 @@ use crate::user::User;
 
 fn run(script: &str, flags: &str) -> Result<()> {
     let user = User::new()?;
-    fs::write(user.path("script"), [include_str!("history/prelude.sh"), script].concat())?;
+    fs::write(
+        user.path("script"),
+        [include_str!("../assertions.sh"), include_str!("history/prelude.sh"), script].concat(),
+    )?;
     user.run(&format!("balsa sandbox {flags} -- bash script")).map(drop)
 }
 
