@@ -9,6 +9,7 @@ pub mod object;
 pub mod operation;
 pub mod record;
 pub mod recorder;
+pub mod series;
 
 pub use operation::{Compare, Expected, Kv, Operation, Outcome, Reply, Request};
 pub use record::{Event, FaultRecord, FinalState, History, Incident, Record, WatchRecord, WatchSight};

@@ -254,6 +254,7 @@ impl Operation {
     pub fn describe(&self) -> String {
         let seconds = |us: u64| us as f64 / 1e6;
         let result = match &self.outcome {
+            Outcome::Ok { revision: 0, reply } => reply.describe(),
             Outcome::Ok { revision, reply } => format!("{} (revision {revision})", reply.describe()),
             Outcome::Fail { error } => format!("failed: {error}"),
             Outcome::Unknown { error } => format!("unknown: {error}"),

@@ -5,13 +5,15 @@
 //!    scenario.yaml  run.json      what ran: seed, target, versions
 //!    history.jsonl                all that clients and the lab saw
 //!    m1.log …                     each member's log, all its lives in one file
-//!    verdict.txt  verdict.json
+//!    verdict.txt  verdict.json  junit.xml
 //!    report.html                  all of it to look at, in one file
 //! ```
 
 pub mod drawn;
+mod junit;
 pub mod page;
 pub mod plot;
+pub mod series;
 pub mod timeline;
 pub mod verdict;
 
@@ -43,12 +45,17 @@ pub fn write_facts(folder: &Path, scenario_text: &str, facts: &serde_json::Value
     write(&folder.join("run.json"), &format!("{facts:#}\n"))
 }
 
-/// The verdict in its three forms.
+/// The verdict in all its forms.
 pub fn write_verdict(folder: &Path, heading: &Heading, history: &History, verdict: &Verdict) -> Result<()> {
+    write_files(folder, heading, verdict, &page::page(heading, history, verdict))
+}
+
+fn write_files(folder: &Path, heading: &Heading, verdict: &Verdict, page: &str) -> Result<()> {
+    write(&folder.join("junit.xml"), &junit::document(heading.scenario, verdict))?;
     write(&folder.join("verdict.txt"), &verdict.text())?;
     let json = serde_json::to_string_pretty(verdict).context("write the verdict as JSON")?;
     write(&folder.join("verdict.json"), &json)?;
-    write(&folder.join("report.html"), &page::page(heading, history, verdict))
+    write(&folder.join("report.html"), page)
 }
 
 fn write(path: &Path, text: &str) -> Result<()> {

@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use super::verdict::{Ending, Verdict};
+use super::verdict::Verdict;
 use super::{drawn, plot, timeline};
 use crate::history::History;
 
@@ -40,12 +40,26 @@ pub struct Heading<'a> {
 pub fn page(heading: &Heading, history: &History, verdict: &Verdict) -> String {
     let scale = Scale::of(history);
     let mut page = String::new();
+    push(&mut page, format_args!("<h2>Timeline</h2>{LEGEND}"));
+    page.push_str(&timeline::draw(history, verdict, &scale));
+    page.push_str("<h2>Throughput</h2>");
+    page.push_str(&plot::throughput(history, &scale));
+    page.push_str("<h2>Latency</h2><p><span class=key style='background:#4a83d4'></span>median<span class=key style='background:#b3161b'></span>99th percentile, of what was acknowledged</p>");
+    page.push_str(&plot::latency(history, &scale));
+    around(&page, heading, history, verdict, &scale)
+}
+
+pub(super) fn around(
+    drawings: &str,
+    heading: &Heading,
+    history: &History,
+    verdict: &Verdict,
+    scale: &Scale,
+) -> String {
+    let mut page = String::new();
     let title = escape(heading.scenario);
-    let (word, class) = match verdict.ending {
-        Ending::Ok => ("OK", "ok"),
-        Ending::Violated => ("VIOLATED", "violated"),
-        Ending::Undecided => ("UNDECIDED", "undecided"),
-    };
+    let word = verdict.ending.word();
+    let class = word.to_lowercase();
     let counts = verdict.operations;
     push(
         &mut page,
@@ -67,12 +81,7 @@ pub fn page(heading: &Heading, history: &History, verdict: &Verdict) -> String {
         push(&mut page, format_args!("<p>{}</p>\n", escape(&gap)));
     }
     properties(&mut page, verdict);
-    push(&mut page, format_args!("<h2>Timeline</h2>{LEGEND}"));
-    page.push_str(&timeline::draw(history, verdict, &scale));
-    page.push_str("<h2>Throughput</h2>");
-    page.push_str(&plot::throughput(history, &scale));
-    page.push_str("<h2>Latency</h2><p><span class=key style='background:#4a83d4'></span>median<span class=key style='background:#b3161b'></span>99th percentile, of what was acknowledged</p>");
-    page.push_str(&plot::latency(history, &scale));
+    page.push_str(drawings);
     faults(&mut page, history);
     page.push_str("</html>\n");
     page
@@ -137,7 +146,7 @@ pub struct Scale {
 }
 
 impl Scale {
-    fn of(history: &History) -> Self {
+    pub(super) fn of(history: &History) -> Self {
         let operations = drawn::all(history).map(|operation| operation.return_us());
         let faults = history.faults.iter().map(|fault| fault.until_us);
         Self { end_us: operations.chain(faults).max().unwrap_or(0).max(1_000_000) }
@@ -152,7 +161,10 @@ impl Scale {
         let mut svg =
             format!("<svg width={WIDTH} height={} viewBox='0 0 {WIDTH} {}'>", height + 16.0, height + 16.0);
         let seconds = self.end_us / 1_000_000;
-        let step = [1, 2, 5, 10, 30, 60, 300].into_iter().find(|step| seconds / step <= 20).unwrap_or(600);
+        let step = [1, 2, 5, 10, 30, 60, 300]
+            .into_iter()
+            .find(|step| seconds / step <= 20)
+            .unwrap_or((seconds / 12_000 + 1) * 600);
         for second in (0..=seconds).step_by(step as usize) {
             let x = self.x(second * 1_000_000);
             push(&mut svg, format_args!("<line class=grid x1={x:.1} x2={x:.1} y1=0 y2={height:.0} />"));

@@ -4,7 +4,7 @@ use super::drawn::{self, Drawn};
 use super::page::{MARGIN, Scale, WIDTH, push};
 use crate::history::History;
 
-const HEIGHT: f64 = 150.0;
+pub(super) const HEIGHT: f64 = 150.0;
 /// Points of a line.
 const BUCKETS: u64 = 150;
 
@@ -31,6 +31,16 @@ pub fn latency(history: &History, scale: &Scale) -> String {
             times
         })
         .collect();
+    let mut svg = latency_grid(history, scale);
+    for (class, percent) in [("p50", 50), ("p99", 99)] {
+        let heights = sorted.iter().map(|times| quantile(times, percent).map_or(0.0, logarithmic));
+        line(&mut svg, class, heights, scale);
+    }
+    svg.push_str("</svg>\n");
+    svg
+}
+
+pub(super) fn latency_grid(history: &History, scale: &Scale) -> String {
     let mut svg = scale.open(HEIGHT, history);
     axis(&mut svg, "10 s");
     for (us, name) in [(1_000, "1 ms"), (10_000, "10 ms"), (100_000, "100 ms"), (1_000_000, "1 s")] {
@@ -41,11 +51,6 @@ pub fn latency(history: &History, scale: &Scale) -> String {
             format_args!("<text x={} y={:.1} text-anchor=end>{name}</text>", MARGIN - 8.0, y + 4.0),
         );
     }
-    for (class, percent) in [("p50", 50), ("p99", 99)] {
-        let heights = sorted.iter().map(|times| quantile(times, percent).map_or(0.0, logarithmic));
-        line(&mut svg, class, heights, scale);
-    }
-    svg.push_str("</svg>\n");
     svg
 }
 
@@ -71,7 +76,7 @@ fn quantile(sorted: &[u64], percent: usize) -> Option<u64> {
 }
 
 /// 0.1 ms is 0, 10 s is 1.
-fn logarithmic(us: u64) -> f64 {
+pub(super) fn logarithmic(us: u64) -> f64 {
     ((us.max(100) as f64 / 100.0).log10() / 5.0).min(1.0)
 }
 

@@ -44,7 +44,22 @@ pub struct Demands {
     pub writes_resume_within: Option<Duration>,
 }
 
+impl Ending {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Ok => "OK",
+            Self::Violated => "VIOLATED",
+            Self::Undecided => "UNDECIDED",
+        }
+    }
+}
+
 impl Verdict {
+    /// For checks that were made elsewhere.
+    pub fn of(history: &History, checks: BTreeMap<&'static str, Check>) -> Self {
+        Self { ending: ending(&checks), operations: count(history), checks, gaps: Vec::new() }
+    }
+
     pub fn judge(history: &History, demands: &Demands) -> Self {
         let all = Property::all();
         let wanted = if demands.properties.is_empty() { &all } else { &demands.properties };
@@ -61,7 +76,7 @@ impl Verdict {
         if struck.looked_at > 0 {
             checks.insert("faults_struck", struck);
         }
-        Self { ending: ending(&checks), operations: count(history), checks, gaps: resume::gaps(history) }
+        Self { gaps: resume::gaps(history), ..Self::of(history, checks) }
     }
 
     /// Takes what was found by other means than a look at the history.
@@ -72,11 +87,7 @@ impl Verdict {
 
     /// For a terminal and for `verdict.txt`.
     pub fn text(&self) -> String {
-        let word = match self.ending {
-            Ending::Ok => "OK",
-            Ending::Violated => "VIOLATED",
-            Ending::Undecided => "UNDECIDED",
-        };
+        let word = self.ending.word();
         let counts = self.operations;
         let mut lines = vec![format!(
             "{word}: {} operations ok, {} failed, {} of unknown outcome",
