@@ -7,6 +7,7 @@
 //! ([`FollowedMutations`], [`Webhooks`]), then those that judge it ([`FollowedPolicies`], [`Webhooks`]).
 //! Quotas are charged in the transaction that stores it ([`Quotas`]).
 
+pub(crate) mod chaos;
 mod claim_resize;
 mod claim_status;
 mod config;
@@ -209,6 +210,9 @@ pub async fn admit(
     }
     devices::admit(ctx, object, old);
     signing_request::admit(ctx, object, old);
+    if ctx.kind.group == balsa_machinery::chaos::GROUP {
+        chaos::record_author(ctx, object, old);
+    }
     if runs(Plugin::PodTopologyLabels) {
         topology_labels::admit(ctx, object)?;
     }

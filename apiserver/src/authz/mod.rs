@@ -18,7 +18,7 @@ mod flags;
 mod follow;
 mod index;
 mod match_conditions;
-mod node;
+pub(crate) mod node;
 mod node_graph;
 mod rbac;
 mod review;

@@ -51,6 +51,7 @@ pub fn check(authorizer: &Authorizer, node: &str, request: &RequestInfo) -> Resu
             ("", "nodes") => return own_node(node, request),
             ("", "pods") => return own_pod(authorizer, node, request),
             ("resource.k8s.io", "resourceslices") => return own_slice(authorizer, node, request),
+            (balsa_machinery::chaos::GROUP, "strikes") => return own_strike(node, request),
             CERTIFICATE_REQUESTS => return own_certificate_request(authorizer, node, request),
             _ => {}
         }
@@ -268,6 +269,18 @@ fn own_certificate_request(authorizer: &Authorizer, node: &str, request: &Reques
             _ => Err(no_relation(node)),
         },
         verb => Err(format!("nodes may not {verb} podcertificaterequests")),
+    }
+}
+
+/// Admission checks whose status is updated.
+fn own_strike(node: &str, request: &RequestInfo) -> Result<(), String> {
+    match (request.subresource.as_str(), request.verb.as_str()) {
+        ("", "list" | "watch") if selects_node(node, request) => Ok(()),
+        ("status", "update") => Ok(()),
+        _ => {
+            Err("can only list/watch strikes with spec.nodeName field selector, and update their status"
+                .into())
+        }
     }
 }
 

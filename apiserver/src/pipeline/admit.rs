@@ -114,8 +114,8 @@ impl Api {
         Ok(())
     }
 
-    /// Trust bundles and pod certificates take a right on their signer, besides the right to write them.
-    pub(super) async fn require_signer_rights(
+    /// Trust bundles and pod certificates take a right on their signer, and experiments the rights for their faults.
+    pub(super) async fn require_further_rights(
         &self,
         ctx: &AdmissionContext<'_>,
         new: &Value,
@@ -126,6 +126,9 @@ impl Api {
                 if ctx.config.runs(Plugin::ClusterTrustBundleAttest) =>
             {
                 Box::pin(check_attester(&self.authorizer, ctx.user, new, old)).await
+            }
+            (balsa_machinery::chaos::GROUP, ..) => {
+                Box::pin(admission::chaos::require_rights(ctx, &self.authorizer, new, old)).await
             }
             ("certificates.k8s.io", "podcertificaterequests", Some(old)) => {
                 Box::pin(check_pod_signer(&self.authorizer, ctx.user, new, old)).await

@@ -227,7 +227,7 @@ impl<'a> Change<'a> {
         }
         tolerated.iter().for_each(|text| self.writer.warnings.add(text));
         admission::validate(&context, &new, Some(old)).await?;
-        api.require_signer_rights(&context, &new, Some(old)).await?;
+        api.require_further_rights(&context, &new, Some(old)).await?;
         let decides = match self.target.subresource.as_str() {
             "approval" => Plugin::CertificateApproval,
             _ => Plugin::CertificateSigning,

@@ -108,7 +108,7 @@ pub async fn make(
     hub.object_warnings(object, None).iter().for_each(|text| writer.warnings.add(text));
     parameter_rights::check(api, target, &writer.user, object, None).await?;
     admission::validate(&context, object, None).await?;
-    api.require_signer_rights(&context, object, None).await?;
+    api.require_further_rights(&context, object, None).await?;
     api.judge(&context, Some(object), None).await?;
     canonicalize(hub, object);
     check_nesting(object)

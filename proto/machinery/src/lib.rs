@@ -1,5 +1,6 @@
 //! Rules of the Kubernetes API on which several components must agree.
 
+pub mod chaos;
 pub mod cron;
 pub mod field_selector;
 pub mod history;
