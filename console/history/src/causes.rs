@@ -4,6 +4,7 @@
 //! next link is the last change up to it that gave the controller something to do. Revisions fall along a chain, so it ends.
 
 use anyhow::Result;
+use balsa_machinery::chaos::LAST_FAULT;
 use balsa_machinery::history::{Change, ChangeList, ChangeType, Subject};
 use serde::Serialize;
 use serde_json::Value;
@@ -153,7 +154,17 @@ pub fn is_decision(change: &Change) -> bool {
         !(field.is_below("status") || field.is_below("metadata"))
             || (change.object.kind == "Pod" && field.path == "status.reason")
     };
-    change.after.is_none() || begins_deletion(change) || difference::of(change).iter().any(decides)
+    change.after.is_none()
+        || begins_deletion(change)
+        || chaos_fault(change).is_some()
+        || difference::of(change).iter().any(decides)
+}
+
+/// The fault of an experiment that this change of a pod announces.
+pub fn chaos_fault(change: &Change) -> Option<&str> {
+    let [before, after] = [change.before.as_ref()?, change.after.as_ref()?]
+        .map(|pod| &pod["metadata"]["annotations"][LAST_FAULT]);
+    after.as_str().filter(|_| before != after)
 }
 
 /// Whether the change gave a node a new `NoExecute` taint.
@@ -164,6 +175,9 @@ fn evicts_pods(change: &Change) -> bool {
 }
 
 fn evidence(change: &Change) -> Option<String> {
+    if let Some(fault) = chaos_fault(change) {
+        return Some(fault.to_owned());
+    }
     let status = &content(change)["status"];
     let condition = |name: &str| items(&status["conditions"]).find(|condition| condition["type"] == name);
     let source = match change.object.kind.as_str() {

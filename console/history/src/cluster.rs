@@ -64,6 +64,11 @@ impl std::error::Error for Refusal {}
 pub type Query = Vec<(&'static str, String)>;
 
 impl ClusterFlags {
+    /// The value of `--namespace`.
+    pub fn namespace(&self) -> Option<&str> {
+        self.namespace.as_deref()
+    }
+
     pub async fn connect(&self) -> Result<Cluster> {
         let kubeconfig = self.read().context("read the kubeconfig (set KUBECONFIG, or give --kubeconfig)")?;
         let mut config =

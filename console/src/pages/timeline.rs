@@ -39,6 +39,7 @@ const CHANGE: Sort = Sort { label: "change", symbol: '●', class: "colour1", y:
 const CREATED: Sort = Sort { label: "pod created", symbol: '▲', class: "good", y: 28 };
 const DELETED: Sort = Sort { label: "pod deleted", symbol: '▼', class: "muted", y: 42 };
 const RESTART: Sort = Sort { label: "restart", symbol: '✖', class: "bad", y: 42 };
+const FAULT: Sort = Sort { label: "chaos fault", symbol: '■', class: "bad", y: 14 };
 
 fn window(view: &View) -> &str {
     view.address.find("window").unwrap_or("1h")
@@ -89,7 +90,7 @@ pub async fn render(view: &View) -> Result<Markup> {
                 @if !is_complete || !list.continue_token.is_empty() { "Some marks are missing: choose a namespace or a shorter time. " }
                 (output::reach(list.reaches_back_to))
             }
-            @for sort in [ROLLOUT, CHANGE, RESTART, CREATED, DELETED] { span { span class=(sort.class) { (sort.symbol) } " " (sort.label) } }
+            @for sort in [ROLLOUT, CHANGE, FAULT, RESTART, CREATED, DELETED] { span { span class=(sort.class) { (sort.symbol) } " " (sort.label) } }
         }
     })
 }
@@ -165,6 +166,7 @@ fn sort(change: &Change) -> Option<Sort> {
         containers.filter_map(|container| container["restartCount"].as_u64()).sum::<u64>()
     };
     match (change.object.kind.as_str(), change.change_type) {
+        ("Pod", _) if change.origin.actor == "chaos-controller" => Some(FAULT),
         ("Pod", ChangeType::Created) => Some(CREATED),
         ("Pod", ChangeType::Deleted) => Some(DELETED),
         ("Pod", _) if restarts(after) > restarts(before) => Some(RESTART),
